@@ -11,26 +11,28 @@ use crate::{
 /// Times that somebody else may be quicker.
 const TRIES: usize = 100;
 
-/// Raises the range id of a partition by one, and gives the rows of its head as they are from then on: nobody else can
-/// change them. `new` is the value of a lease that is not there yet; `always` replaces that of one that is.
+/// Raises the range id of a partition by one, and gives it with the rows of the head. Those are read afterwards, so the
+/// lease among them may be somebody else's already. `new` is the value of a lease that is not there yet; `always` replaces
+/// that of one that is.
 pub(crate) async fn take(
     pool: &Pool,
     operation: Operation,
     place: &[u8],
     new: &[u8],
     always: Option<&[u8]>,
-) -> StoreResult<Vec<Row>> {
+) -> StoreResult<(i64, Vec<Row>)> {
     for _ in 0..TRIES {
         // The condition of the transaction decides, not this read.
         let held = pool.row(operation, place, LEASE, Sees::Notes).await?.map(|row| row.version);
-        let mut cells = Cells::version(held.unwrap_or(0) + 1);
+        let range_id = held.unwrap_or(0) + 1;
+        let mut cells = Cells::version(range_id);
         let value = if held.is_none() { Some(new) } else { always };
         if let Some(value) = value {
             cells = cells.value(value);
         }
         let change = Change::PutIf(LEASE.to_vec(), If::Version(held), cells);
         if pool.change(operation, place, vec![change]).await? {
-            return Ok(pool.read(operation, place, (LEASE, HEAD_END), usize::MAX, Sees::Answered).await?);
+            return Ok((range_id, pool.read(operation, place, (LEASE, HEAD_END), usize::MAX, Sees::Answered).await?));
         }
     }
     let words = "others take the lease all the time";

@@ -12,7 +12,7 @@ use perdure_persistence::{
 
 use crate::{
     error::corrupt,
-    lease::{held, is_held, take, version},
+    lease::{held, is_held, take},
     place::{self, LEASE},
     pool::Pool,
     rows::{Cells, Change, If, PAGE_ROWS, Row, Sees},
@@ -28,8 +28,7 @@ pub(crate) async fn acquire(pool: &Pool, key: &QueueKey) -> StoreResult<QueueLea
     if is_new {
         name(pool, key).await?;
     }
-    let head = take(pool, operation, &place, &[], None).await?;
-    let range_id = version(&head, LEASE).unwrap_or(0);
+    let (range_id, head) = take(pool, operation, &place, &[], None).await?;
     if range_id == 1 {
         // Its name may have been removed with an earlier queue since.
         name(pool, key).await?;

@@ -8,7 +8,7 @@ use perdure_persistence::{Operation, StoreResult, shard::ShardLease};
 use super::{Shards, Writing};
 use crate::{
     lease::{take, version},
-    place::{self, IMMEDIATE_ACK, LEASE, TIMER_ACK, TIMER_FLOOR},
+    place::{self, IMMEDIATE_ACK, TIMER_ACK, TIMER_FLOOR},
     pool::Pool,
 };
 
@@ -17,8 +17,7 @@ pub(crate) async fn acquire(pool: &Pool, shards: &Shards, id: ShardId, owner: &s
     let shard = shards.get_or_make(id);
     let mut writing = shard.turn(operation, pool.write_timeout()).await?;
     let owner = owner.as_bytes();
-    let head = take(pool, operation, &place::shard(id), owner, Some(owner)).await?;
-    let range_id = version(&head, LEASE).unwrap_or(0);
+    let (range_id, head) = take(pool, operation, &place::shard(id), owner, Some(owner)).await?;
     let floor = version(&head, TIMER_FLOOR).unwrap_or(i64::MIN);
     *writing = Writing { range_id, stored_floor: Some(floor), ..Writing::default() };
     shard.timer_floor.store(floor, Ordering::Release);

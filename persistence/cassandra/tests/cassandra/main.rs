@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "../../../../tests/services/faulty_ways.rs"]
+mod faulty_ways;
 mod opening;
 mod partitions;
 mod server;
@@ -9,9 +11,12 @@ mod server;
 use std::sync::Arc;
 
 use perdure_persistence::{conformance::Subject, memory::MemoryStore};
-use perdure_persistence_cassandra::CassandraStore;
+use perdure_persistence_cassandra::{CassandraOptions, CassandraStore};
 
-use self::server::Server;
+use self::{
+    faulty_ways::{Nodes, Proxy},
+    server::Server,
+};
 
 /// A keyspace that goes with its test.
 struct Keyspace(&'static Server, String);
@@ -28,6 +33,16 @@ async fn subject() -> Subject {
     let options = server.new_keyspace().await;
     let keyspace = Keyspace(server, options.keyspace.clone());
     Subject::keeping(Arc::new(CassandraStore::open(options).await.unwrap()), keyspace)
+}
+
+async fn two_nodes() -> Option<Nodes> {
+    let server = Server::find()?;
+    let options = server.new_keyspace().await;
+    let near = Arc::new(CassandraStore::open(options.clone()).await.unwrap());
+    let proxy = Proxy::before(server.address.clone()).await;
+    let hosts = vec![proxy.address.to_string()];
+    let far = Arc::new(CassandraStore::open(CassandraOptions { hosts, ..options }).await.unwrap());
+    Some(Nodes { proxy, far, near })
 }
 
 perdure_persistence::listless_suite!(subject);

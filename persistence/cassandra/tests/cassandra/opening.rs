@@ -2,21 +2,18 @@
 
 use std::{
     fs,
-    net::SocketAddr,
     time::{Duration, Instant},
 };
 
 use perdure_kernel::ShardId;
 use perdure_persistence::{ClusterStore, ShardStore, StoreErrorKind};
 use perdure_persistence_cassandra::{CassandraOpenError, CassandraOptions, CassandraStore, DatabaseTls, Replicas};
-use tokio::{
-    io::copy_bidirectional,
-    net::{TcpListener, TcpStream},
-    sync::watch,
-    task::JoinSet,
-};
+use tokio::task::JoinSet;
 
-use super::server::Server;
+use super::{
+    faulty_ways::{Proxy, Way},
+    server::Server,
+};
 
 async fn refused(options: CassandraOptions) -> CassandraOpenError {
     CassandraStore::open(options).await.unwrap_err()
@@ -154,40 +151,18 @@ async fn certificates_are_checked() {
     }
 }
 
-/// A way to the server that can be made to lead nowhere.
-async fn way(to: String) -> (SocketAddr, watch::Sender<bool>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    let (open, is_open) = watch::channel(true);
-    tokio::spawn(async move {
-        while let Ok((mut near, _)) = listener.accept().await {
-            let (to, mut is_open) = (to.clone(), is_open.clone());
-            tokio::spawn(async move {
-                let mut far = TcpStream::connect(to).await.unwrap();
-                tokio::select! {
-                    _ = copy_bidirectional(&mut near, &mut far) => return,
-                    _ = is_open.wait_for(|open| !open) => {}
-                }
-                // Both ends stay, and hear nothing.
-                let _ = is_open.wait_for(|open| *open).await;
-            });
-        }
-    });
-    (address, open)
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_database_that_hangs_is_waited_for_no_longer_than_agreed() {
     const LIMIT: Duration = Duration::from_secs(3);
     let Some(server) = Server::find() else { return };
     let options = server.new_keyspace().await;
     CassandraStore::open(options.clone()).await.unwrap().close().await;
-    let (address, is_open) = way(server.address.clone()).await;
-    let hosts = vec![address.to_string()];
+    let proxy = Proxy::before(server.address.clone()).await;
+    let hosts = vec![proxy.address.to_string()];
     let options = CassandraOptions { hosts, read_timeout: LIMIT, write_timeout: LIMIT, ..options };
     let store = CassandraStore::open(options).await.unwrap();
     store.acquire_shard(ShardId(1), "node").await.unwrap();
-    is_open.send_replace(false);
+    proxy.hold(Way::Requests, 0);
     let since = Instant::now();
     let (put, read) =
         tokio::join!(store.put_cluster_record("x", None, bytes::Bytes::new()), store.cluster_records("x"));

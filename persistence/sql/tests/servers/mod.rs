@@ -1,13 +1,30 @@
 //! What holds for the stores of all database servers. The test that has this module names its `Store` and `Server`.
 
+#[path = "../../../../tests/services/faulty_ways.rs"]
+mod faulty_ways;
 pub(crate) mod lists;
 mod owners;
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 use perdure_kernel::{ExecutionKey, NamespaceId, ShardId};
 use perdure_persistence::shard::{CurrentRunWrite, ExecutionOp, ExecutionWrite, HistoryBatch, ShardCommit};
+use perdure_persistence_sql::{ServerAddress, ServerOptions};
+
+use crate::{Server, Store};
+use faulty_ways::{Nodes, Proxy};
 
 pub(crate) const SHARD: ShardId = ShardId(1);
+
+async fn two_nodes() -> Option<Nodes> {
+    let options = Server::newest().new_schema().await;
+    let near = Arc::new(Store::open(options.clone()).await.unwrap());
+    let proxy = Proxy::before(options.address.to_string()).await;
+    let address = ServerAddress::Tcp { host: proxy.address.ip().to_string(), port: proxy.address.port() };
+    let far = Arc::new(Store::open(ServerOptions { address, ..options }).await.unwrap());
+    Some(Nodes { proxy, far, near })
+}
 
 pub(crate) fn key(n: u32) -> ExecutionKey {
     ExecutionKey::workflow(&NamespaceId::from("namespace"), &format!("order-{n}"), "run")
