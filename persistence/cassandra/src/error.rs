@@ -27,8 +27,9 @@ fn of_attempt(error: &RequestAttemptError) -> StoreErrorKind {
             StoreErrorKind::Corrupt
         }
         RequestAttemptError::DbError(error, _) => match error {
-            // Said before anything is proposed.
-            DbError::Unavailable { .. } | DbError::IsBootstrapping => StoreErrorKind::Unavailable,
+            // Said before anything is proposed. Of another consistency it may be said when the replicas have agreed already.
+            DbError::Unavailable { consistency, .. } if consistency.is_serial() => StoreErrorKind::Unavailable,
+            DbError::IsBootstrapping => StoreErrorKind::Unavailable,
             DbError::SyntaxError | DbError::Invalid | DbError::Unauthorized | DbError::ConfigError => {
                 StoreErrorKind::Corrupt
             }
@@ -106,12 +107,13 @@ mod tests {
             required: 2,
             write_type,
         };
-        let away = DbError::Unavailable { consistency: Consistency::Serial, required: 2, alive: 1 };
+        let away = |consistency| DbError::Unavailable { consistency, required: 2, alive: 1 };
         for (error, of_write_, of_read_) in [
             (answer(timeout(WriteType::Cas)), StoreErrorKind::OutcomeUnknown, StoreErrorKind::Unavailable),
             (answer(timeout(WriteType::Simple)), StoreErrorKind::OutcomeUnknown, StoreErrorKind::Unavailable),
             (answer(DbError::ServerError), StoreErrorKind::OutcomeUnknown, StoreErrorKind::Unavailable),
-            (answer(away), StoreErrorKind::Unavailable, StoreErrorKind::Unavailable),
+            (answer(away(Consistency::LocalQuorum)), StoreErrorKind::OutcomeUnknown, StoreErrorKind::Unavailable),
+            (answer(away(Consistency::Serial)), StoreErrorKind::Unavailable, StoreErrorKind::Unavailable),
             (answer(DbError::Invalid), StoreErrorKind::Corrupt, StoreErrorKind::Corrupt),
             (
                 ExecutionError::RequestTimeout(std::time::Duration::ZERO),

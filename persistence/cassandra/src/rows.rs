@@ -1,11 +1,12 @@
 //! Rows of the table `state`: how they are read, and how several of one partition are changed together.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, sync::Arc};
 
 use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult};
 use scylla::{
     client::session::Session,
     errors::PrepareError,
+    policies::retry::FallthroughRetryPolicy,
     response::{PagingState, PagingStateResponse, query_result::QueryResult},
     serialize::{
         SerializationError,
@@ -225,6 +226,8 @@ impl Pool {
         let call = self.begin(operation)?;
         let mut batch = Batch::new(BatchType::Unlogged);
         batch.set_request_timeout(Some(self.write_timeout()));
+        // A second try would find what the first has changed, and say that nothing was.
+        batch.set_retry_policy(Some(Arc::new(FallthroughRetryPolicy)));
         let mut values = Vec::with_capacity(changes.len());
         for change in changes {
             let (statement, bound) = change.statement(place, &call.statements.state);
