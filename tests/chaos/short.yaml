@@ -1,4 +1,4 @@
-# As short as a plan can be: one node of three dies.
+# As short as a plan can be: one node of three dies, and a clock is wrong.
 name: A node dies
 nodes: 3
 lasts: 10s
@@ -6,4 +6,5 @@ workflows: 20
 activities: 5
 workers: 3
 faults:
+  - {at: 1s, do: set-clock, on: any, by: -3s, lasts: 6s}
   - {at: 3s, do: kill, on: any, lasts: 1s}

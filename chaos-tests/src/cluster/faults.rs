@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::{
     Own,
     nodes::Node,
-    plan::{Fault, From, Plan, Target, ToDatabase, ToNetwork, ToNode, What},
+    plan::{Fault, From, Plan, Shift, Target, ToDatabase, ToNetwork, ToNode, What},
     process::{Words, run},
     story::Story,
     wires::{Fate, Way},
@@ -121,6 +121,14 @@ impl Rager<'_> {
                     certificates.renew(own.hosts.address(node.number), true)?;
                     sleep(lasts).await;
                     certificates.renew(own.hosts.address(node.number), false)?;
+                }
+            }
+            ToNode::SetClock(shift) => {
+                let _wrong = self.story.begin(&node.name, format!("its clock is {shift}"));
+                if let Some(clocks) = &own.clocks {
+                    clocks.set(node.number, shift)?;
+                    sleep(lasts).await;
+                    clocks.set(node.number, Shift::NONE)?;
                 }
             }
         }

@@ -5,6 +5,7 @@
 //! [page](crate::page) at the end.
 
 mod certificates;
+mod clocks;
 mod database;
 mod faults;
 mod hosts;
@@ -31,6 +32,8 @@ struct Own {
     hosts: hosts::Hosts,
     /// If the plan has to do with them.
     certificates: Option<certificates::Certificates>,
+    /// Likewise.
+    clocks: Option<clocks::Clocks>,
     /// Unless its one node has a file.
     database: Option<database::Database>,
     /// Whoever does something to the database has it for that time.

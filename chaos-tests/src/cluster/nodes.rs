@@ -23,6 +23,7 @@ use tonic::transport::{Channel, Endpoint};
 use tower::service_fn;
 
 use super::{
+    clocks::Clocks,
     process::{Process, Words, tail},
     story::Story,
 };
@@ -66,6 +67,8 @@ pub(super) struct Common {
     pub(super) database: Option<(Ipv4Addr, String)>,
     /// The folder of their certificates, and what clients have.
     pub(super) tls: Option<(PathBuf, Arc<ClientSide>)>,
+    /// Without them they go by the machine's.
+    pub(super) clocks: Option<Clocks>,
 }
 
 impl Common {
@@ -126,6 +129,7 @@ impl Node {
             variables.push(("TLS_DIR", folder.display().to_string()));
             variables.push(("TLS_REFRESH_INTERVAL", CERTIFICATES_READ_EVERY.to_owned()));
         }
+        variables.extend(common.clocks.iter().flat_map(|clocks| clocks.variables(number)));
         Self {
             number,
             channel: channel(address, common.tls.as_ref().map(|(_, client)| Arc::clone(client))),

@@ -19,6 +19,7 @@ use tonic::{
 use super::{
     Own, Plan, Say,
     certificates::Certificates,
+    clocks::Clocks,
     database::Database,
     faults,
     hosts::Hosts,
@@ -318,6 +319,7 @@ async fn make(
     story: &Story,
     seed: u64,
 ) -> Result<Own, String> {
+    let clocks = plan.needs_clocks().then(|| Clocks::new(folder.clone(), plan.nodes)).transpose()?;
     let database = match plan.database {
         Kept::File => None,
         Kept::Postgresql => {
@@ -339,6 +341,7 @@ async fn make(
         namespace,
         database: database.as_ref().map(|database| (hosts.database(), database.password.clone())),
         tls: certificates.as_ref().map(|certificates| certificates.folder.clone()).zip(client),
+        clocks,
     };
     common.write().map_err(|error| format!("{}: {error}", common.folder.display()))?;
     let node = |number| Rc::new(Node::new(number, hosts.address(number), hosts.words(number), &common));
@@ -350,5 +353,5 @@ async fn make(
         Ok::<_, String>(())
     }))
     .await?;
-    Ok(Own { hosts, certificates, database, database_turn: Mutex::new(()), nodes })
+    Ok(Own { hosts, certificates, clocks: common.clocks, database, database_turn: Mutex::new(()), nodes })
 }

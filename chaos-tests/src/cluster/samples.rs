@@ -1,7 +1,7 @@
 //! Plans that are built in, to use and to begin one's own with.
 
 /// Their names and texts.
-pub const SAMPLES: [(&str, &str); 9] = [
+pub const SAMPLES: [(&str, &str); 10] = [
     ("kill-nodes", include_str!("../../plans/kill-nodes.yaml")),
     ("kill-server", include_str!("../../plans/kill-server.yaml")),
     ("rolling-restart", include_str!("../../plans/rolling-restart.yaml")),
@@ -10,6 +10,7 @@ pub const SAMPLES: [(&str, &str); 9] = [
     ("database", include_str!("../../plans/database.yaml")),
     ("full-disk", include_str!("../../plans/full-disk.yaml")),
     ("certificates", include_str!("../../plans/certificates.yaml")),
+    ("clocks", include_str!("../../plans/clocks.yaml")),
     ("own-cluster", include_str!("../../plans/own-cluster.yaml")),
 ];
 

@@ -48,6 +48,15 @@ fn a_plan_is_read() {
 }
 
 #[test]
+fn clocks_are_set_either_way() {
+    let by = Duration::from_secs(5);
+    for (text, shift) in [("5s", Shift::Ahead(by)), ("+5s", Shift::Ahead(by)), ("-5", Shift::Behind(by))] {
+        let plan = Plan::read(&format!("faults: [{{do: set-clock, by: {text}}}]\n")).unwrap();
+        assert_eq!(plan.faults[0].what, What::Node(ToNode::SetClock(shift), Target::Any));
+    }
+}
+
+#[test]
 fn it_may_come_from_an_editor_of_windows() {
     let saved = format!("\u{feff}\r\n{}\r\n", GOOD.replace('\n', "\r\n"));
     assert_eq!(Plan::read(&perdure_config::decode(saved.into_bytes()).unwrap()), Plan::read(GOOD));
@@ -94,7 +103,9 @@ fn mistakes_in_faults_are_told_with_theirs() {
         ("do: kill, lasts: 3m", "lasts: takes 120s at most"),
         ("do: kill, every: 10ms", "every: takes 1s at least"),
         ("do: command", "run: is missing"),
-        ("do: clock", "simulate --faults clocks"),
+        ("do: set-clock", "by: is missing"),
+        ("do: set-clock, by: -1h", "by: takes more than 0s and 30s at most"),
+        ("do: set-clock, by: back", "a duration such as 10s"),
     ] {
         assert!(fault(text).contains(told), "{text:?}: {}", fault(text));
     }
