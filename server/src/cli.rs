@@ -85,7 +85,9 @@ where
             TopCommand::Server { command: ServerCommand::StartDev(flags) } => flags.into_command(&global),
             TopCommand::TestServer(flags) => Ok(flags.into_command(&global)),
             TopCommand::Config { command: ConfigCommand::Check(options) } => Ok(Command::ConfigCheck(options)),
-            TopCommand::Simulate(options) => Ok(Command::Simulate(options, global.asked_log())),
+            TopCommand::Simulate(options) => {
+                Ok(Command::Simulate(options.with_profile(global.client.profile.as_deref())?, global.asked_log()))
+            }
             TopCommand::Chaos(options) => Ok(Command::Chaos(options, global.asked_log())),
             TopCommand::Completion { shell } => Ok(Command::Print(completion(shell))),
             TopCommand::Db { command } => {

@@ -28,6 +28,13 @@ fn the_command_definition_is_sound() {
 }
 
 #[test]
+fn a_profile_names_the_faults_of_a_simulation() {
+    let simulate = |flag, faults| parse(["perdure", "simulate", flag, faults]).map_err(|error| error.to_string());
+    assert_eq!(simulate("--profile", "partitions").unwrap(), simulate("--faults", "partitions").unwrap());
+    assert!(simulate("--profile", "storms").unwrap_err().contains("it takes all, calm, crashes"));
+}
+
+#[test]
 fn without_flags_the_defaults_hold() {
     assert_eq!(start_dev(&[]).unwrap(), StartDevOptions::default());
 }

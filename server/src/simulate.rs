@@ -12,7 +12,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use futures::future::LocalBoxFuture;
-use perdure_chaos::simulate::{NAMESPACE, Options, Outcome, Profile, Program, Running, Seat, Seeds};
+use perdure_chaos::simulate::{NAMESPACE, Options, Outcome, Profile, Program, Report, Running, Seat, Seeds};
 use perdure_execution::archetype::Registry;
 use perdure_membership::Services;
 use perdure_runtime::Placement;
@@ -51,7 +51,7 @@ pub struct SimulateOptions {
     /// Stop at the first seed that breaks a promise.
     #[arg(long)]
     pub until_broken: bool,
-    /// Which faults there are.
+    /// Which faults there are. Also as --profile.
     #[arg(long, value_enum, default_value = "all")]
     pub faults: Profile,
     /// How many nodes.
@@ -61,6 +61,23 @@ pub struct SimulateOptions {
     /// break a promise.
     #[arg(long, value_name = "FILE")]
     pub trace: Option<PathBuf>,
+}
+
+impl SimulateOptions {
+    /// With the faults that `--profile` names, which is a flag of all commands.
+    pub(crate) fn with_profile(self, profile: Option<&str>) -> Result<Self, StartError> {
+        let Some(profile) = profile else { return Ok(self) };
+        let faults = Profile::from_str(profile, false).map_err(|_| {
+            let known: Vec<String> = Profile::value_variants().iter().copied().map(name_of).collect();
+            StartError::Usage(format!("invalid --profile {profile:?}: it takes {}", known.join(", ")))
+        })?;
+        Ok(Self { faults, ..self })
+    }
+}
+
+/// As the command line has it.
+fn name_of(profile: Profile) -> String {
+    profile.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
 }
 
 /// Simulates, and prints what was found to stdout.
@@ -104,21 +121,32 @@ pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
             .transpose()?
             .unwrap_or_else(|| format!("no seed broke a promise: {} is not written", file.display())));
     }
+    tracing::debug!(calls = ?report.calls, "what clients and workers have called");
     let took = began.elapsed().as_secs_f64();
     say(&format!("{:.0} s simulated in {took:.1} s", report.seconds));
-    let left_out = served::left_out(&report.calls);
-    // One seed does not have to call everything.
-    if options.seeds > 1 && !left_out.is_empty() {
-        say(&format!("served, and called by no seed: {}", left_out.join(", ")));
-    }
-    let unreached = options.faults.unreached(&report.reached);
-    if options.seeds > 1 && !unreached.is_empty() {
-        say(&format!("reached by no seed: {}", unreached.join(", ")));
+    // One seed does not have to reach everything.
+    if options.seeds > 1 {
+        say(&summed_up(&report, options.faults));
     }
     match report.failed.as_slice() {
         [] => Ok(()),
         failed => Err(StartError::Failed(format!("{} of {} seeds broke a promise", failed.len(), report.seeds))),
     }
+}
+
+/// What all seeds came to, and what none of them did.
+fn summed_up(report: &Report, faults: Profile) -> String {
+    let calls: u64 = report.calls.values().sum();
+    let mut lines = vec![format!("{} seeds, {calls} calls ({:x})", report.seeds, report.fingerprint)];
+    let left_out = served::left_out(&report.calls);
+    if !left_out.is_empty() {
+        lines.push(format!("served, and called by no seed: {}", left_out.join(", ")));
+    }
+    let unreached = faults.unreached(&report.reached);
+    if !unreached.is_empty() {
+        lines.push(format!("reached by no seed: {}", unreached.join(", ")));
+    }
+    lines.join("\n")
 }
 
 /// What happened, which promises were broken, and how to see it again.
@@ -136,7 +164,7 @@ fn told(outcome: &Outcome, options: &SimulateOptions) -> String {
 
 /// The command that simulates a seed once more.
 fn again(outcome: &Outcome, options: &SimulateOptions) -> String {
-    let faults = options.faults.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned());
+    let faults = name_of(options.faults);
     format!("perdure simulate --seed {} --faults {faults} --nodes {}", outcome.seed, options.nodes)
 }
 

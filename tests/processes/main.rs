@@ -62,15 +62,14 @@ fn simulate(arguments: &[&str]) -> String {
 #[ignore = "needs a built server"]
 fn simulated_clusters_keep_their_promises_and_repeat_themselves() {
     let events = |text: String| text.lines().filter(|line| !line.contains(" simulated in ")).collect::<String>();
-    // Where nodes die or lose each other a seed does not repeat itself for certain yet: see docs/development.md.
     for faults in ["calm", "clocks"] {
         let text = simulate(&["--faults", faults, "--seed", "100", "--seeds", "12"]);
         assert!(!text.contains("called by no seed"), "{text}");
-        // Without the flag of .cargo/config.toml the order is tokio's, and another each time.
-        if cfg!(tokio_unstable) {
-            let once = || events(simulate(&["--faults", faults, "--seed", "1"]));
-            assert_eq!(once(), once());
-        }
+    }
+    // Without the flag of .cargo/config.toml the order is tokio's, and another each time.
+    if cfg!(tokio_unstable) {
+        let once = || events(simulate(&["--faults", "all", "--seed", "1", "--seeds", "4"]));
+        assert_eq!(once(), once());
     }
 }
 

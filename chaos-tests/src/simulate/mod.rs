@@ -268,6 +268,8 @@ impl World {
             let (client, address) = (Arc::clone(&client), address.clone());
             async move { client.connect(&address).await.map(TokioIo::new) }
         });
-        Endpoint::from_static("http://node").connect_with_connector_lazy(dialled)
+        // Calls that were given up would be forgotten by the machine's own clock, and what comes for them answered otherwise.
+        let endpoint = Endpoint::from_static("http://node").http2_reset_stream_duration(Duration::MAX);
+        endpoint.connect_with_connector_lazy(dialled)
     }
 }

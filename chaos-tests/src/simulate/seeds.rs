@@ -39,6 +39,8 @@ pub struct Report {
     pub calls: BTreeMap<String, u64>,
     /// What any of them came to.
     pub reached: Reached,
+    /// Equal where each of them went the same way.
+    pub fingerprint: u64,
 }
 
 impl Seeds {
@@ -78,6 +80,7 @@ impl Seeds {
                 let outcome = outcome?;
                 seen(&outcome);
                 report.seeds += 1;
+                report.fingerprint = report.fingerprint.wrapping_add(outcome.fingerprint);
                 report.seconds += outcome.lasted.as_secs_f64();
                 for (name, count) in &outcome.calls {
                     *report.calls.entry(name.clone()).or_default() += count;

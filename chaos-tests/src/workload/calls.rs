@@ -41,6 +41,9 @@ pub const WAIT: Duration = Duration::from_secs(30);
 /// Pause before a failed call is made again.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
+/// The longest that it gets for a call that goes on failing, as with SDKs.
+const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
+
 /// Counts calls by the name of their RPC.
 #[derive(Clone, Debug, Default)]
 pub struct Counts {
@@ -129,7 +132,7 @@ pub async fn until_acknowledged<T, F>(
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
-    let (given_up, mut attempts) = (given_up.into(), 0);
+    let (given_up, mut attempts, mut pause) = (given_up.into(), 0, RETRY_PAUSE);
     loop {
         match call(attempts).await {
             Ok(response) => return Answer { result: Ok(response.into_inner()), ambiguous: attempts > 0 },
@@ -139,7 +142,8 @@ where
                     return Answer { result: Err(status), ambiguous: attempts > 0 };
                 }
                 attempts += 1;
-                sleep(RETRY_PAUSE).await;
+                sleep(pause).await;
+                pause = (pause * 3 / 2).min(RETRY_PAUSE_MAX);
             }
         }
     }

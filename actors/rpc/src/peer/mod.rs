@@ -279,6 +279,8 @@ async fn talk(
             .http2_keep_alive_interval(PING_INTERVAL)
             .keep_alive_timeout(PING_TIMEOUT)
             .keep_alive_while_idle(true)
+            // The library would forget the few streams by the machine's own clock, which no simulation sets.
+            .http2_reset_stream_duration(Duration::MAX)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW);
         let channel = endpoint.connect_with_connector(Once(Some(connection))).await;
