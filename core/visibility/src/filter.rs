@@ -89,6 +89,11 @@ pub enum Filter {
 }
 
 impl Filter {
+    /// The conditions that it demands all of: itself, unless it is several.
+    pub fn demands(&self) -> &[Self] {
+        if let Self::All(all) = self { all } else { std::slice::from_ref(self) }
+    }
+
     /// The fields that it is about, as often as they stand there.
     pub fn fields(&self) -> Vec<&Field> {
         match self {
@@ -170,10 +175,7 @@ impl Query {
         let division = Field::division();
         let demand =
             |filter: &'_ Filter| matches!(filter, Filter::IsNull { field, negated: false } if *field == division);
-        let conjuncts: &[Filter] = match self.filter.as_ref()? {
-            Filter::All(all) => all,
-            one => std::slice::from_ref(one),
-        };
+        let conjuncts = self.filter.as_ref()?.demands();
         if conjuncts.iter().any(demand) {
             return Some(None);
         }

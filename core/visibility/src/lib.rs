@@ -20,6 +20,7 @@ mod filter;
 mod literal;
 pub mod order;
 mod print;
+mod status;
 mod syntax;
 pub mod text;
 

@@ -6,8 +6,8 @@
 
 use std::cmp::Reverse;
 
-use perdure_kernel::{NamespaceId, Timestamp};
-use perdure_visibility::{Comparison, Field, Filter, GroupBy, Kind, Query, SortKey, evaluate::status_name};
+use perdure_kernel::{NamespaceId, Timestamp, VisibilityRecord};
+use perdure_visibility::{GroupBy, Kind, Query, SortKey, evaluate::status_name};
 use serde_json::{Value, json};
 
 use crate::{
@@ -37,20 +37,29 @@ pub(crate) fn query(namespace: &NamespaceId, query: &Query, fields: &Fields) -> 
     Clause::all([namespace, filter])
 }
 
-/// Whether only runs that have closed pass, and no search need look for others.
-pub(crate) fn is_of_closed(query: &Query) -> bool {
-    let demands: &[Filter] = match &query.filter {
-        Some(Filter::All(all)) => all,
-        Some(one) => std::slice::from_ref(one),
-        None => &[],
-    };
-    demands.iter().any(|demand| match demand {
-        // What is open has no such time, and differs from any.
-        Filter::Compare { field: Field::CloseTime, comparison, .. } => *comparison != Comparison::NotEqual,
-        Filter::Between { field: Field::CloseTime, negated, .. } => !negated,
-        Filter::IsNull { field: Field::CloseTime, negated } => *negated,
-        _ => false,
-    })
+/// The times by which the index is sorted, said as it says them: such a search ends with its last hit, where any other looks
+/// at all that pass.
+fn index_order() -> Value {
+    let latest_first = json!({"order": "desc", "missing": "_first"});
+    json!([{"CloseTime": latest_first}, {"StartTime": latest_first}])
+}
+
+/// A search for closed records by their times alone, and for one more than a page: the index has runs of one instant the
+/// other way round than lists do.
+pub(crate) fn by_times(mut page: Value, limit: usize) -> Value {
+    page["sort"] = index_order();
+    page["size"] = (limit + 1).into();
+    page
+}
+
+/// The page among what such a search has found; `None` if it ends within the runs of one instant.
+pub(crate) fn page_by_times(mut records: Vec<VisibilityRecord>, limit: usize) -> Option<Vec<VisibilityRecord>> {
+    let times = |record: &VisibilityRecord| (record.close_time(), record.start_time);
+    if records.len() > limit && records.pop().as_ref().map(times) == records.last().map(times) {
+        return None;
+    }
+    records.sort_by_cached_key(SortKey::of);
+    Some(records)
 }
 
 /// A search for the newest close.
@@ -61,7 +70,7 @@ pub(crate) fn newest_close(query: Clause) -> Value {
         "track_total_hits": false,
         "_source": ["CloseTime"],
         "query": Clause::all([query, closed]).query(),
-        "sort": [{"CloseTime": "desc"}],
+        "sort": index_order(),
     })
 }
 

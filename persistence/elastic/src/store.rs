@@ -12,7 +12,7 @@ use perdure_persistence::{
     maintenance::Remains,
     visibility::{Page, Position, Snapshot},
 };
-use perdure_visibility::{Field, GroupBy, Query};
+use perdure_visibility::{Field, Filter, GroupBy, Query};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -184,12 +184,12 @@ impl VisibilityStore for ElasticStore {
         limit: usize,
     ) -> StoreResult<Page> {
         let operation = Operation::ListVisibility;
-        let limit = limit.min(PAGE_MAX);
+        let limit = limit.min(PAGE_MAX - 1);
         if limit == 0 {
             return Ok(Page::default());
         }
         let fields = self.fields_for(operation, query).await?;
-        let all_closed = list::is_of_closed(query);
+        let admits_open = query.filter.as_ref().is_none_or(Filter::admits_open);
         let query = list::query(namespace, query, &fields);
         let newest_close = match after {
             Some(after) => after.snapshot.map_or(Snapshot::LAST_CLOSE_TIME, |snapshot| snapshot.newest_close),
@@ -199,20 +199,25 @@ impl VisibilityStore for ElasticStore {
                 newest.and_then(Timestamp::from_rfc3339).unwrap_or(Timestamp::EPOCH)
             }
         };
-        let read = async |section, after, limit| -> StoreResult<Vec<VisibilityRecord>> {
-            let answer = self.search(operation, &list::page(query.clone(), section, after, limit)).await?;
+        let read = async |search: Value| -> StoreResult<Vec<VisibilityRecord>> {
+            let answer = self.search(operation, &search).await?;
             let records = list::hits(&answer).filter_map(|document| record::record(document, &fields));
             Ok(records.collect())
         };
         let key = after.map(|after| &after.key);
         let mut open = Vec::new();
-        if key.is_none_or(|key| key.is_open()) && !all_closed {
-            open = read(Section::OpenOrClosedAfter(newest_close), key, limit).await?;
+        if key.is_none_or(|key| key.is_open()) && admits_open {
+            open = read(list::page(query.clone(), Section::OpenOrClosedAfter(newest_close), key, limit)).await?;
         }
         let mut closed = Vec::new();
         if open.len() < limit {
             let key = key.filter(|key| !key.is_open());
-            closed = read(Section::ClosedBy(newest_close), key, limit - open.len()).await?;
+            let limit = limit - open.len();
+            let search = list::page(query, Section::ClosedBy(newest_close), key, limit);
+            closed = match list::page_by_times(read(list::by_times(search.clone(), limit)).await?, limit) {
+                Some(page) => page,
+                None => read(search).await?,
+            };
             // Who closed between the two searches is in both.
             let known: HashSet<_> = open.iter().map(|record| &record.key).collect();
             closed.retain(|record| !known.contains(&record.key));

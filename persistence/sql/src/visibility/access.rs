@@ -98,11 +98,7 @@ fn is_of_bools(filter: &Filter) -> bool {
 
 /// The demands that a query makes all of, without the one about its division.
 pub(crate) fn demands<'q>(query: &'q Query, division: Option<&str>) -> Vec<&'q Filter> {
-    let all = match &query.filter {
-        Some(Filter::All(all)) => all,
-        Some(one) => std::slice::from_ref(one),
-        None => &[],
-    };
+    let all = query.filter.as_ref().map_or(&[][..], Filter::demands);
     let for_division = match division {
         None => Filter::IsNull { field: Field::division(), negated: false },
         Some(division) => Filter::Compare {
@@ -161,18 +157,6 @@ pub(crate) fn imply_list_time(filter: &Filter, sql: &mut Sql) {
             Comparison::NotEqual | Comparison::Less | Comparison::LessOrEqual => {}
         },
         Filter::Between { field: Field::StartTime, negated: false, low, .. } => bound(">=", low),
-        Filter::Compare { field: Field::ExecutionStatus, comparison: Comparison::Equal, value } => {
-            imply_open(std::slice::from_ref(value), sql);
-        }
-        Filter::OneOf { field: Field::ExecutionStatus, negated: false, values } => imply_open(values, sql),
-        Filter::Compare { field, .. } | Filter::OneOf { field, .. } | Filter::Between { field, .. }
-            if is_of_closed(field) =>
-        {
-            sql.push(" AND v.list_time < ").int(i64::MAX);
-        }
-        Filter::IsNull { field, negated } if *field == Field::CloseTime || is_of_closed(field) => {
-            sql.push(if *negated { " AND v.list_time < " } else { " AND v.list_time = " }).int(i64::MAX);
-        }
         Filter::All(_)
         | Filter::Any(_)
         | Filter::Not(_)
@@ -182,7 +166,7 @@ pub(crate) fn imply_list_time(filter: &Filter, sql: &mut Sql) {
         | Filter::StartsWith { .. }
         | Filter::Holds { .. }
         | Filter::Mentions { .. }
-        | Filter::IsNull { .. } => {}
+        | Filter::IsNull { .. } => imply_open(filter, sql),
     }
 }
 
@@ -193,20 +177,11 @@ pub(super) fn bounds_list_time(filter: &Filter) -> bool {
     !implied.text.is_empty()
 }
 
-/// Whether what is open has no value, and so compares with none.
-fn is_of_closed(field: &Field) -> bool {
-    matches!(
-        field,
-        Field::ExecutionDuration | Field::HistoryLength | Field::HistorySizeBytes | Field::StateTransitionCount
-    )
-}
-
 /// What is open is listed first; what has closed is not.
-fn imply_open(statuses: &[Scalar], sql: &mut Sql) {
-    let is_open = |status: &Scalar| OPEN.iter().any(|open| *status == Scalar::Int(i64::from(*open)));
-    if statuses.iter().all(is_open) {
+fn imply_open(filter: &Filter, sql: &mut Sql) {
+    if !filter.admits_closed() {
         sql.push(" AND v.list_time = ").int(i64::MAX);
-    } else if !statuses.iter().any(is_open) {
+    } else if !filter.admits_open() {
         sql.push(" AND v.list_time < ").int(i64::MAX);
     }
 }

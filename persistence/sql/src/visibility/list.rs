@@ -11,7 +11,8 @@ use perdure_persistence::{
     Operation, StoreResult,
     visibility::{CLOSES_FOLLOWED_MAX, Page, Position, Snapshot, open_section},
 };
-use perdure_visibility::{Query, Scalar, SortKey};
+use perdure_proto::api::enums::WorkflowExecutionStatus::{Paused, Running};
+use perdure_visibility::{Comparison, Field, Filter, Query, Scalar, SortKey};
 
 use super::{
     Columns, Database, Dialect, Scope,
@@ -97,12 +98,12 @@ pub(crate) async fn list<D: Database>(
     after: Option<&Position>,
     limit: usize,
 ) -> StoreResult<Page> {
-    let listing = Listing { database, namespace, query };
+    let listing = Listing { database, namespace, query, of_paused: of_paused(query) };
     let Some(after) = after else { return listing.first(limit).await };
     let (closes, key) = Closes::of(after, D::DIALECT);
     match after.snapshot {
         Some(snapshot) if listing.can_follow(&closes, &key).await? => {
-            listing.next(snapshot, &closes, &key, limit).await
+            listing.next(snapshot, &closes, Some(&key), limit).await
         }
         Some(_) | None => Ok(Page::of(listing.records(Part::All, Some(&key), limit).await?, limit, None)),
     }
@@ -112,26 +113,58 @@ struct Listing<'a, D> {
     database: &'a D,
     namespace: &'a NamespaceId,
     query: &'a Query,
+    /// What is asked of the open runs, where only paused ones pass.
+    of_paused: Option<Query>,
+}
+
+/// The query for its open runs, if it leaves out those that run and not those that are paused: the few are found by their
+/// status, without a look at the many.
+fn of_paused(query: &Query) -> Option<Query> {
+    let filter = query.filter.as_ref().filter(|filter| filter.admits(Paused) && !filter.admits(Running))?;
+    let value = Scalar::Int(i32::from(Paused).into());
+    let paused = Filter::Compare { field: Field::ExecutionStatus, comparison: Comparison::Equal, value };
+    let demands = [paused].into_iter().chain(filter.demands().iter().cloned());
+    Some(Query { filter: Some(Filter::All(demands.collect())), group_by: None })
 }
 
 impl<D: Database> Listing<'_, D> {
     async fn first(&self, limit: usize) -> StoreResult<Page> {
+        if self.of_paused.is_some() {
+            return self.first_by_sections(limit).await;
+        }
         let mut sql = Sql::default();
-        sql.push("SELECT ").push(COLUMNS).push(", ").push(D::CLOSES).push(", ");
-        self.newest_close(&mut sql);
-        let rows = self.rows(sql, Part::All, None, limit).await?;
         // In the statement that reads the rows, so that no close comes between.
+        self.select_beginning(sql.push("SELECT ").push(COLUMNS).push(", "));
+        let rows = self.rows(sql, Part::All, None, limit).await?;
         let Some(row) = rows.first() else { return Ok(Page::default()) };
-        let unreadable = |error| D::unreadable(OPERATION, error);
-        let closes = D::closes(row, COLUMN_COUNT).map_err(unreadable)?;
-        let newest_close = row.int(COLUMN_COUNT + 1).map_err(unreadable)?;
-        let snapshot = Snapshot {
-            closes: closes.last.cast_unsigned(),
-            newest_close: newest_close.map_or(Snapshot::LAST_CLOSE_TIME, Timestamp::from_nanos),
-        };
+        let (snapshot, closes) = Self::beginning(row, COLUMN_COUNT)?;
         let mut page = Page::of(self.decoded(&rows)?, limit, Some(snapshot));
         closes.note(&mut page);
         Ok(page)
+    }
+
+    /// The first page in the way of later ones.
+    async fn first_by_sections(&self, limit: usize) -> StoreResult<Page> {
+        let mut sql = Sql::default();
+        self.select_beginning(sql.push("SELECT "));
+        let rows = self.database.read(OPERATION, sql).await?;
+        let Some(row) = rows.first() else { return Ok(Page::default()) };
+        let (snapshot, closes) = Self::beginning(row, 0)?;
+        self.next(snapshot, &closes, None, limit).await
+    }
+
+    /// Two columns that say how things stand when the listing begins.
+    fn select_beginning(&self, sql: &mut Sql) {
+        self.newest_close(sql.push(D::CLOSES).push(", "));
+    }
+
+    /// What they say, from `column` on.
+    fn beginning(row: &D::Row, column: usize) -> StoreResult<(Snapshot, Closes)> {
+        let unreadable = |error| D::unreadable(OPERATION, error);
+        let closes = D::closes(row, column).map_err(unreadable)?;
+        let newest_close = row.int(column + 1).map_err(unreadable)?;
+        let newest_close = newest_close.map_or(Snapshot::LAST_CLOSE_TIME, Timestamp::from_nanos);
+        Ok((Snapshot { closes: closes.last.cast_unsigned(), newest_close }, closes))
     }
 
     /// The newest close time of the listing's division; null where the listing is about several.
@@ -186,15 +219,21 @@ impl<D: Database> Listing<'_, D> {
         Ok(count.unwrap_or_default() <= max)
     }
 
-    async fn next(&self, snapshot: Snapshot, closes: &Closes, key: &SortKey, limit: usize) -> StoreResult<Page> {
+    async fn next(
+        &self,
+        snapshot: Snapshot,
+        closes: &Closes,
+        key: Option<&SortKey>,
+        limit: usize,
+    ) -> StoreResult<Page> {
         let mut open = Vec::new();
-        if key.is_open() {
-            open = self.records(Part::Open, Some(key), limit).await?;
-            open = open_section(open, self.records(Part::ClosedSince(closes), Some(key), limit).await?, limit);
+        if key.is_none_or(SortKey::is_open) {
+            open = self.records(Part::Open, key, limit).await?;
+            open = open_section(open, self.records(Part::ClosedSince(closes), key, limit).await?, limit);
         }
         let mut closed = Vec::new();
         if open.len() < limit {
-            let key = (!key.is_open()).then_some(key);
+            let key = key.filter(|key| !key.is_open());
             let part = Part::ClosedBefore(closes, snapshot.newest_close.as_nanos());
             closed = self.records(part, key, limit - open.len()).await?;
         }
@@ -226,7 +265,8 @@ impl<D: Database> Listing<'_, D> {
         after: Option<&SortKey>,
         limit: usize,
     ) -> StoreResult<Vec<D::Row>> {
-        let mut passing = passing(self.database, OPERATION, self.namespace, self.query, part).await?;
+        let query = self.of_paused.as_ref().filter(|_| part == Part::Open).unwrap_or(self.query);
+        let mut passing = passing(self.database, OPERATION, self.namespace, query, part).await?;
         if let Some(after) = after {
             behind(D::DIALECT, part, after, &mut passing.served);
         }

@@ -1,0 +1,92 @@
+//! What a filter says of a run by its status alone. Stores keep open runs apart from closed ones, and need not look where
+//! none can pass.
+
+use perdure_proto::api::enums::WorkflowExecutionStatus::{
+    self, Canceled, Completed, ContinuedAsNew, Failed, Paused, Running, Terminated, TimedOut,
+};
+
+use crate::{Comparison, Field, Filter, Scalar};
+
+const OPEN: [WorkflowExecutionStatus; 2] = [Running, Paused];
+const CLOSED: [WorkflowExecutionStatus; 6] = [Completed, Failed, Canceled, Terminated, ContinuedAsNew, TimedOut];
+
+/// What only closed runs have.
+const OF_CLOSED: [Field; 5] = [
+    Field::CloseTime,
+    Field::ExecutionDuration,
+    Field::HistoryLength,
+    Field::HistorySizeBytes,
+    Field::StateTransitionCount,
+];
+
+impl Filter {
+    /// Whether a run of this status may pass. False only where none does.
+    pub fn admits(&self, status: WorkflowExecutionStatus) -> bool {
+        self.may_be(true, status)
+    }
+
+    /// The same of any open run.
+    pub fn admits_open(&self) -> bool {
+        OPEN.into_iter().any(|status| self.admits(status))
+    }
+
+    /// The same of any closed run.
+    pub fn admits_closed(&self) -> bool {
+        CLOSED.into_iter().any(|status| self.admits(status))
+    }
+
+    fn may_be(&self, truth: bool, status: WorkflowExecutionStatus) -> bool {
+        let (number, is_open) = (Scalar::Int(i32::from(status).into()), OPEN.contains(&status));
+        let part = |filter: &Self| filter.may_be(truth, status);
+        match self {
+            Self::All(parts) if truth => parts.iter().all(part),
+            Self::Any(parts) if !truth => parts.iter().all(part),
+            Self::All(parts) | Self::Any(parts) => parts.iter().any(part),
+            Self::Not(filter) => filter.may_be(!truth, status),
+            Self::Compare { field: Field::ExecutionStatus, comparison: Comparison::Equal, value } => {
+                (*value == number) == truth
+            }
+            Self::Compare { field: Field::ExecutionStatus, comparison: Comparison::NotEqual, value } => {
+                (*value != number) == truth
+            }
+            Self::OneOf { field: Field::ExecutionStatus, negated, values } => {
+                (values.contains(&number) != *negated) == truth
+            }
+            Self::IsNull { field, negated } if OF_CLOSED.contains(field) => (is_open != *negated) == truth,
+            // A comparison with nothing is neither true nor false.
+            Self::Compare { field, .. } | Self::OneOf { field, .. } | Self::Between { field, .. } => {
+                !(is_open && OF_CLOSED.contains(field))
+            }
+            Self::StartsWith { .. } | Self::Holds { .. } | Self::Mentions { .. } | Self::IsNull { .. } => true,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::{Names, Query};
+
+    #[test]
+    fn a_status_is_ruled_out_only_where_no_run_of_it_passes() {
+        for (text, admitted) in [
+            ("WorkflowId = 'a'", [true, true, true]),
+            ("ExecutionStatus != 'Running'", [false, true, true]),
+            ("ExecutionStatus NOT IN ('Running', 'Paused')", [false, false, true]),
+            ("NOT (ExecutionStatus = 'Running' OR ExecutionStatus = 'Completed')", [false, true, false]),
+            ("NOT (ExecutionStatus = 'Running' AND WorkflowId = 'a')", [true, true, true]),
+            ("ExecutionStatus = 'Running' OR WorkflowId = 'a'", [true, true, true]),
+            ("ExecutionStatus = 'Running' AND WorkflowId = 'a'", [true, false, false]),
+            ("CloseTime IS NULL", [true, true, false]),
+            ("NOT (HistoryLength > 3)", [false, false, true]),
+        ] {
+            let query = Query::parse(text, &Names { custom: &BTreeMap::new(), archetype: None }).unwrap();
+            let filter = query.filter.unwrap();
+            assert_eq!([Running, Paused, Completed].map(|status| filter.admits(status)), admitted, "{text}");
+        }
+    }
+}
