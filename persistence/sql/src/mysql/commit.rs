@@ -8,7 +8,7 @@ use perdure_persistence::{
 
 use super::{
     pool::{DEMAND, OR_END, Pool},
-    script::{Repeated, Script, Value},
+    script::{Repeated, Script, Value, by_keys},
     visibility,
 };
 use crate::{
@@ -21,32 +21,29 @@ const fn demand(group: &'static str) -> Repeated {
     Repeated { head: DEMAND, group, between: " AND ", tail: OR_END }
 }
 
-/// Deletes by keys. Told the index, since a look through a small table would wait for rows of other shards.
-macro_rules! delete {
-    ($table:literal, $group:literal) => {
-        Repeated {
-            head: concat!("DELETE t FROM ", $table, " AS t FORCE INDEX (PRIMARY) WHERE "),
-            group: $group,
-            between: " OR ",
-            tail: "",
-        }
-    };
-}
-
 const fn put(head: &'static str, group: &'static str, tail: &'static str) -> Repeated {
     Repeated { head, group, between: ",", tail }
 }
 
 static LEASES: Repeated = demand("(SELECT range_id FROM shard WHERE shard = ? FOR UPDATE) <=> ?");
-static VERSIONS: Repeated = demand("(SELECT version FROM execution WHERE run = ?) <=> ?");
 static POINTERS: Repeated = demand("(SELECT run_id FROM current_run WHERE business = ?) <=> ?");
 
-static DELETE_RUNS: Repeated = delete!("execution", "t.run = ?");
-static DELETE_RUNS_ITEMS: Repeated = delete!("item", "t.run = ?");
-static DELETE_RUNS_HISTORY: Repeated = delete!("history", "t.run = ?");
-static DELETE_ITEMS: Repeated = delete!("item", "(t.run = ? AND t.kind = ? AND t.name = ?)");
-static DELETE_POINTERS: Repeated = delete!("current_run", "t.business = ?");
+/// Most writes demand this, and one join costs less than a subquery for each. It fails as those do: a subquery gives two rows.
+static VERSIONS: Repeated = Repeated {
+    head: "SELECT (SELECT 1 UNION ALL SELECT 2 FROM (",
+    group: "SELECT ? AS run, ? AS version",
+    between: " UNION ALL ",
+    tail: ") AS k LEFT JOIN execution AS t FORCE INDEX (PRIMARY) ON t.run = k.run WHERE NOT (t.version <=> k.version))",
+};
 
+static DELETE_RUNS: Repeated = by_keys!("DELETE t", "execution", "run");
+static DELETE_RUNS_ITEMS: Repeated = by_keys!("DELETE t", "item", "run");
+static DELETE_RUNS_HISTORY: Repeated = by_keys!("DELETE t", "history", "run");
+static DELETE_ITEMS: Repeated = by_keys!("DELETE t", "item", "run", "kind", "name");
+static DELETE_POINTERS: Repeated = by_keys!("DELETE t", "current_run", "business");
+
+/// Fails where there is one.
+static NEW_POINTERS: Repeated = put("INSERT INTO current_run (business, run_id) VALUES ", "(?,?)", "");
 static PUT_EXECUTIONS: Repeated = put(
     "INSERT INTO execution (run, identity, version, record) VALUES ",
     "(?,?,?,?)",
@@ -119,7 +116,8 @@ impl Transact for Pool {
         keyed.sort_by_key(|keyed| keyed.commit.shard);
         let mut script = Script::transaction();
         let leases = script.repeat(&LEASES, keyed.iter().map(|keyed| lease(keyed.commit)));
-        write_runs(&keyed, &mut script)?;
+        write_pointers(&keyed, &mut script)?;
+        write_runs(&keyed, &mut script);
         write_tasks(&keyed, &mut script);
         visibility::write(commits, &mut script);
         script.commit();
@@ -136,8 +134,8 @@ impl Transact for Pool {
             };
             match ended.refused_after {
                 Some(rows) if rows < leases => failed(StoreErrorKind::LeaseLost, "another range id is held than named"),
-                Some(_) => failed(StoreErrorKind::Conflict, "a run or a current run is not as expected"),
-                None => ended.error,
+                None if ended.error.kind != StoreErrorKind::AlreadyExists => ended.error,
+                Some(_) | None => failed(StoreErrorKind::Conflict, "a run or a current run is not as expected"),
             }
         })
     }
@@ -147,10 +145,31 @@ fn lease(commit: &ShardCommit) -> [Value<'static>; 2] {
     [shard_number(commit.shard).into(), commit.range_id.into()]
 }
 
-/// Demands and writes pointers and runs. Everything is looked at before anything is written.
-fn write_runs(keyed: &[Keyed<'_>], script: &mut Script) -> StoreResult<()> {
+/// Demands and writes where business ids point.
+fn write_pointers(keyed: &[Keyed<'_>], script: &mut Script) -> StoreResult<()> {
     let moves = keyed.iter().map(Keyed::moves).collect::<StoreResult<Vec<_>>>()?;
-    let moves = || moves.iter().flatten().map(|(business, moved)| (*business, moved));
+    let (mut demanded, mut new, mut set, mut cleared) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for (business, moved) in moves.into_iter().flatten() {
+        let to = |run_id: Option<&str>| [business.into(), run_id.map(key::run_id).into()];
+        if moved.expected.is_none() && moved.becomes.is_some() {
+            new.push(to(moved.becomes));
+            continue;
+        }
+        demanded.push(to(moved.expected));
+        match moved.becomes {
+            Some(_) => set.push(to(moved.becomes)),
+            None => cleared.push([business.into()]),
+        }
+    }
+    script.repeat(&POINTERS, demanded);
+    script.repeat(&NEW_POINTERS, new);
+    script.repeat(&PUT_POINTERS, set);
+    script.repeat(&DELETE_POINTERS, cleared);
+    Ok(())
+}
+
+/// Demands and writes runs.
+fn write_runs(keyed: &[Keyed<'_>], script: &mut Script) {
     let (mut puts, mut gone) = (Vec::new(), Vec::new());
     for keyed in keyed {
         for (key, write) in keyed.executions() {
@@ -161,19 +180,11 @@ fn write_runs(keyed: &[Keyed<'_>], script: &mut Script) -> StoreResult<()> {
             }
         }
     }
-
-    let pointed = moves().map(|(business, moved)| [business.into(), moved.expected.map(key::run_id).into()]);
-    script.repeat(&POINTERS, pointed);
     let versions = puts.iter().filter_map(|(run, _, op)| match op {
         ExecutionOp::Put { expected_version, .. } => Some([run.into(), (*expected_version).into()]),
         ExecutionOp::Delete => None,
     });
     script.repeat(&VERSIONS, versions);
-
-    let cleared = moves().filter(|(_, moved)| moved.becomes.is_none());
-    script.repeat(&DELETE_POINTERS, cleared.map(|(business, _)| [business.into()]));
-    let set = moves().filter_map(|(business, moved)| Some([business.into(), key::run_id(moved.becomes?).into()]));
-    script.repeat(&PUT_POINTERS, set);
     for statement in [&DELETE_RUNS, &DELETE_RUNS_ITEMS, &DELETE_RUNS_HISTORY] {
         script.repeat(statement, gone.iter().map(|run| [run.into()]));
     }
@@ -183,7 +194,6 @@ fn write_runs(keyed: &[Keyed<'_>], script: &mut Script) -> StoreResult<()> {
     });
     script.repeat(&PUT_EXECUTIONS, records);
     write_parts(&puts, script);
-    Ok(())
 }
 
 /// Items and histories.

@@ -1,6 +1,6 @@
 //! Reads of shards. Each is one statement, so it sees one state of the database.
 
-use perdure_kernel::{BusinessKey, ExecutionKey, ShardId, Timestamp};
+use perdure_kernel::{ExecutionKey, ShardId, Timestamp};
 use perdure_persistence::{
     Operation, StoreError, StoreErrorKind, StoreResult,
     shard::{Direction, ExecutionPage, HistoryBatch, ImmediateBatch, ItemKey, ShardLease, StoredExecution, TimerRow},
@@ -11,11 +11,12 @@ use super::{
     commit::{run_key, shard_number},
     error::unreadable,
     pool::Pool,
-    script::{Script, Value},
+    script::{Repeated, Script, Value, by_keys},
 };
 use crate::{
     key,
-    rows::{self, bytes, corrupt, int, limit},
+    rows::{self, bytes, int, limit},
+    server::lookups::{LookUp, Pointers},
     visibility::Columns,
 };
 
@@ -27,7 +28,7 @@ const LEASE: &str = "SELECT range_id, immediate_ack, timer_ack FROM shard WHERE 
 const LOAD: &str = "SELECT version, NULL AS kind, NULL AS name, record FROM execution WHERE run = ? \
      UNION ALL SELECT NULL, kind, name, value FROM item WHERE run = ?";
 
-const CURRENT: &str = "SELECT run_id FROM current_run WHERE business = ?";
+static CURRENT: Repeated = by_keys!("SELECT t.business, t.run_id", "current_run", "business");
 
 // Batches do not overlap, so the first one of interest is the last that starts at or before the first
 // event: without the inner select a page deep in a long history would scan all before it.
@@ -97,14 +98,15 @@ fn item_key(row: &MySqlRow) -> sqlx::Result<ItemKey> {
     Ok(ItemKey { kind, name: row.text(2)?.unwrap_or_default() })
 }
 
-pub(super) async fn current_run(pool: &Pool, shard: ShardId, key: &BusinessKey) -> StoreResult<Option<String>> {
-    let operation = Operation::CurrentRun;
-    let rows = pool.read(operation, Script::of(CURRENT, &[key::business(shard, key).into()])).await?;
-    let decode = |row: &MySqlRow| {
-        let run = bytes(row, 0).map_err(unreadable(operation))?;
-        key::decode_run_id(&run).ok_or_else(|| corrupt(operation, "run id"))
-    };
-    rows.first().map(decode).transpose()
+impl LookUp for Pool {
+    async fn pointers(&self, keys: &[Vec<u8>]) -> StoreResult<Pointers> {
+        let operation = Operation::CurrentRun;
+        let mut script = Script::default();
+        script.repeat(&CURRENT, keys.iter().map(|key| [key.into()]));
+        let rows = self.read(operation, script).await?;
+        let pointers = rows.iter().map(|row| Ok((bytes(row, 0)?, bytes(row, 1)?)));
+        pointers.collect::<sqlx::Result<_>>().map_err(unreadable(operation))
+    }
 }
 
 pub(super) async fn history(

@@ -86,6 +86,25 @@ pub(super) struct Repeated {
     pub(super) tail: &'static str,
 }
 
+/// A statement about the rows `t` of a table whose primary keys are these, or begin with them.
+///
+/// A join looks each key up. For a list of keys in a condition the server reads a whole table that it believes small, whatever
+/// index it is told, and waits for the rows of other shards on its way.
+macro_rules! by_keys {
+    ($verb:literal, $table:literal, $first:literal $(, $column:literal)*) => {
+        Repeated {
+            head: concat!($verb, " FROM ("),
+            group: concat!("SELECT ? AS ", $first $(, ", ? AS ", $column)*),
+            between: " UNION ALL ",
+            tail: concat!(
+                ") AS k STRAIGHT_JOIN ", $table, " AS t FORCE INDEX (PRIMARY) ON t.", $first, " = k.", $first
+                $(, " AND t.", $column, " = k.", $column)*
+            ),
+        }
+    };
+}
+pub(super) use by_keys;
+
 /// Statements that are carried out one after the other.
 #[derive(Debug, Default)]
 pub(super) struct Script {

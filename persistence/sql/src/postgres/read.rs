@@ -1,7 +1,7 @@
 //! Reads of shards. Each is one statement, so it sees one state of the database.
 
 use bytes::Bytes;
-use perdure_kernel::{BusinessKey, ExecutionKey, ShardId, Timestamp};
+use perdure_kernel::{ExecutionKey, ShardId, Timestamp};
 use perdure_persistence::{
     Operation, StoreError, StoreErrorKind, StoreResult,
     shard::{Direction, ExecutionPage, HistoryBatch, ImmediateBatch, ItemKey, ShardLease, StoredExecution, TimerRow},
@@ -11,7 +11,8 @@ use sqlx::{Row, postgres::PgRow};
 use super::{commit::shard_number, error::unreadable, pool::Pool};
 use crate::{
     key::{self, RunKey},
-    rows::{self, corrupt, limit},
+    rows::{self, limit},
+    server::lookups::{LookUp, Pointers},
 };
 
 const ACQUIRE: &str = "INSERT INTO shard(shard, range_id, owner) VALUES ($1, 1, $2) \
@@ -23,7 +24,7 @@ const LOAD: &str = "SELECT version, NULL::integer, NULL::bytea, record FROM exec
      UNION ALL \
      SELECT NULL, kind, name, value FROM item WHERE run = (SELECT run FROM execution WHERE key = $1)";
 
-const CURRENT: &str = "SELECT run_id FROM current_run WHERE business = $1";
+const CURRENT: &str = "SELECT business, run_id FROM current_run WHERE business = ANY ($1)";
 
 // Batches do not overlap, so the first one of interest is the last that starts at or before the first
 // event: without the inner select a page deep in a long history would scan all before it.
@@ -93,14 +94,13 @@ fn item_key(row: &PgRow) -> sqlx::Result<ItemKey> {
     Ok(ItemKey { kind, name: String::from_utf8(name).map_err(|error| sqlx::Error::Decode(error.into()))? })
 }
 
-pub(super) async fn current_run(pool: &Pool, shard: ShardId, key: &BusinessKey) -> StoreResult<Option<String>> {
-    let operation = Operation::CurrentRun;
-    let rows = pool.read(operation, sqlx::query(CURRENT).bind(key::business(shard, key))).await?;
-    let decode = |row: &PgRow| {
-        let run: &[u8] = row.try_get(0).map_err(unreadable(operation))?;
-        key::decode_run_id(run).ok_or_else(|| corrupt(operation, "run id"))
-    };
-    rows.first().map(decode).transpose()
+impl LookUp for Pool {
+    async fn pointers(&self, keys: &[Vec<u8>]) -> StoreResult<Pointers> {
+        let operation = Operation::CurrentRun;
+        let rows = self.read(operation, sqlx::query(CURRENT).bind(keys)).await?;
+        let pointers = rows.iter().map(|row| Ok((bytes(row, 0)?, bytes(row, 1)?)));
+        pointers.collect::<sqlx::Result<_>>().map_err(unreadable(operation))
+    }
 }
 
 pub(super) async fn history(

@@ -23,7 +23,7 @@ macro_rules! server_store {
 
         use $crate::{
             Boxed, rows,
-            server::{ServerOpenError, ServerOptions, ServerSchema, writer::Writer},
+            server::{ServerOpenError, ServerOptions, ServerSchema, lookups::Lookups, writer::Writer},
         };
 
         $(#[$about])*
@@ -31,6 +31,7 @@ macro_rules! server_store {
         pub struct $store {
             pool: Pool,
             writer: Writer,
+            lookups: Lookups,
         }
 
         impl $store {
@@ -44,7 +45,7 @@ macro_rules! server_store {
                 let connector = Connector::new(options)?;
                 schema::bring_up_to_date(&connector).await?;
                 let pool = Pool::new(connector);
-                Ok(Self { writer: Writer::start(pool.clone()), pool })
+                Ok(Self { writer: Writer::start(pool.clone()), lookups: Lookups::start(pool.clone()), pool })
             }
 
             /// Makes the database and its schema, or brings that up to date, and tells what was there before.
@@ -79,7 +80,7 @@ macro_rules! server_store {
             }
 
             async fn current_run(&self, shard: ShardId, key: &BusinessKey) -> StoreResult<Option<String>> {
-                read::current_run(&self.pool, shard, key).await
+                self.lookups.current_run($crate::key::business(shard, key)).await
             }
 
             async fn read_history(

@@ -24,6 +24,21 @@ async fn a_second_node_fences_the_first() {
     second.close().await;
 }
 
+/// They are read together, and each gets its own answer.
+#[tokio::test]
+async fn current_runs_are_asked_for_by_many_at_once() {
+    let store = Store::open(Server::newest().new_schema().await).await.unwrap();
+    store.acquire_shard(SHARD, "node").await.unwrap();
+    let there = [3, 70, 299];
+    for n in there {
+        store.commit(commit(SHARD, 1, n, None)).await.unwrap();
+    }
+    let ask =
+        async |n| assert_eq!(store.current_run(SHARD, &key(n).business).await.unwrap().is_some(), there.contains(&n));
+    futures::future::join_all((0..300).chain(there).map(ask)).await;
+    store.close().await;
+}
+
 /// Shards change hands while both nodes write to all of them: what either was told is true, nobody waits for the other
 /// without end, and a shard that was lost does not take along those that share its transaction.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

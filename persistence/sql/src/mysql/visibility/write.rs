@@ -3,7 +3,7 @@
 use perdure_kernel::{ExecutionKey, VisibilityRecord};
 use perdure_persistence::shard::{ExecutionOp, ShardCommit};
 
-use super::super::script::{Repeated, Script, Value};
+use super::super::script::{Repeated, Script, Value, by_keys};
 use crate::{
     key::short_run,
     visibility::{
@@ -50,18 +50,8 @@ static PUT_ATTRIBUTES: Repeated = Repeated {
     between: ",",
     tail: " ON DUPLICATE KEY UPDATE scope = VALUES(scope), value = VALUES(value)",
 };
-static DELETE: Repeated = Repeated {
-    head: "DELETE t FROM visibility AS t FORCE INDEX (PRIMARY) WHERE ",
-    group: "t.run = ?",
-    between: " OR ",
-    tail: "",
-};
-static DELETE_ATTRIBUTES: Repeated = Repeated {
-    head: "DELETE t FROM visibility_attribute AS t FORCE INDEX (PRIMARY) WHERE ",
-    group: "t.run = ?",
-    between: " OR ",
-    tail: "",
-};
+static DELETE: Repeated = by_keys!("DELETE t", "visibility", "run");
+static DELETE_ATTRIBUTES: Repeated = by_keys!("DELETE t", "visibility_attribute", "run");
 
 /// Adds what commits change of lists.
 pub(in crate::mysql) fn write(commits: &[&ShardCommit], script: &mut Script) {
