@@ -194,7 +194,9 @@ def measure(options, folder, database, temporal):
         reports = []
         for level in options.levels.split(","):
             watched = [argument for pid in [server.pid, *pids] for argument in ("--server-pid", pid)]
-            arguments = ["--concurrency", level, "--seconds", options.seconds, "--warmup-seconds", 3, *watched]
+            # With fewer polls than workflows the worker would set the pace, not the server.
+            arguments = ["--concurrency", level, "--pollers", level, "--seconds", options.seconds]
+            arguments += ["--warmup-seconds", 3, *watched]
             before = cpu_of([server.pid, *pids])
             run = load(options, ports[0], *arguments)
             if run.returncode != 0:
