@@ -11,6 +11,8 @@ ARGS ?=
 # A clean clone is built once: what makes the next build quicker would only cost time and room.
 ifdef CI
 export CARGO_INCREMENTAL := 0
+# A panic names its line without it.
+export CARGO_PROFILE_DEV_DEBUG := false
 endif
 # Where .ci/packages puts what the system has no recent version of.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH)
@@ -45,6 +47,7 @@ test:
 # More servers than `test` has time for, one after the other.
 test-stores:
 	@.ci/packages test
+	@$(MAKE) --no-print-directory build
 	@CARGO="$(CARGO)" tests/services/every $(ARGS)
 
 lint: fmt clippy doc
@@ -63,6 +66,11 @@ doc:
 build:
 	$(CARGO) build --workspace --all-targets --locked
 
+# Debian has neither MySQL nor a Java for Cassandra 4. Without a way to them MariaDB and Cassandra 5 stand in.
+ifneq ($(shell command -v micromamba),)
+unit: export PERDURE_MYSQL ?= 8.0
+unit: export PERDURE_CASSANDRA ?= 4.1
+endif
 unit: build
 	@if $(CARGO) nextest --version >/dev/null 2>&1; then \
 	    set -x; $(CARGO) nextest run --workspace --all-targets --locked; \

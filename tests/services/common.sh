@@ -2,14 +2,15 @@
 #
 # A server is started by whoever needs it first. The caller holds a shared lock on target/services/NAME/users from before
 # his call until he needs the server no more. When nobody has held it for ten seconds the server ends and its data goes.
+# SERVICES_HOME names another folder, for a server that nobody shares; with SERVICES_INSTALL_ONLY none is started.
 # shellcheck shell=bash
 # shellcheck disable=SC2034  # Some are for the scripts alone.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 PATH=$root/target/tools/bin:$PATH
-home=$root/target/services/$name
-mkdir -p "$home"
+home=${SERVICES_HOME:-$root/target/services/$name}
+mkdir -p "$home" "$root/target/tools"
 
 fail() {
     echo "$0: $*" >&2
@@ -125,6 +126,7 @@ serve() {
     exec 8>"$home/starting"
     flock 8
     [[ -e $programs/ready ]] || install
+    [[ -z ${SERVICES_INSTALL_ONLY:-} ]] || return 0
     if ! { [[ -e $home/pid ]] && kill -0 "$(<"$home/pid")" 2>/dev/null; }; then
         start || start || start || fail "three ports were taken one after the other"
     fi
