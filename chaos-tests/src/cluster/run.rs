@@ -203,8 +203,8 @@ impl<'a> Course<'a> {
             }
         };
         let Plan { workflows, activities, workers, lasts, .. } = options.plan;
-        let load =
-            Load { workflows, activities, workers, within: lasts, calm: options.plan.is_calm(), operators: false };
+        let (calm, lists_lag) = (options.plan.is_calm(), own.is_none());
+        let load = Load { workflows, activities, workers, within: lasts, calm, operators: false, lists_lag };
         let counts = Counts::showing(token);
         // Ids are used once: a cluster that is there already may have those of the same seed.
         let fresh = if own.is_some() { 0 } else { SystemClock::new().time_of_day().as_nanos().cast_unsigned() };

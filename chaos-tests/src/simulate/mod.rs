@@ -135,6 +135,7 @@ impl Default for Options {
                 within: Duration::from_secs(100),
                 calm: false,
                 operators: true,
+                lists_lag: false,
             },
             recorded: false,
         }

@@ -8,9 +8,9 @@ use perdure_proto::api::{
     common::WorkflowType,
     enums::{BatchOperationState, WorkflowExecutionStatus},
     workflowservice::{
-        DescribeBatchOperationRequest, DescribeWorkflowExecutionRequest, ListBatchOperationsRequest,
-        StartBatchOperationRequest, StartWorkflowExecutionRequest, StopBatchOperationRequest,
-        start_batch_operation_request::Operation,
+        CountWorkflowExecutionsRequest, DescribeBatchOperationRequest, DescribeWorkflowExecutionRequest,
+        ListBatchOperationsRequest, StartBatchOperationRequest, StartWorkflowExecutionRequest,
+        StopBatchOperationRequest, start_batch_operation_request::Operation,
     },
 };
 use tokio::time::{Instant, sleep};
@@ -49,6 +49,9 @@ pub(super) async fn session(workload: Workload) {
     let operator = Operator { workload, queue };
     for number in 0..WORKFLOWS {
         operator.begin_workflow(number).await;
+    }
+    if operator.workload.0.load.lists_lag {
+        operator.until_workflows_are_listed().await;
     }
     let signal = BatchOperationSignal { signal: "chaos".to_owned(), ..Default::default() };
     operator.run("signal", Operation::SignalOperation(signal)).await;
@@ -91,6 +94,24 @@ impl Operator {
         self.workload.answered(&id, "start", answer, &[]);
     }
 
+    fn query(&self) -> String {
+        format!("TaskQueue = '{}'", self.queue)
+    }
+
+    /// A batch is about what lists show. Should they never show all, it tells.
+    async fn until_workflows_are_listed(&self) {
+        let request = CountWorkflowExecutionsRequest { namespace: self.namespace(), query: self.query() };
+        let give_up = Instant::now() + DOES_WITHIN;
+        while Instant::now() < give_up {
+            let answer = self.workload.repeat(self.patiently(), &request, rpc!(count_workflow_executions)).await;
+            let counted = self.workload.answered(&self.queue, "count", answer, &[]);
+            if counted.is_none_or(|counted| counted.count >= WORKFLOWS) {
+                return;
+            }
+            sleep(LOOKS_EVERY).await;
+        }
+    }
+
     /// Does something to all of them, and waits for the end.
     async fn run(&self, what: &str, operation: Operation) {
         let id = self.job_id(what);
@@ -98,7 +119,7 @@ impl Operator {
             namespace: self.namespace(),
             job_id: id.clone(),
             reason: "chaos".to_owned(),
-            visibility_query: format!("TaskQueue = '{}'", self.queue),
+            visibility_query: self.query(),
             max_operations_per_second: RATE,
             operation: Some(operation),
             ..Default::default()

@@ -77,6 +77,8 @@ pub struct Load {
     /// Whether operators may pause workflows, mend standalone activities and make rules: servers allow it when they are
     /// told to.
     pub operators: bool,
+    /// Whether lists may be in a store of their own, which shows a moment later what was acknowledged.
+    pub lists_lag: bool,
 }
 
 /// What clients and workers share. Cheap to clone; clones share it.
