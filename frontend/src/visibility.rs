@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use perdure_kernel::{
-    ServiceError, ServiceResult, VisibilityRecord, search_attributes::PREDEFINED, visibility::NAMESPACE_DIVISION,
+    ServiceError, ServiceResult, VisibilityRecord, search_attributes::predefined_type, visibility::NAMESPACE_DIVISION,
 };
 use perdure_persistence::{
     StoreError, StoreErrorKind,
@@ -67,7 +67,7 @@ pub(crate) async fn count(
 /// server keeps for itself.
 pub(crate) fn shown_attributes(call: &Call<()>, record: &VisibilityRecord) -> SearchAttributes {
     let custom = &call.caller.namespace.search_attributes;
-    let is_shown = |name: &str| custom.contains_key(name) || PREDEFINED.iter().any(|(known, ..)| *known == name);
+    let is_shown = |name: &str| custom.contains_key(name) || predefined_type(name).is_some();
     let fields = record.search_attributes.indexed_fields.iter().filter(|(name, _)| is_shown(name));
     SearchAttributes { indexed_fields: fields.map(|(name, payload)| (name.clone(), payload.clone())).collect() }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use perdure_kernel::{
     ServiceError, ServiceResult,
-    search_attributes::{FIELDS, PREDEFINED, SYSTEM, fields, is_reserved},
+    search_attributes::{FIELDS, built_in_type, fields, is_reserved},
 };
 use perdure_proto::{api::enums::IndexedValueType, records};
 
@@ -54,9 +54,7 @@ pub(crate) fn remove(record: &mut records::Namespace, unwanted: &[String]) -> Se
             aliases.remove(&field);
             continue;
         }
-        let is_fixed = SYSTEM.iter().any(|(known, _)| known == name)
-            || PREDEFINED.iter().any(|(known, ..)| known == name)
-            || field_type(name).is_some();
+        let is_fixed = built_in_type(name).is_some() || field_type(name).is_some();
         if is_fixed {
             return Err(ServiceError::invalid_argument(format!(
                 "Unable to remove non-custom search attributes: {name}."

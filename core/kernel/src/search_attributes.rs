@@ -51,6 +51,17 @@ pub const PREDEFINED: &[(&str, IndexedValueType, bool)] = &[
     ("TemporalWorkflowVersioningBehavior", Keyword, false),
 ];
 
+/// The type of one of [`PREDEFINED`].
+pub fn predefined_type(name: &str) -> Option<IndexedValueType> {
+    PREDEFINED.iter().find(|(known, ..)| *known == name).map(|(_, value_type, _)| *value_type)
+}
+
+/// The type of one of [`SYSTEM`] or [`PREDEFINED`].
+pub fn built_in_type(name: &str) -> Option<IndexedValueType> {
+    let system = SYSTEM.iter().find(|(known, _)| *known == name).map(|(_, value_type)| *value_type);
+    system.or_else(|| predefined_type(name))
+}
+
 /// Fields that custom attributes are names for, by type: `Keyword01` to `Keyword10`.
 pub const FIELDS: [(IndexedValueType, &str, usize); 7] = [
     (Bool, "Bool", 3),

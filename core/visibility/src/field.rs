@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use perdure_kernel::{search_attributes::PREDEFINED, visibility::NAMESPACE_DIVISION};
+use perdure_kernel::{search_attributes::predefined_type, visibility::NAMESPACE_DIVISION};
 use perdure_proto::api::enums::IndexedValueType;
 
 use crate::QueryError;
@@ -274,8 +274,8 @@ fn known(name: &str) -> Option<Field> {
     if let Some((_, field)) = FIELDS.iter().find(|(known, _)| *known == name) {
         return Some(field.clone());
     }
-    if let Some((_, value_type, _)) = PREDEFINED.iter().find(|(known, ..)| *known == name) {
-        return Kind::of(*value_type).map(|kind| Field::Attribute(Attribute { name: name.to_owned(), kind }));
+    if let Some(value_type) = predefined_type(name) {
+        return Kind::of(value_type).map(|kind| Field::Attribute(Attribute { name: name.to_owned(), kind }));
     }
     let (stem, number) = name.split_at_checked(name.len().checked_sub(2)?)?;
     let (_, count, kind) = RESERVED.iter().find(|(known, ..)| *known == stem)?;

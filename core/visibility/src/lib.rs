@@ -20,7 +20,7 @@ mod filter;
 mod literal;
 pub mod order;
 mod print;
-mod status;
+pub mod status;
 mod syntax;
 pub mod text;
 

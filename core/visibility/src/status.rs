@@ -7,7 +7,8 @@ use perdure_proto::api::enums::WorkflowExecutionStatus::{
 
 use crate::{Comparison, Field, Filter, Scalar};
 
-const OPEN: [WorkflowExecutionStatus; 2] = [Running, Paused];
+/// Statuses of runs that have not closed.
+pub const OPEN: [WorkflowExecutionStatus; 2] = [Running, Paused];
 const CLOSED: [WorkflowExecutionStatus; 6] = [Completed, Failed, Canceled, Terminated, ContinuedAsNew, TimedOut];
 
 /// What only closed runs have.

@@ -2,7 +2,7 @@
 
 use perdure_execution::schedule::{Input, LIST_INFO, PAUSED, Reply, renew};
 use perdure_kernel::{
-    BusinessKey, ErrorKind, ServiceError, ServiceResult, VisibilityRecord, search_attributes::PREDEFINED,
+    BusinessKey, ErrorKind, ServiceError, ServiceResult, VisibilityRecord, search_attributes::predefined_type,
     visibility::NAMESPACE_DIVISION,
 };
 use perdure_proto::api::{
@@ -160,9 +160,7 @@ fn schedule_query(call: &Call<()>, text: &str) -> ServiceResult<Query> {
             let is_known = |field: &Field| match field {
                 Field::WorkflowId => true,
                 Field::Attribute(attribute) if attribute.name == NAMESPACE_DIVISION => is_ours,
-                Field::Attribute(attribute) => {
-                    attribute.name == PAUSED || !PREDEFINED.iter().any(|(known, ..)| *known == attribute.name)
-                }
+                Field::Attribute(attribute) => attribute.name == PAUSED || predefined_type(&attribute.name).is_none(),
                 Field::RunId
                 | Field::WorkflowType
                 | Field::TaskQueue
@@ -195,7 +193,7 @@ fn entry(call: &Call<()>, record: &VisibilityRecord) -> ScheduleListEntry {
     let mut info = info.and_then(|info| ScheduleListInfo::decode(info.data).ok()).unwrap_or_default();
     renew(&mut info, &record.key.business, call.now);
     let mut attributes = shown_attributes(call, record);
-    attributes.indexed_fields.retain(|name, _| !PREDEFINED.iter().any(|(known, ..)| known == name));
+    attributes.indexed_fields.retain(|name, _| predefined_type(name).is_none());
     ScheduleListEntry {
         schedule_id: record.key.business.business_id.to_string(),
         memo: Some(memo).filter(|memo| !memo.fields.is_empty()),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use perdure_kernel::{
     Archetype, BusinessKey, ClosedRecord, ExecutionKey, NamespaceId, Timestamp, VisibilityRecord,
-    search_attributes::{PREDEFINED, SYSTEM},
+    search_attributes::{SYSTEM, predefined_type},
 };
 use perdure_proto::api::common::{Payload, SearchAttributes};
 use perdure_visibility::{
@@ -176,8 +176,8 @@ fn of_fields(document: &Map<String, Value>, fields: &Fields) -> SearchAttributes
         !others.contains(&name) && SYSTEM.binary_search_by_key(&name, |(known, _)| known).is_err()
     };
     let kind_of = |name: &str, value: &Value| {
-        if let Some((_, value_type, _)) = PREDEFINED.iter().find(|(known, ..)| *known == name) {
-            return Kind::of(*value_type);
+        if let Some(value_type) = predefined_type(name) {
+            return Kind::of(value_type);
         }
         match fields.type_of(name)? {
             "boolean" => Some(Kind::Bool),

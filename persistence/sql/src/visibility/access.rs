@@ -4,7 +4,6 @@
 //! are looked at: how many entries of it they leave, up to a bound. The least wins; where all leave many, an
 //! index in the order of lists finds a page soonest.
 
-use perdure_proto::api::enums::WorkflowExecutionStatus;
 use perdure_visibility::{Comparison, Field, Filter, Kind, Query, Scalar};
 
 use super::{
@@ -22,9 +21,6 @@ pub(crate) const PROBE_ENTRIES_MAX: i64 = 4_000;
 
 /// Alternatives of one demand that are looked up each in its index.
 const ALTERNATIVES_MAX: usize = 64;
-
-/// Statuses of runs that have not closed.
-pub(crate) const OPEN: [i32; 2] = [WorkflowExecutionStatus::Running as i32, WorkflowExecutionStatus::Paused as i32];
 
 /// A way to the rows that a demand of the filter leaves.
 #[derive(Clone, Debug)]

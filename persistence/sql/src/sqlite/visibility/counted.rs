@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use perdure_kernel::{NamespaceId, VisibilityRecord};
-use perdure_visibility::{Field, Filter, Query, Scalar};
+use perdure_visibility::{Field, Filter, Query, Scalar, status::OPEN};
 use sqlx::SqliteConnection;
 
 use super::super::statement::{Bound, Repeated};
@@ -94,7 +94,7 @@ fn told(filter: &Filter) -> Option<Filter> {
         Filter::Any(filters) => Some(Filter::Any(all(filters)?)),
         Filter::Not(filter) => Some(Filter::Not(Box::new(told(filter)?))),
         Filter::IsNull { field: Field::CloseTime, negated } => {
-            let values = access::OPEN.map(|status| Scalar::Int(status.into())).to_vec();
+            let values = OPEN.map(|status| Scalar::Int(i32::from(status).into())).to_vec();
             Some(Filter::OneOf { field: Field::ExecutionStatus, negated: *negated, values })
         }
         Filter::Compare { field, .. }
