@@ -341,6 +341,7 @@ impl Measure {
                     operation = self.operation.label(),
                     namespace = self.gate.namespace(),
                     error = %error,
+                    throttled = true,
                     "a request failed"
                 );
             }

@@ -47,6 +47,7 @@ pub(crate) async fn connect(options: &CassandraOptions) -> Result<Session, Cassa
         .known_nodes(&options.hosts)
         .default_execution_profile_handle(profile.into_handle())
         .connection_timeout(options.connect_timeout)
+        .metadata_request_serverside_timeout(options.read_timeout)
         .metadata_request_clientside_timeout(options.read_timeout)
         .pool_size(PoolSize::PerHost(connections.unwrap_or(NonZeroUsize::MIN)))
         .keyspaces_to_fetch([&options.keyspace])

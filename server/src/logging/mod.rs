@@ -1,6 +1,7 @@
 //! Logs: `tracing` to stderr, stdout or a file.
 
 mod file;
+mod throttle;
 
 use std::{
     io::{IsTerminal, stderr, stdout},
@@ -20,6 +21,7 @@ use tracing_subscriber::{
 
 use crate::{LogFormat, LogLevel, LogOptions, StartError};
 use file::Lines;
+use throttle::Throttle;
 
 /// Crates below us that tell every frame and statement at debug. They are held to warnings.
 const CHATTY: [&str; 7] = ["h2", "hyper", "hyper_util", "scylla", "sqlx", "tonic", "tower"];
@@ -94,7 +96,9 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool) -> Resul
         LogFormat::Json => lines.json().flatten_event(true).with_current_span(false).boxed(),
     };
     tracing_subscriber::registry()
-        .with(lines.with_filter(filter))
+        .with(lines)
+        .with(Throttle::default())
+        .with(filter)
         .try_init()
         .map_err(|error| StartError::Failed(format!("cannot start logging: {error}")))
 }

@@ -75,7 +75,7 @@ impl Shard {
             }
             Err(error) => {
                 let workflow_id = &*loaded.key.business_id;
-                tracing::warn!(shard = %self.parts.id, workflow_id, %error, "execution cannot be read");
+                tracing::warn!(shard = %self.parts.id, workflow_id, %error, throttled = true, "execution cannot be read");
                 refuse_first(executions, &mut self.ledger.timers, ctx.time_of_day(), unreadable(&error))
             }
         };
