@@ -900,6 +900,13 @@ fn archives_metrics_and_traces() {
             ],
         ),
         (
+            "archival:\n  history:\n    state: enabled",
+            "archival:\n  formerNamespaceIds: {orders: ../orders}\n  history:\n    state: enabled",
+            &[
+                "78:32: error: archival.formerNamespaceIds.orders takes the id that `temporal operator namespace describe` shows, not \"../orders\"",
+            ],
+        ),
+        (
             "    state: enabled\n",
             "    state: on\n",
             &["79:12: error: archival.history.state takes enabled, disabled or paused, not \"on\""],

@@ -1,5 +1,7 @@
 //! `archival` and `namespaceDefaults`: where closed workflows go in the end.
 
+use perdure_kernel::random::is_uuid;
+
 use super::{
     read::{Entries, Item, section},
     scalar::choice,
@@ -16,6 +18,8 @@ section! {
         "history" history: Archive,
         /// Their records of visibility.
         "visibility" visibility: Archive,
+        /// By the names of namespaces, the ids under which another cluster archived them. Temporal has no such key.
+        "formerNamespaceIds" former_namespace_ids: Entries<Item<String>>,
     }
     unread {
         "status": "archival.history.state and archival.visibility.state say it; remove it",
@@ -137,6 +141,11 @@ impl Archival {
             [("history", &self.history, history), ("visibility", &self.visibility, visibility)]
         {
             archive.check(kind, namespace, problems);
+        }
+        for (name, id) in self.former_namespace_ids.iter().filter(|(_, id)| !is_uuid(id) && !id.is_refused()) {
+            let key = self.origin.key(&format!("formerNamespaceIds.{name}"));
+            let takes = "the id that `temporal operator namespace describe` shows".to_owned();
+            problems.add(id.place(&self.origin), Cause::Value { key, takes, given: format!("{:?}", id.value) });
         }
     }
 }

@@ -33,6 +33,15 @@ fn uuid_of(bits: u128, version: u128) -> String {
     format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
 }
 
+/// Whether a text is a UUID as ids are written.
+pub fn is_uuid(text: &str) -> bool {
+    let parts: Vec<&str> = text.split('-').collect();
+    let lengths = [8, 4, 4, 4, 12];
+    let fits =
+        |(part, length): (&&str, usize)| part.len() == length && part.bytes().all(|byte| byte.is_ascii_hexdigit());
+    parts.len() == lengths.len() && parts.iter().zip(lengths).all(fits)
+}
+
 /// SplitMix64 (Steele, Lea, Flood 2014): small, fast, seedable; not for secrets.
 #[derive(Clone, Debug)]
 pub struct SplitMix(u64);

@@ -2,12 +2,9 @@
 
 use bytes::Bytes;
 use perdure_archive::{ArchivedRun, HistoryPlace, RecordQuery, Subject, info};
-use perdure_kernel::{
-    Namespace, ServiceResult,
-    search_attributes::{PREDEFINED, SYSTEM},
-};
+use perdure_kernel::{Namespace, ServiceResult, search_attributes::built_in_type};
 use perdure_proto::{
-    api::{enums::IndexedValueType, history::History, workflowservice as ws},
+    api::{history::History, workflowservice as ws},
     tokens,
 };
 use perdure_rpc::Address;
@@ -41,7 +38,7 @@ pub(super) async fn history(
         batch: usize::try_from(token.archived_batch).unwrap_or(usize::MAX),
         event_id: token.next_event_id,
     });
-    let page = shared.archives.history(uri, &run, from, usize::try_from(size).unwrap_or(1)).await?;
+    let page = shared.archives.history(uri, &namespace.name, &run, from, usize::try_from(size).unwrap_or(1)).await?;
     let next = page.next.map(|next| tokens::HistoryPage {
         run_id: run.run_id,
         next_event_id: next.event_id,
@@ -79,22 +76,16 @@ pub(super) async fn list_archived_workflow_executions(
     }
     let after = std::str::from_utf8(&request.next_page_token).map_err(|_| invalid("Invalid NextPageToken."))?;
     let query = RecordQuery {
+        namespace: &namespace.name,
         namespace_id: namespace.id.as_str(),
         query: &request.query,
         size,
         after: Some(after).filter(|after| !after.is_empty()),
     };
     let page = archives.records(&namespace.visibility_archive.uri, &query).await?;
-    let value_type = |name: &str| value_type(namespace, name);
+    let value_type = |name: &str| namespace.search_attributes.get(name).copied().or_else(|| built_in_type(name));
     Ok(ws::ListArchivedWorkflowExecutionsResponse {
         executions: page.records.into_iter().map(|record| info(record, value_type)).collect(),
         next_page_token: page.next.map(Bytes::from).unwrap_or_default(),
     })
-}
-
-/// The type of a search attribute, if the namespace knows it.
-fn value_type(namespace: &Namespace, name: &str) -> Option<IndexedValueType> {
-    let system = SYSTEM.iter().find(|(known, _)| *known == name).map(|(_, value_type)| *value_type);
-    let predefined = || PREDEFINED.iter().find(|(known, ..)| *known == name).map(|(_, value_type, _)| *value_type);
-    namespace.search_attributes.get(name).copied().or(system).or_else(predefined)
 }

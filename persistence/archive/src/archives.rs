@@ -52,6 +52,9 @@ pub type SettingsSource = Arc<dyn Fn() -> ArchiveSettings + Send + Sync>;
 pub struct Archives {
     histories: Configured,
     records: Configured,
+    /// By the names of namespaces, the ids under which another cluster archived them. Only the operator says them: whoever
+    /// could name an id could read what is not his.
+    former_ids: BTreeMap<String, String>,
     settings: SettingsSource,
     environment: EnvironmentSource,
     buckets: Mutex<BTreeMap<(Subject, Keeper, String), Cloud>>,
@@ -92,7 +95,9 @@ impl Archives {
             archive: archive.clone(),
             namespaces: namespaces.clone(),
         };
+        let former_ids = archival.former_namespace_ids.iter().map(|(name, id)| (name.clone(), id.to_ascii_lowercase()));
         Self {
+            former_ids: former_ids.collect(),
             histories: configured(&archival.history, &defaults.archival.history),
             records: configured(&archival.visibility, &defaults.archival.visibility),
             settings,
@@ -186,13 +191,20 @@ impl Archives {
     pub async fn history(
         &self,
         uri: &str,
+        namespace: &str,
         run: &ArchivedRun,
         from: HistoryPlace,
         size: usize,
     ) -> Result<HistoryPage, ArchiveError> {
         let (address, objects) = self.open(Subject::Histories, uri)?;
         let _turn = self.reads.acquire().await;
-        history::page(&address, &objects, run, from, size).await
+        match (history::page(&address, &objects, run, from, size).await, self.former_ids.get(namespace)) {
+            (Err(error), Some(former_id)) if error.kind == ArchiveErrorKind::Absent => {
+                let run = ArchivedRun { namespace_id: former_id.clone(), ..run.clone() };
+                history::page(&address, &objects, &run, from, size).await
+            }
+            (page, Some(_) | None) => page,
+        }
     }
 
     /// Finds records.
@@ -203,7 +215,10 @@ impl Archives {
     pub async fn records(&self, uri: &str, query: &RecordQuery<'_>) -> Result<RecordPage, ArchiveError> {
         let (address, objects) = self.open(Subject::Records, uri)?;
         let _turn = self.reads.acquire().await;
-        lists::list(&address, &objects, query).await
+        match self.former_ids.get(query.namespace).filter(|id| *id != query.namespace_id) {
+            Some(former_id) => lists::list_with_former(&address, &objects, query, former_id).await,
+            None => lists::list(&address, &objects, query).await,
+        }
     }
 
     fn open(&self, subject: Subject, uri: &str) -> Result<(Address, Objects), ArchiveError> {

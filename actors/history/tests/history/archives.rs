@@ -50,9 +50,10 @@ fn an_archive_that_is_away_delays_deletion_and_loses_nothing() {
 
             let namespace_id = node.namespace_id.to_string();
             let run = ArchivedRun { namespace_id: namespace_id.clone(), workflow_id: "order".into(), run_id };
-            let page = world.archives.history(&uri, &run, HistoryPlace::default(), 100).await.unwrap();
+            let page = world.archives.history(&uri, "name", &run, HistoryPlace::default(), 100).await.unwrap();
             assert_eq!(page.events.iter().map(|event| event.event_id).collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
-            let asked = RecordQuery { namespace_id: &namespace_id, query: "", size: 10, after: None };
+            let asked =
+                RecordQuery { namespace: "name", namespace_id: &namespace_id, query: "", size: 10, after: None };
             let [record] = &*world.archives.records(&uri, &asked).await.unwrap().records else { panic!() };
             assert_eq!((&record.run_id, record.history_length, &record.history_archival_uri), (&run.run_id, 5, &uri));
         }

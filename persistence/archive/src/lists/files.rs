@@ -43,13 +43,10 @@ pub(super) async fn list(
     for name in latest.into_iter().rev() {
         left -= 1;
         let text = format!("{}_{}", name.0, name.1);
-        let record = match read(objects, &format!("{}/{text}.visibility", asked.namespace_id)).await {
+        match read(objects, &format!("{}/{text}.visibility", asked.namespace_id)).await {
             // Somebody has cleaned up meanwhile.
-            Err(error) if error.kind == ArchiveErrorKind::Absent => continue,
-            record => record?,
-        };
-        if wanted.matches(&record) {
-            page.records.push(record);
+            Err(error) if error.kind == ArchiveErrorKind::Absent => {}
+            record => page.records.extend(Some(record?).filter(|record| wanted.matches(record))),
         }
         let full = page.records.len() >= asked.size;
         if full || left == 0 {

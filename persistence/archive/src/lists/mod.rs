@@ -12,6 +12,9 @@ use self::query::Wanted;
 pub use self::record::{info, record};
 use crate::{ArchiveError, address::Address, json, names, names::ArchivedRun, objects::Objects};
 
+/// Begins a place among the records of a namespace's former id. No name of an object has it.
+const AMONG_FORMER: char = '\0';
+
 /// A page of records.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RecordPage {
@@ -25,6 +28,8 @@ pub struct RecordPage {
 #[derive(Clone, Copy, Debug)]
 pub struct RecordQuery<'a> {
     /// Whose records.
+    pub namespace: &'a str,
+    /// Its id.
     pub namespace_id: &'a str,
     /// Which of them, in the language of their archive; empty for all.
     pub query: &'a str,
@@ -71,6 +76,30 @@ pub(crate) async fn list(
         Objects::Files(files) => files::list(files, objects, asked, wanted).await,
         Objects::Cloud(bucket) => cloud::list(address, bucket, objects, asked, &wanted).await,
     }
+}
+
+/// Finds the records of a namespace's id, and behind them those of an id that it had before.
+pub(crate) async fn list_with_former(
+    address: &Address,
+    objects: &Objects,
+    asked: &RecordQuery<'_>,
+    former_id: &str,
+) -> Result<RecordPage, ArchiveError> {
+    let among_former = asked.after.and_then(|after| after.strip_prefix(AMONG_FORMER));
+    let mut page = match among_former {
+        Some(_) => RecordPage::default(),
+        None => list(address, objects, asked).await?,
+    };
+    let size = asked.size.saturating_sub(page.records.len());
+    if page.next.is_some() || size == 0 {
+        page.next.get_or_insert_with(|| AMONG_FORMER.into());
+        return Ok(page);
+    }
+    let after = among_former.filter(|after| !after.is_empty());
+    let former = list(address, objects, &RecordQuery { namespace_id: former_id, size, after, ..*asked }).await?;
+    page.records.extend(former.records);
+    page.next = former.next.map(|next| format!("{AMONG_FORMER}{next}"));
+    Ok(page)
 }
 
 async fn read(objects: &Objects, name: &str) -> Result<VisibilityRecord, ArchiveError> {

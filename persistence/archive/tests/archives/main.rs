@@ -33,7 +33,9 @@ fn archives(address: &str, folder: &Path) -> Archives {
     );
     let text = format!(
         "archival:\n  history: {{state: enabled, enableRead: true, {provider}}}\n  \
-         visibility: {{state: enabled, enableRead: true, {provider}}}\n"
+         visibility: {{state: enabled, enableRead: true, {provider}}}\n  \
+         formerNamespaceIds: {{name: {}}}\n",
+        temporal::NAMESPACE.to_uppercase()
     );
     let (config, _) = StaticConfig::read(&[&text]);
     let environment = |name: &str| name.starts_with("AWS_").then(|| "test".to_owned());
@@ -70,7 +72,7 @@ fn event(event_id: i64, size: usize) -> HistoryEvent {
 async fn all(archives: &Archives, uri: &str, size: usize) -> (Vec<HistoryEvent>, usize) {
     let (mut events, mut pages, mut from) = (Vec::new(), 0, HistoryPlace::default());
     loop {
-        let HistoryPage { events: more, next } = archives.history(uri, &run(), from, size).await.unwrap();
+        let HistoryPage { events: more, next } = archives.history(uri, "name", &run(), from, size).await.unwrap();
         events.extend(more);
         pages += 1;
         match next {
@@ -99,7 +101,7 @@ fn record(number: i64, workflow_type: &str) -> VisibilityRecord {
 async fn found(archives: &Archives, uri: &str, query: &str, size: usize) -> Vec<String> {
     let (mut runs, mut after) = (Vec::new(), None::<String>);
     loop {
-        let asked = RecordQuery { namespace_id: "ns", query, size, after: after.as_deref() };
+        let asked = RecordQuery { namespace: "name", namespace_id: "ns", query, size, after: after.as_deref() };
         let page = archives.records(uri, &asked).await.unwrap();
         assert!(page.records.len() <= size);
         runs.extend(page.records.into_iter().map(|record| record.run_id));
@@ -120,7 +122,7 @@ async fn histories_come_back_from_every_keeper() {
         (0..5).map(|batch| History { events: (1..=4).map(|id| event(batch * 4 + id, 70_000)).collect() }).collect();
     let expected: Vec<HistoryEvent> = batches.iter().flat_map(|batch| batch.events.clone()).collect();
     for uri in [files.as_str(), "s3://archive", "gs://archive/folder"] {
-        let absent = archives.history(uri, &run(), HistoryPlace::default(), 10).await.unwrap_err();
+        let absent = archives.history(uri, "name", &run(), HistoryPlace::default(), 10).await.unwrap_err();
         assert_eq!(
             (absent.kind, &*absent.text),
             (ArchiveErrorKind::Absent, "requested workflow history does not exist")
@@ -134,7 +136,7 @@ async fn histories_come_back_from_every_keeper() {
         assert!(all(&archives, uri, 5).await == (expected.clone(), 3), "{uri}");
         // Who has read the first events from the database goes on here.
         let from = HistoryPlace { event_id: 19, ..HistoryPlace::default() };
-        let page = archives.history(uri, &run(), from, 100).await.unwrap();
+        let page = archives.history(uri, "name", &run(), from, 100).await.unwrap();
         assert_eq!(page.events.iter().map(|event| event.event_id).collect::<Vec<_>>(), [19, 20]);
     }
 }
@@ -198,7 +200,7 @@ async fn what_is_wrong_with_an_archive_is_said() {
 
     archives.put_record("s3://archive", &record(1, "Order")).await.unwrap();
     objects.lock().unwrap().values_mut().for_each(|content| *content = b"{\"runId\": ".to_vec());
-    let asked = RecordQuery { namespace_id: "ns", query: "", size: 1, after: None };
+    let asked = RecordQuery { namespace: "name", namespace_id: "ns", query: "", size: 1, after: None };
     assert_eq!(archives.records("s3://archive", &asked).await.unwrap_err().kind, ArchiveErrorKind::Damaged);
 }
 

@@ -1,5 +1,6 @@
 //! Requests to cancel other workflows.
 
+use perdure_kernel::random::is_uuid;
 use perdure_proto::{
     api::{
         command::RequestCancelExternalWorkflowExecutionCommandAttributes,
@@ -72,13 +73,4 @@ impl Commands<'_, '_, '_, '_> {
         self.draft.tasks.push(NewTask::CancelExternal(records::CancelExternal { initiated_event_id }));
         Ok(())
     }
-}
-
-/// Whether a text is a UUID as run ids are written.
-pub(super) fn is_uuid(text: &str) -> bool {
-    let parts: Vec<&str> = text.split('-').collect();
-    let lengths = [8, 4, 4, 4, 12];
-    let fits =
-        |(part, length): (&&str, usize)| part.len() == length && part.bytes().all(|byte| byte.is_ascii_hexdigit());
-    parts.len() == lengths.len() && parts.iter().zip(lengths).all(fits)
 }

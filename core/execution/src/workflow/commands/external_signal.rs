@@ -1,5 +1,6 @@
 //! Signals to other workflows.
 
+use perdure_kernel::random::is_uuid;
 use perdure_proto::{
     api::{
         command::SignalExternalWorkflowExecutionCommandAttributes,
@@ -10,7 +11,7 @@ use perdure_proto::{
 };
 use prost::Message;
 
-use super::{CommandFailure, Commands, Outcome, external_cancel::is_uuid};
+use super::{CommandFailure, Commands, Outcome};
 use crate::workflow::{change::NewTask, draft::EventExtras};
 
 const CAUSE: WorkflowTaskFailedCause = WorkflowTaskFailedCause::BadSignalWorkflowExecutionAttributes;
