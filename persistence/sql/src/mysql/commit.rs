@@ -28,14 +28,6 @@ const fn put(head: &'static str, group: &'static str, tail: &'static str) -> Rep
 static LEASES: Repeated = demand("(SELECT range_id FROM shard WHERE shard = ? FOR UPDATE) <=> ?");
 static POINTERS: Repeated = demand("(SELECT run_id FROM current_run WHERE business = ?) <=> ?");
 
-/// Most writes demand this, and one join costs less than a subquery for each. It fails as those do: a subquery gives two rows.
-static VERSIONS: Repeated = Repeated {
-    head: "SELECT (SELECT 1 UNION ALL SELECT 2 FROM (",
-    group: "SELECT ? AS run, ? AS version",
-    between: " UNION ALL ",
-    tail: ") AS k LEFT JOIN execution AS t FORCE INDEX (PRIMARY) ON t.run = k.run WHERE NOT (t.version <=> k.version))",
-};
-
 static DELETE_RUNS: Repeated = by_keys!("DELETE t", "execution", "run");
 static DELETE_RUNS_ITEMS: Repeated = by_keys!("DELETE t", "item", "run");
 static DELETE_RUNS_HISTORY: Repeated = by_keys!("DELETE t", "history", "run");
@@ -44,10 +36,19 @@ static DELETE_POINTERS: Repeated = by_keys!("DELETE t", "current_run", "business
 
 /// Fails where there is one.
 static NEW_POINTERS: Repeated = put("INSERT INTO current_run (business, run_id) VALUES ", "(?,?)", "");
-static PUT_EXECUTIONS: Repeated = put(
-    "INSERT INTO execution (run, identity, version, record) VALUES ",
-    "(?,?,?,?)",
-    " ON DUPLICATE KEY UPDATE version = VALUES(version), record = VALUES(record)",
+/// Fails where there is one.
+static NEW_EXECUTIONS: Repeated =
+    put("INSERT INTO execution (run, identity, version, record) VALUES ", "(?,?,?,?)", "");
+
+/// Most writes are these, so each row is looked up once, to be checked and changed. An identity never changes: its place
+/// carries the version that is expected. A row that was changed counts twice; one that stayed as it was, or was not there,
+/// does not, and the demand behind the statement has all undone.
+static CHANGED_EXECUTIONS: Repeated = put(
+    NEW_EXECUTIONS.head,
+    NEW_EXECUTIONS.group,
+    " ON DUPLICATE KEY UPDATE record = IF(version = CAST(VALUES(identity) AS SIGNED), VALUES(record), record), \
+     version = IF(version = CAST(VALUES(identity) AS SIGNED), VALUES(version), version); \
+     SELECT IF(row_count() = 2 * ?, 1, (SELECT 1 UNION ALL SELECT 2))",
 );
 static PUT_ITEMS: Repeated = put(
     "INSERT INTO item (run, kind, name, value) VALUES ",
@@ -180,19 +181,19 @@ fn write_runs(keyed: &[Keyed<'_>], script: &mut Script) {
             }
         }
     }
-    let versions = puts.iter().filter_map(|(run, _, op)| match op {
-        ExecutionOp::Put { expected_version, .. } => Some([run.into(), (*expected_version).into()]),
-        ExecutionOp::Delete => None,
-    });
-    script.repeat(&VERSIONS, versions);
     for statement in [&DELETE_RUNS, &DELETE_RUNS_ITEMS, &DELETE_RUNS_HISTORY] {
         script.repeat(statement, gone.iter().map(|run| [run.into()]));
     }
-    let records = puts.iter().filter_map(|(run, key, op)| match op {
-        ExecutionOp::Put { version, record, .. } => Some([run.into(), (*key).into(), (*version).into(), record.into()]),
-        ExecutionOp::Delete => None,
-    });
-    script.repeat(&PUT_EXECUTIONS, records);
+    let (mut new, mut changed) = (Vec::new(), Vec::new());
+    for (run, identity, op) in &puts {
+        let ExecutionOp::Put { expected_version, version, record, .. } = op else { continue };
+        match *expected_version {
+            None => new.push([run.into(), (*identity).into(), (*version).into(), record.into()]),
+            Some(expected) => changed.push([run.into(), expected.into(), (*version).into(), record.into()]),
+        }
+    }
+    script.repeat(&NEW_EXECUTIONS, new);
+    script.repeat(&CHANGED_EXECUTIONS, changed);
     write_parts(&puts, script);
 }
 

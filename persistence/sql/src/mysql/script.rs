@@ -77,7 +77,8 @@ impl<'a, T: Into<Value<'a>>> From<Option<T>> for Value<'a> {
     }
 }
 
-/// A statement over any number of rows: `group` stands in it once for each, with `between` between them.
+/// A statement over any number of rows: `group` stands in it once for each, with `between` between them. A mark in
+/// `tail` stands for their number.
 #[derive(Debug)]
 pub(super) struct Repeated {
     pub(super) head: &'static str,
@@ -150,7 +151,7 @@ impl Script {
         let (mut text, mut in_text, mut statements) = (String::new(), 0, 0);
         for row in rows {
             if in_text == ROWS_MAX || text.len() > STATEMENT_MAX {
-                self.push(&(text + each.tail));
+                self.end(text, each, in_text);
                 (text, in_text) = (String::new(), 0);
             }
             if in_text == 0 {
@@ -161,9 +162,14 @@ impl Script {
             in_text += 1;
         }
         if in_text > 0 {
-            self.push(&(text + each.tail));
+            self.end(text, each, in_text);
         }
         statements
+    }
+
+    fn end(&mut self, mut text: String, each: &Repeated, rows: usize) {
+        self.fill(each.tail, &[i64::try_from(rows).ok().into()], &mut text);
+        self.push(&text);
     }
 
     /// What is sent at once, in order.

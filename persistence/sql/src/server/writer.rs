@@ -1,14 +1,15 @@
 //! Commits of shards on their way.
 //!
 //! While a transaction is under way, the commits that come gather, and make the next one together. With 16 shards that
-//! takes half of the processor time of several transactions side by side, and each commit waits less. A transaction that
-//! takes long is not waited for.
+//! takes half of the processor time of several transactions side by side, and each commit waits less. They do not wait for
+//! one that takes long, nor when they are enough: one connection keeps one of the database's processors busy at most, and
+//! none while it waits for the disk.
 //!
 //! A transaction is never open while this side thinks, so locks of a node that has died are soon gone. When a precondition
 //! does not hold nothing is written, and each commit goes again alone: that costs something when a shard changes hands,
 //! and nothing otherwise.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, future::pending, time::Duration};
 
 use perdure_kernel::ShardId;
 use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult, shard::ShardCommit};
@@ -27,8 +28,11 @@ const QUEUE_CAPACITY: usize = 1024;
 /// A transaction that takes longer does not hold up the next one.
 const PATIENCE: Duration = Duration::from_millis(50);
 
-/// Most transactions that may take longer at a time.
-const SLOW_MAX: usize = 3;
+/// Runs beside whose rows a transaction itself costs little.
+const RUNS_ENOUGH: usize = 128;
+
+/// Transactions at a time.
+const UNDER_WAY_MAX: usize = 4;
 
 /// What carries commits to a database.
 pub(crate) trait Transact: Clone + Send + Sync + 'static {
@@ -104,31 +108,60 @@ impl Writer {
     }
 }
 
-/// Carries commits until closed, or until nobody can hand in any.
-async fn carry<D: Transact>(database: D, mut requests: mpsc::Receiver<Request>) {
-    let mut waiting = VecDeque::new();
-    let mut slow = JoinSet::new();
-    while let Some(first) = requests.recv().await {
-        let mut next = Some(first);
-        while let Some(request) = next {
-            match request {
-                Request::Commit(job) => waiting.push_back(job),
-                Request::Close => requests.close(),
-            }
-            next = if waiting.len() < MAX_MERGED { requests.try_recv().ok() } else { None };
+/// Commits that were handed in, and are in no transaction yet.
+struct Waiting {
+    requests: mpsc::Receiver<Request>,
+    jobs: VecDeque<Job>,
+}
+
+impl Waiting {
+    /// Those of the next transaction, once there are any. `None` when no more will come.
+    async fn take(&mut self) -> Option<Vec<Job>> {
+        while self.jobs.is_empty() {
+            let request = self.requests.recv().await?;
+            self.add(request);
         }
-        while !waiting.is_empty() {
-            let mut transaction = Box::pin(write(database.clone(), merge::take(&mut waiting)));
-            if timeout(PATIENCE, transaction.as_mut()).await.is_err() {
-                slow.spawn(transaction);
-            }
-            while slow.try_join_next().is_some() {}
-            if slow.len() > SLOW_MAX {
-                slow.join_next().await;
-            }
+        while self.jobs.len() < MAX_MERGED
+            && let Ok(request) = self.requests.try_recv()
+        {
+            self.add(request);
+        }
+        Some(merge::take(&mut self.jobs))
+    }
+
+    /// Ends when they gain nothing by waiting for more.
+    async fn until_enough(&mut self) {
+        while self.jobs.iter().map(|job| job.commit.executions.len().max(1)).sum::<usize>() < RUNS_ENOUGH {
+            let Some(request) = self.requests.recv().await else { return pending().await };
+            self.add(request);
         }
     }
-    while slow.join_next().await.is_some() {}
+
+    fn add(&mut self, request: Request) {
+        match request {
+            Request::Commit(job) => self.jobs.push_back(job),
+            Request::Close => self.requests.close(),
+        }
+    }
+}
+
+/// Carries commits until closed, or until nobody can hand in any.
+async fn carry<D: Transact>(database: D, requests: mpsc::Receiver<Request>) {
+    let mut waiting = Waiting { requests, jobs: VecDeque::new() };
+    let mut overtaken = JoinSet::new();
+    while let Some(jobs) = waiting.take().await {
+        let mut transaction = Box::pin(write(database.clone(), jobs));
+        tokio::select! {
+            biased;
+            () = &mut transaction => {}
+            _ = timeout(PATIENCE, waiting.until_enough()) => drop(overtaken.spawn(transaction)),
+        }
+        while overtaken.try_join_next().is_some() {}
+        if overtaken.len() >= UNDER_WAY_MAX {
+            overtaken.join_next().await;
+        }
+    }
+    while overtaken.join_next().await.is_some() {}
 }
 
 async fn write<D: Transact>(database: D, jobs: Vec<Job>) {
@@ -172,5 +205,59 @@ async fn transact<D: Transact>(database: &D, commits: &[&ShardCommit]) -> StoreR
             Err(conflict)
         }
         (Err(conflict), _) => Err(conflict),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::sync::Arc;
+
+    use perdure_kernel::ExecutionKey;
+    use perdure_persistence::shard::{ExecutionOp, ExecutionWrite};
+    use tokio::time::Instant;
+
+    use super::*;
+
+    /// Tells the shards of each transaction, and ends none.
+    #[derive(Clone)]
+    struct Hanging(mpsc::Sender<Vec<u32>>);
+
+    impl Transact for Hanging {
+        type Transaction = Vec<u32>;
+
+        fn transaction(commits: &[&ShardCommit]) -> StoreResult<Vec<u32>> {
+            Ok(commits.iter().map(|commit| commit.shard.0).collect())
+        }
+
+        async fn carry_out(&self, shards: Vec<u32>) -> StoreResult<()> {
+            self.0.send(shards).await.unwrap();
+            pending().await
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn commits_wait_for_a_transaction_unless_they_are_enough() {
+        let (sender, mut begun) = mpsc::channel(1);
+        let writer = Arc::new(Writer::start(Hanging(sender)));
+        let key = ExecutionKey::workflow(&"namespace".into(), "id", "run");
+        let write = ExecutionWrite { key, op: ExecutionOp::Delete, current: None };
+        let mut next = async |shards: &[u32], runs: usize| {
+            let since = Instant::now();
+            for shard in shards {
+                let commit =
+                    ShardCommit { executions: vec![write.clone(); runs], ..ShardCommit::new(ShardId(*shard), 1) };
+                let writer = Arc::clone(&writer);
+                tokio::spawn(async move { writer.commit(commit).await });
+            }
+            assert_eq!(timeout(PATIENCE * 100, begun.recv()).await.ok()??, shards);
+            Some(since.elapsed())
+        };
+        assert_eq!(next(&[1], 1).await, Some(Duration::ZERO));
+        assert_eq!(next(&[2, 3], RUNS_ENOUGH / 2).await, Some(Duration::ZERO));
+        assert_eq!(next(&[4], RUNS_ENOUGH - 1).await, Some(PATIENCE));
+        assert_eq!(next(&[5], RUNS_ENOUGH).await, Some(Duration::ZERO));
+        assert_eq!(next(&[6], RUNS_ENOUGH).await, None, "no more may be under way");
     }
 }
