@@ -138,9 +138,9 @@ CREATE TABLE IF NOT EXISTS visibility (
     execution_duration     BIGINT,
     state_transition_count BIGINT,
     closed_number          BIGINT,
-    -- In the order of lists, since a scan backwards reads the row of each entry that it passes: with the status here, a list
-    -- of closed runs passes those that are open by their entries. MySQL 5.7 takes no notice of DESC.
-    KEY visibility_by_time (scope, list_time DESC, start_time DESC, run_order DESC, status),
+    -- In the order of lists, since a scan backwards reads the row of each entry that it passes: with the status and the
+    -- number of the close here, a list passes over runs by their entries. MySQL 5.7 takes no notice of DESC.
+    KEY visibility_by_time (scope, list_time DESC, start_time DESC, run_order DESC, status, closed_number),
     KEY visibility_by_type (scope, type_name, list_time DESC, start_time DESC, run_order DESC, status),
     KEY visibility_by_outcome (scope, status, list_time DESC, start_time DESC, run_order DESC),
     KEY visibility_by_workflow (scope, workflow_id),

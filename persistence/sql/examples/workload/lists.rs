@@ -2,15 +2,10 @@
 
 #![allow(clippy::unwrap_used, unreachable_pub)]
 
-use std::{
-    collections::BTreeMap,
-    error::Error,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, error::Error, sync::Arc, time::Instant};
 
 use perdure_kernel::{ClosedRecord, ExecutionKey, NamespaceId, Random, Timestamp, VisibilityRecord, random::SplitMix};
-use perdure_persistence::VisibilityStore;
+use perdure_persistence::{StoreResult, VisibilityStore};
 use perdure_proto::api::{
     common::{Payload, SearchAttributes},
     enums::{IndexedValueType, WorkflowExecutionStatus},
@@ -20,7 +15,9 @@ use perdure_visibility::{Names, Query};
 const PAGE: usize = 20;
 /// Pages turned before the page further on is timed.
 const PAGES_BEFORE: usize = 10;
-const ROUNDS: usize = 30;
+/// Enough that the p99 is not simply the slowest.
+const PAGES_TIMED: usize = 200;
+const COUNTS_TIMED: usize = 30;
 const NAMESPACE: &str = "2f1d4d1c-6a0e-4d4f-9a52-0f3f3c1f9a11";
 const BEGINNING: i64 = 1_700_000_000_000_000_000;
 const SECOND: i64 = 1_000_000_000;
@@ -130,11 +127,17 @@ fn rfc3339(n: i64) -> String {
     Timestamp::from_nanos(BEGINNING + n * SECOND / 10).to_proto().to_string()
 }
 
-/// Median and the worst but one in a hundred, in milliseconds.
-fn figures(mut times: Vec<Duration>) -> String {
+/// Median and p99 of a call, in milliseconds.
+async fn timed<T>(rounds: usize, call: impl AsyncFn() -> StoreResult<T>) -> StoreResult<String> {
+    let mut times = Vec::with_capacity(rounds);
+    for _ in 0..rounds {
+        let began = Instant::now();
+        call().await?;
+        times.push(began.elapsed());
+    }
     times.sort_unstable();
-    let at = |part: f64| times[((times.len() - 1) as f64 * part).round() as usize].as_secs_f64() * 1e3;
-    format!("{:.1} / {:.1}", at(0.5), at(0.99))
+    let at = |percent: usize| times[(rounds * percent).div_ceil(100) - 1].as_secs_f64() * 1e3;
+    Ok(format!("{:.1} / {:.1}", at(50), at(99)))
 }
 
 async fn ask(store: &dyn VisibilityStore, text: &str) -> Result<String, Failure> {
@@ -154,28 +157,15 @@ async fn ask(store: &dyn VisibilityStore, text: &str) -> Result<String, Failure>
     .into();
     let query = Query::parse(text, &Names { custom: &custom, archetype: None })?;
     let namespace = NamespaceId::from(NAMESPACE);
-    let (mut first, mut further, mut counts, mut count) = (Vec::new(), Vec::new(), Vec::new(), 0);
-    for round in 0..=ROUNDS {
-        let began = Instant::now();
-        let mut page = store.list_visibility(&namespace, &query, None, PAGE).await?;
-        let first_took = began.elapsed();
-        let mut further_took = first_took;
-        for _ in 0..PAGES_BEFORE {
-            let Some(next) = page.next else { break };
-            let began = Instant::now();
-            page = store.list_visibility(&namespace, &query, Some(&next), PAGE).await?;
-            further_took = began.elapsed();
-        }
-        let began = Instant::now();
-        count = store.count_visibility(&namespace, &query).await?;
-        // The first round warms the caches.
-        if round > 0 {
-            first.push(first_took);
-            further.push(further_took);
-            counts.push(began.elapsed());
-        }
+    // This warms the caches too.
+    let (found, mut after) = (store.count_visibility(&namespace, &query).await?, None);
+    for _ in 0..PAGES_BEFORE {
+        after = store.list_visibility(&namespace, &query, after.as_ref(), PAGE).await?.next.or(after);
     }
-    Ok(format!("| `{text}` | {count} | {} | {} | {} |", figures(first), figures(further), figures(counts)))
+    let first = timed(PAGES_TIMED, || store.list_visibility(&namespace, &query, None, PAGE)).await?;
+    let further = timed(PAGES_TIMED, || store.list_visibility(&namespace, &query, after.as_ref(), PAGE)).await?;
+    let count = timed(COUNTS_TIMED, || store.count_visibility(&namespace, &query)).await?;
+    Ok(format!("| `{text}` | {found} | {first} | {further} | {count} |"))
 }
 
 /// How many executions there are.

@@ -292,5 +292,6 @@ fn behind(dialect: Dialect, part: Part<'_>, key: &SortKey, sql: &mut Sql) {
             sql.push(" AND v.start_time <= ").int(start_time).push(" AND NOT (v.start_time = ").int(start_time);
         }
     }
-    sql.push(" AND v.run_id <= ").text(run_id).push(")");
+    dialect.up_to_run(run_id, sql);
+    sql.push(")");
 }

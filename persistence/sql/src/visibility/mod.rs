@@ -144,6 +144,14 @@ impl Dialect {
         }
     }
 
+    /// ` AND ..` a run whose id is no greater, by what the indexes of lists hold.
+    fn up_to_run(self, run_id: &str, sql: &mut Sql) {
+        match self {
+            Self::Sqlite | Self::Postgres => sql.push(" AND v.run_id <= ").text(run_id),
+            Self::Mysql => sql.push(" AND v.run_order >= ").blob(&value::run_order(run_id)),
+        };
+    }
+
     /// Whether closes are numbered in the order in which they are seen.
     fn numbers_in_order(self) -> bool {
         match self {

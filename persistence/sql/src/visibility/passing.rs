@@ -142,9 +142,16 @@ impl Passing {
     /// ` FROM .. WHERE .. ORDER BY .. LIMIT ..`.
     pub(super) fn sorted(self, order: &str, limit: usize) -> Sql {
         let mut sql = Sql::default();
+        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
         match self.dialect {
-            Dialect::Sqlite | Dialect::Mysql => {
+            Dialect::Sqlite => {
                 sql.append(self.unsorted());
+            }
+            // A deferred join: it would read the whole row of each entry before it asks whether that passes.
+            Dialect::Mysql => {
+                sql.push(" FROM (SELECT v.run").append(self.unsorted());
+                sql.push(" ORDER BY ").push(order).push(" LIMIT ").int(limit);
+                sql.push(") AS page STRAIGHT_JOIN visibility AS v FORCE INDEX (PRIMARY) ON v.run = page.run");
             }
             Dialect::Postgres => {
                 sql.push(" FROM (SELECT v.* FROM ").append(self.from).push(" WHERE ").append(self.served);
@@ -154,7 +161,7 @@ impl Passing {
                 sql.push(" OFFSET 0) AS v WHERE true").append(self.others);
             }
         }
-        sql.push(" ORDER BY ").push(order).push(" LIMIT ").int(i64::try_from(limit).unwrap_or(i64::MAX));
+        sql.push(" ORDER BY ").push(order).push(" LIMIT ").int(limit);
         sql
     }
 }

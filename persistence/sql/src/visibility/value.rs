@@ -11,6 +11,9 @@ const TEXT_MAX: usize = 1_900;
 /// Bytes of a scope, or of the name of an attribute.
 const NAME_MAX: usize = 300;
 
+/// Bytes of a run id by which runs of one instant are sorted, with the byte that ends them.
+const ORDER_MAX: usize = 200;
+
 /// In hexadecimal: what is shown stays a text.
 const DIGEST_LEN: usize = 32;
 
@@ -52,6 +55,12 @@ pub(crate) fn attribute(value: &Scalar) -> Vec<u8> {
     }
 }
 
+/// Bytes that sort the other way round than run ids do.
+pub(crate) fn run_order(run_id: &str) -> Vec<u8> {
+    // What another id begins with comes last: the end is greater than any letter.
+    run_id.bytes().take(ORDER_MAX - 1).map(|byte| !byte).chain([u8::MAX]).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -67,6 +76,12 @@ mod tests {
             assert!(bytes.windows(2).all(|pair| pair[0] < pair[1]), "{values:?}: {bytes:?}");
         }
         assert_eq!(attribute(&Scalar::Double(-0.0)), attribute(&Scalar::Double(0.0)));
+    }
+
+    #[test]
+    fn run_ids_sort_the_other_way_round() {
+        let ids = ["", "a", "ab", "b", "b0", "日本"];
+        assert!(ids.windows(2).all(|pair| run_order(pair[0]) > run_order(pair[1])));
     }
 
     #[test]

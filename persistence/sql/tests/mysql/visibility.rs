@@ -1,6 +1,16 @@
 //! Lists in MySQL, beyond what every store does.
 
-use crate::{server::Server, servers::lists};
+use std::sync::Arc;
+
+use perdure_kernel::VisibilityRecord;
+use perdure_persistence::{ShardStore, VisibilityStore};
+use perdure_proto::api::common::{Memo, Payload};
+
+use crate::{
+    Store,
+    server::Server,
+    servers::{SHARD, lists},
+};
 
 #[tokio::test]
 async fn closes_under_way_stay_where_the_first_page_had_them() {
@@ -26,4 +36,35 @@ async fn a_listing_follows_a_bounded_number_of_closes() {
         )
     };
     lists::a_listing_follows_a_bounded_number_of_closes(Server::newest(), close).await;
+}
+
+/// MariaDB counts no reads unless it is told to, so only MySQL can fail this.
+#[tokio::test]
+async fn a_first_page_looks_at_the_closes_once_however_long_it_is() {
+    const READS: &str = "SELECT CAST(coalesce(sum(count_fetch), 0) AS SIGNED) \
+         FROM performance_schema.table_io_waits_summary_by_table WHERE object_schema = database() AND object_name = 'closing'";
+    const RUNS: u32 = 30;
+    let options = Server::newest().new_schema().await;
+    let store = Store::open(options.clone()).await.unwrap();
+    let range_id = store.acquire_shard(SHARD, "me").await.unwrap().range_id;
+    for n in 0..RUNS {
+        store.commit(lists::showing(range_id, n, None, lists::shown(n, Some(100)))).await.unwrap();
+    }
+    let page = store.list_visibility(&lists::namespace(), &lists::query(""), None, 100).await.unwrap();
+    assert_eq!(page.records.len(), RUNS as usize);
+    let reads: i64 = sqlx::query_scalar(READS).fetch_one(&mut Server::newest().raw(&options).await).await.unwrap();
+    assert!(reads < i64::from(5 * RUNS), "{reads}");
+}
+
+#[tokio::test]
+async fn rows_that_are_larger_than_the_room_for_sorting_are_listed() {
+    let store = Store::open(Server::newest().new_schema().await).await.unwrap();
+    let range_id = store.acquire_shard(SHARD, "me").await.unwrap().range_id;
+    let note = Payload { data: vec![7; 1 << 20].into(), ..Payload::default() };
+    let memo = Arc::new(Memo { fields: [("note".to_owned(), note)].into() });
+    for n in 0..3 {
+        let record = VisibilityRecord { memo: Arc::clone(&memo), ..lists::shown(n, None) };
+        store.commit(lists::showing(range_id, n, None, record)).await.unwrap();
+    }
+    assert_eq!(lists::rest(&store, None).await, ["order-2", "order-1", "order-0"]);
 }

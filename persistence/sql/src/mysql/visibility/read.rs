@@ -28,12 +28,15 @@ impl Database for Pool {
 
     /// The numbers of transactions that the statement sees, as `last:step:before-after,before-after`: the last one, the
     /// distance from one to the next, and those next to each gap; before the first one is none.
-    const CLOSES: &'static str = "(SELECT concat(coalesce(max(c.number), 0), ':', @@auto_increment_increment, ':', \
+    ///
+    /// As a table it is worked out once; as a subquery that names a variable, for each row of a page.
+    const CLOSES: &'static str = "(SELECT seen.closes FROM \
+         (SELECT concat(coalesce(max(c.number), 0), ':', @@auto_increment_increment, ':', \
          coalesce(IF(count(*) * CAST(@@auto_increment_increment AS SIGNED) >= least(max(c.number), 5040), '', \
          (SELECT group_concat(coalesce((SELECT max(b.number) FROM closing AS b WHERE b.number < a.number), ''), '-', \
          a.number) FROM closing AS a \
          LEFT JOIN closing AS n ON n.number = a.number - CAST(@@auto_increment_increment AS SIGNED) \
-         WHERE n.number IS NULL)), '')) FROM closing AS c)";
+         WHERE n.number IS NULL)), '')) AS closes FROM closing AS c) AS seen)";
 
     async fn read(&self, operation: Operation, sql: Sql) -> StoreResult<Vec<MySqlRow>> {
         let values: Vec<Value<'_>> = sql.values.into_iter().map(bound).collect();

@@ -17,9 +17,6 @@ use crate::{
 /// in steps; this can be divided by any step up to ten, so that the number which goes is one that was given.
 pub(super) const CLOSINGS_KEPT: i64 = 5_040;
 
-/// Bytes of a run id by which runs of one instant are sorted, with the byte that ends them.
-const ORDER_MAX: usize = 200;
-
 /// Takes the number of this transaction, and takes away the one that it follows at the fixed distance.
 const CLOSE: [&str; 3] = [
     "INSERT INTO closing () VALUES ()",
@@ -101,7 +98,7 @@ fn row<'a>(run: &'a [u8], record: &VisibilityRecord) -> [Value<'a>; 23] {
     let mut texts = texts(record).into_iter().map(|(_, value)| Value::from(value));
     let mut numbers = numbers(record).into_iter().map(|(_, value)| Value::from(value));
     let closed = i64::from(record.closed.is_some());
-    let mut first = [Value::from(run), order(&record.key.run_id).into(), closed.into()].into_iter();
+    let mut first = [Value::from(run), value::run_order(&record.key.run_id).into(), closed.into()].into_iter();
     std::array::from_fn(|_| first.next().or_else(|| texts.next()).or_else(|| numbers.next()).unwrap_or(Value::Null))
 }
 
@@ -109,12 +106,6 @@ fn attribute<'a>(run: &'a [u8], record: &VisibilityRecord, row: &AttributeRow) -
     let scope = value::name(&scope_of(record));
     let field = value::name(row.field.as_bytes());
     [run.into(), field.into(), row.position.into(), scope.into(), row.value.as_ref().map(value::attribute).into()]
-}
-
-/// Bytes that sort the other way round than run ids do.
-fn order(run_id: &str) -> Vec<u8> {
-    // What another id begins with comes last: the end is greater than any letter.
-    run_id.bytes().take(ORDER_MAX - 1).map(|byte| !byte).chain([u8::MAX]).collect()
 }
 
 #[cfg(test)]
@@ -145,11 +136,5 @@ mod tests {
         let names: Vec<&str> = ["run", "run_order", "closed_number"].into_iter().chain(names).collect();
         assert!(PUT.head.contains(&format!("({})", names.join(", "))), "{names:?}");
         assert_eq!(PUT.group.matches('?').count(), names.len());
-    }
-
-    #[test]
-    fn run_ids_sort_the_other_way_round() {
-        let ids = ["", "a", "ab", "b", "b0", "日本"];
-        assert!(ids.windows(2).all(|pair| order(pair[0]) > order(pair[1])));
     }
 }
