@@ -106,7 +106,7 @@ pub struct TakeConfig {
 pub struct TakeQueueOver {
     /// The partition.
     pub queue: QueueName,
-    /// The lease under which the tasks were stored.
+    /// The lease under which the tasks were stored; 0 where that is not known, and the store is to be asked.
     pub range_id: i64,
 }
 

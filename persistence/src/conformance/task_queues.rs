@@ -122,7 +122,10 @@ pub async fn the_ack_removes_tasks_up_to_it(store: SharedStore) {
         store.ack_tasks(&key, 1, vec![position(2, 0, ack_id)]).await.unwrap();
         assert_eq!(ids(&store, &key, 0, ALL).await, rest, "ack {ack_id}");
     }
+    // That of nothing is how an owner asks for its lease.
     store.ack_tasks(&key, 1, Vec::new()).await.unwrap();
+    store.acquire_queue(&key).await.unwrap();
+    assert_eq!(store.ack_tasks(&key, 1, Vec::new()).await.unwrap_err().kind, StoreErrorKind::LeaseLost);
 }
 
 /// It is opaque and replaced whole.

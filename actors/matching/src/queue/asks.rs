@@ -8,8 +8,8 @@ use perdure_proto::{
     records::QueuedTask,
 };
 use perdure_rpc::{
-    Ask, Caller, QueueKind,
-    matching::{AnswerQuery, DescribeQueue, DirectQuery, Poll},
+    Ask, Caller,
+    matching::{AnswerQuery, DirectQuery, Poll},
 };
 use perdure_runtime::{Ctx, Reply};
 use perdure_task_queue::{AskId, Input, PollId, PollerNote, QueryId};
@@ -115,9 +115,9 @@ impl TaskQueue {
             self.share_rate();
         }
         self.polls.insert(poll, Waiting { ask, since: now });
+        self.call_roll(ctx);
         self.feed(Input::PollArrived { poll, deadline }, ctx);
         self.watch_poll(poll, ctx);
-        self.load_children();
     }
 
     /// Has the machine told when the client of a waiting poll leaves, or would rather be answered now.
@@ -140,30 +140,6 @@ impl TaskQueue {
             // Its client may still be there, and only in a hurry.
             waiting.ask.answer_empty();
             self.feed(Input::PollGone { poll }, ctx);
-        }
-    }
-
-    /// Nodes have come or gone, and children with them. One whose owner died is in nobody's memory now.
-    pub(super) fn cluster_changed(&mut self) {
-        self.children_loaded = false;
-        if self.machine.waiting_polls() > 0 {
-            self.load_children();
-        }
-    }
-
-    /// The root's first poll brings the children to memory: what an earlier owner left in their backlogs
-    /// would otherwise wait for a poll that happens to go there.
-    fn load_children(&mut self) {
-        if self.children_loaded || self.name.partition != 0 || self.name.kind == QueueKind::Sticky {
-            return;
-        }
-        self.children_loaded = true;
-        let Some(caller) = &self.caller else { return };
-        for partition in 1..self.partitions.all() {
-            let queue = self.name.with_partition(partition);
-            let request = DescribeQueue { queue: queue.clone(), request: ws::DescribeTaskQueueRequest::default() };
-            let ask = Ask::with_callback(caller.clone(), request, |_| {});
-            self.shared.matching.send_to_partition(&queue, ask.into());
         }
     }
 

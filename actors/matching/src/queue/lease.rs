@@ -6,12 +6,22 @@
 //!
 //! A partition that nobody asks anything is not in memory, and its backlog reaches no worker: whoever leaves one with tasks
 //! has its next owner load it.
+//!
+//! Such word is lost with a node that dies or is cut off. So the root of a queue that is polled calls the roll, now and then and
+//! whenever the cluster changes: each partition comes to memory, or asks the store whether its lease is still the last one.
 
+use std::sync::Arc;
+
+use perdure_kernel::Timestamp;
+use perdure_persistence::{StoreErrorKind, StoreResult};
 use perdure_rpc::{Ask, matching::TakeQueueOver};
 use perdure_runtime::Ctx;
 use perdure_task_queue::Input;
 
-use super::TaskQueue;
+use super::{Msg, TaskQueue};
+
+/// The range id of a roll call, which knows of no lease.
+const NO_LEASE: i64 = 0;
 
 impl TaskQueue {
     /// Tells whoever has the queue from now on what is left there.
@@ -41,14 +51,54 @@ impl TaskQueue {
     pub(super) fn found_lease(&mut self, range_id: i64, ctx: &mut Ctx<Self>) {
         self.limits.last_range_id = self.limits.last_range_id.max(range_id);
         self.check_lease(ctx);
+        if range_id == NO_LEASE {
+            self.verify_lease(ctx);
+        }
         // One that was not in memory takes its lease now, and reads its backlog.
         self.feed(Input::Tick, ctx);
+    }
+
+    /// Nodes have come or gone, and partitions with them.
+    pub(super) fn cluster_changed(&mut self, ctx: &mut Ctx<Self>) {
+        self.roll_call_at = self.roll_call_at.map(|_| Timestamp::EPOCH);
+        if self.machine.waiting_polls() > 0 {
+            self.call_roll(ctx);
+        }
+    }
+
+    /// Calls the roll, if that is due. Polls bring it about, not a timer: without them nobody misses a task, and the queues of
+    /// a namespace that was deleted must not come back.
+    pub(super) fn call_roll(&mut self, ctx: &mut Ctx<Self>) {
+        let Some(due) = self.roll_call_at.as_mut().filter(|due| **due <= ctx.now()) else { return };
+        *due = ctx.now() + self.settings.lease_check_interval;
+        self.verify_lease(ctx);
+        let Some(caller) = &self.caller else { return };
+        for partition in 1..self.partitions.all() {
+            let queue = self.name.with_partition(partition);
+            let call = TakeQueueOver { queue: queue.clone(), range_id: NO_LEASE };
+            self.shared.matching.send_to_partition(&queue, Ask::with_callback(caller.clone(), call, |_| {}).into());
+        }
+    }
+
+    /// Deletes nothing, under the lease: unlike a read, that is never answered from the past.
+    fn verify_lease(&self, ctx: &mut Ctx<Self>) {
+        let Some(range_id) = self.limits.range_id.filter(|_| !self.stopping) else { return };
+        let (store, key) = (Arc::clone(&self.shared.store), self.key.clone());
+        let fenced = async move { store.ack_tasks(&key, range_id, Vec::new()).await };
+        ctx.spawn_io(fenced, move |result| Msg::LeaseVerified(range_id, result));
+    }
+
+    /// A store that does not say is asked again at the next roll call.
+    pub(super) fn lease_verified(&mut self, range_id: i64, result: &StoreResult<()>, ctx: &mut Ctx<Self>) {
+        if result.as_ref().is_err_and(|error| error.kind == StoreErrorKind::LeaseLost) {
+            self.found_lease(range_id + 1, ctx);
+        }
     }
 
     /// Ends a queue whose lease is not the last one that is known.
     pub(super) fn check_lease(&self, ctx: &Ctx<Self>) {
         if self.is_behind() {
-            tracing::info!(queue = %self.name, "the task queue begins anew: another node has stored tasks");
+            tracing::info!(queue = %self.name, "the task queue begins anew: another node has had it");
             ctx.myself().drain();
         }
     }

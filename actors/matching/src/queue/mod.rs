@@ -66,6 +66,8 @@ pub(crate) enum Msg {
     ActivityTaskStarted(StartId, ServiceResult<Box<ws::PollActivityTaskQueueResponse>>),
     QueryTaskStarted(StartId, ServiceResult<Box<ws::PollWorkflowTaskQueueResponse>>),
     Leased(ServiceResult<Taken>),
+    /// What the store says of the lease with this range id.
+    LeaseVerified(i64, StoreResult<()>),
     /// What became of a task that a worker was given.
     Delivered(StartId, String, Fate),
     QueryUndelivered(QueryId),
@@ -119,8 +121,8 @@ pub(crate) struct TaskQueue {
     limits: Limits,
     metrics: Option<QueueMetrics>,
     shut_down: ShutDown,
-    /// Children were loaded, so that their backlogs reach the pollers here.
-    children_loaded: bool,
+    /// When the next roll call is due; only a root has any.
+    roll_call_at: Option<Timestamp>,
     /// The actor ends when nothing is under way any more.
     stopping: bool,
 }
@@ -162,7 +164,7 @@ impl TaskQueue {
             limits: Limits::default(),
             metrics: None,
             shut_down: ShutDown::default(),
-            children_loaded: false,
+            roll_call_at: (role == Role::Root).then_some(Timestamp::EPOCH),
             stopping: false,
         }
     }
@@ -303,7 +305,7 @@ impl Actor for TaskQueue {
     fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
         match msg {
             Msg::Call(call) => self.call(call, ctx),
-            Msg::ClusterChanged => self.cluster_changed(),
+            Msg::ClusterChanged => self.cluster_changed(ctx),
             Msg::PollGone(poll) => self.poll_gone(poll, ctx),
             Msg::WorkflowTaskStarted(start, answer) => self.task_started::<WorkflowPoll>(start, answer, ctx),
             Msg::ActivityTaskStarted(start, answer) => self.task_started::<ActivityPoll>(start, answer, ctx),
@@ -311,6 +313,7 @@ impl Actor for TaskQueue {
             Msg::Delivered(start, request_id, fate) => self.delivered(start, request_id, fate, ctx),
             Msg::QueryUndelivered(query) => self.take_query_back(query, ctx),
             Msg::Leased(result) => self.leased(result, ctx),
+            Msg::LeaseVerified(range_id, result) => self.lease_verified(range_id, &result, ctx),
             Msg::Surveyed(result) => self.surveyed(result, ctx),
             Msg::ConfigStored(result) => self.config_stored(&result, ctx),
             Msg::Appended(result) => self.appended(result, ctx),

@@ -107,6 +107,7 @@ impl TaskQueue {
     pub(super) fn leased(&mut self, result: ServiceResult<Taken>, ctx: &mut Ctx<Self>) {
         match result {
             Ok(Taken { range_id, settings }) => {
+                tracing::debug!(queue = %self.name, of = ?self.name.task_type, range_id, "the task queue has a lease");
                 self.limits.range_id = Some(range_id);
                 self.adopt(settings);
                 self.feed(Input::LeaseAcquired { range_id }, ctx);
@@ -125,6 +126,7 @@ impl TaskQueue {
     }
 
     pub(super) fn append(&self, range_id: i64, tasks: Vec<StoredTask>, ctx: &mut Ctx<Self>) {
+        tracing::debug!(queue = %self.name, of = ?self.name.task_type, range_id, tasks = tasks.len(), "tasks are stored");
         let rows = tasks
             .into_iter()
             .map(|StoredTask { place, key, task }| BacklogTask {

@@ -254,3 +254,25 @@ async fn the_backlog_of_a_node_that_died_reaches_the_next_poll() {
     })
     .await;
 }
+
+/// A node that is cut off takes a partition, stores a task, and dies. Its owner sees the same cluster all the while.
+#[tokio::test(start_paused = true)]
+async fn what_another_node_has_stored_without_a_word_reaches_a_worker() {
+    local(async {
+        for partition in [0, 1] {
+            let (network, mut queue) = (Network::default(), Quiet::new("orders"));
+            queue.child = queue.root.with_partition(partition);
+            let store: Arc<dyn TaskQueueStore> = Arc::new(MemoryStore::new());
+            let (first, _first_sees) = start(&network, "first", &store);
+            let (second, second_sees) = start(&network, "second", &store);
+            assert_eq!(queue.poll(&first).await.task_token, "");
+            second_sees.send(all_with("second", "second"));
+            queue.add(&second).await;
+            second.system.shutdown(Duration::from_secs(5)).await;
+            let worker = async { while queue.poll(&first).await.task_token != "run" {} };
+            let found = tokio::time::timeout(Duration::from_secs(70), worker).await;
+            assert!(found.is_ok(), "the task of partition {partition} stands still");
+        }
+    })
+    .await;
+}

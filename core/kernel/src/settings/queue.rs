@@ -46,6 +46,8 @@ settings! {
         delete_batch: u32 = 100, "matching.maxTaskDeleteBatchSize" (TaskQueue, Positive);
         /// Longest time that a finished task stays in the backlog.
         delete_interval: Duration = SECOND * 15, "matching.taskDeleteInterval" (TaskQueue, Any);
+        /// How often the partitions of a queue that is polled ask the store whether another node has had them.
+        lease_check_interval: Duration = SECOND * 60, "matching.updateAckInterval" (TaskQueue, Positive);
         /// Polls of a partition that may wait at its parent.
         forwarded_polls_max: usize = 1, "matching.forwarderMaxOutstandingPolls" (TaskQueue, Any);
         /// Tasks and queries of a partition that may wait at its parent.
