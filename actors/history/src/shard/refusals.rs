@@ -91,15 +91,16 @@ impl Shard {
 /// Whether somebody who knows more of an execution might not refuse.
 fn rests_on_state(kind: &ErrorKind) -> bool {
     match kind {
-        ErrorKind::NotFound
+        // What is invalid whatever the state is does not get past the frontend.
+        ErrorKind::InvalidArgument
+        | ErrorKind::NotFound
         | ErrorKind::StaleTask
         | ErrorKind::WorkflowExecutionAlreadyStarted { .. }
         | ErrorKind::ActivityExecutionAlreadyStarted { .. }
         | ErrorKind::FailedPrecondition
         | ErrorKind::WorkflowNotReady
         | ErrorKind::MultiOperation { .. } => true,
-        ErrorKind::InvalidArgument
-        | ErrorKind::NamespaceNotFound { .. }
+        ErrorKind::NamespaceNotFound { .. }
         | ErrorKind::NamespaceAlreadyExists
         | ErrorKind::NamespaceInvalidState { .. }
         | ErrorKind::QueryFailed { .. }

@@ -188,6 +188,27 @@ fn who_has_lost_a_shard_refuses_nothing_for_good() {
     });
 }
 
+#[test]
+fn who_has_lost_a_shard_calls_no_event_invalid_that_came_since() {
+    run(async {
+        let mut cluster = Cluster::new(1);
+        cluster.start("a:1", &["a:1"]).await;
+        cluster.node("a:1").ask("order", start("order")).await.unwrap();
+        cluster.start("b:1", &["b:1"]).await;
+        let task = cluster.world.workflow_task(cluster.node("b:1")).await;
+        cluster.node("b:1").decide(&task, Vec::new()).await.unwrap();
+        let reset = ws::ResetWorkflowExecutionRequest {
+            workflow_execution: execution("order", ""),
+            workflow_task_finish_event_id: 4,
+            request_id: "reset".into(),
+            ..Default::default()
+        };
+        let refused = cluster.node("a:1").ask("order", Box::new(reset.clone())).await.unwrap_err();
+        assert_eq!(refused.kind.retry(), Retry::Yes, "{refused:?}");
+        cluster.node("a:1").ask("order", Box::new(reset)).await.unwrap();
+    });
+}
+
 /// Those who wait for something wait on at the new owner.
 #[test]
 fn what_waits_in_a_shard_goes_with_it() {
