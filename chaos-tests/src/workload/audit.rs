@@ -356,6 +356,7 @@ async fn judge_activity(workload: &Workload, activity_id: &str, activity: &Stand
     };
     let call = |mut rpc: Rpc, request| async move { rpc.describe_activity_execution(request).await };
     let found = match workload.repeat((0, PATIENCE, SHORT_CALL), &request, call).await.result {
+        Ok(found) if activity.is_begun_anew_as(&found.run_id) => return,
         Ok(found) if activity.deleted => {
             return workload.broken(Invariant::DeletedIsGone, activity_id, format!("run {} is there", found.run_id));
         }

@@ -50,16 +50,16 @@ pub(super) async fn session(workload: Workload) {
     for number in 0..WORKFLOWS {
         operator.begin_workflow(number).await;
     }
-    if operator.workload.0.load.lists_lag {
-        operator.until_workflows_are_listed().await;
-    }
+    // A batch is about what lists show.
+    operator.workload.is_listed(&operator.queue, || operator.unlisted_workflows()).await;
     let signal = BatchOperationSignal { signal: "chaos".to_owned(), ..Default::default() };
     operator.run("signal", Operation::SignalOperation(signal)).await;
     operator.run("terminate", Operation::TerminationOperation(BatchOperationTermination::default())).await;
     for number in 0..WORKFLOWS {
         operator.has_ended(number).await;
     }
-    operator.are_listed().await;
+    let id = operator.job_id("signal");
+    operator.workload.is_listed(&id, || operator.unlisted_batch(&id)).await;
     operator.stop("terminate").await;
 }
 
@@ -98,18 +98,11 @@ impl Operator {
         format!("TaskQueue = '{}'", self.queue)
     }
 
-    /// A batch is about what lists show. Should they never show all, it tells.
-    async fn until_workflows_are_listed(&self) {
+    async fn unlisted_workflows(&self) -> Option<String> {
         let request = CountWorkflowExecutionsRequest { namespace: self.namespace(), query: self.query() };
-        let give_up = Instant::now() + DOES_WITHIN;
-        while Instant::now() < give_up {
-            let answer = self.workload.repeat(self.patiently(), &request, rpc!(count_workflow_executions)).await;
-            let counted = self.workload.answered(&self.queue, "count", answer, &[]);
-            if counted.is_none_or(|counted| counted.count >= WORKFLOWS) {
-                return;
-            }
-            sleep(LOOKS_EVERY).await;
-        }
+        let answer = self.workload.repeat(self.patiently(), &request, rpc!(count_workflow_executions)).await;
+        let count = self.workload.answered(&self.queue, "count", answer, &[])?.count;
+        (count < WORKFLOWS).then(|| format!("{count} of {WORKFLOWS} workflows are counted"))
     }
 
     /// Does something to all of them, and waits for the end.
@@ -165,15 +158,12 @@ impl Operator {
         }
     }
 
-    async fn are_listed(&self) {
-        let id = self.job_id("signal");
+    async fn unlisted_batch(&self, id: &str) -> Option<String> {
         let request = ListBatchOperationsRequest { namespace: self.namespace(), ..Default::default() };
         let answer = self.workload.repeat(self.patiently(), &request, rpc!(list_batch_operations)).await;
-        let Some(listed) = self.workload.answered(&id, "list batches", answer, &[]) else { return };
+        let listed = self.workload.answered(id, "list batches", answer, &[])?;
         let there = listed.operation_info.iter().any(|info| info.job_id == id);
-        if !there && listed.next_page_token.is_empty() {
-            self.workload.broken(Invariant::ListsAgree, &id, "it is not listed");
-        }
+        (!there && listed.next_page_token.is_empty()).then(|| "it is not listed".to_owned())
     }
 
     /// What is over cannot be stopped.

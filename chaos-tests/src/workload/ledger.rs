@@ -80,6 +80,13 @@ pub struct Standalone {
     pub deleted: bool,
 }
 
+impl Standalone {
+    /// A request id is forgotten with its run: a copy of the start that arrives after the deletion begins another one.
+    pub(super) fn is_begun_anew_as(&self, run_id: &str) -> bool {
+        self.deleted && self.run_id.as_deref() != Some(run_id)
+    }
+}
+
 /// A result on its way.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sent {

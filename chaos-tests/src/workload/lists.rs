@@ -10,9 +10,9 @@ use perdure_proto::api::{
     history::{HistoryEvent, history_event::Attributes},
     workflow::WorkflowExecutionInfo,
     workflowservice::{
-        CountActivityExecutionsRequest, CountWorkflowExecutionsRequest, ListActivityExecutionsRequest,
-        ListArchivedWorkflowExecutionsRequest, ListClosedWorkflowExecutionsRequest, ListOpenWorkflowExecutionsRequest,
-        ListWorkflowExecutionsRequest, ScanWorkflowExecutionsRequest,
+        CountActivityExecutionsRequest, CountWorkflowExecutionsRequest, DescribeWorkflowExecutionRequest,
+        ListActivityExecutionsRequest, ListArchivedWorkflowExecutionsRequest, ListClosedWorkflowExecutionsRequest,
+        ListOpenWorkflowExecutionsRequest, ListWorkflowExecutionsRequest, ScanWorkflowExecutionsRequest,
         list_closed_workflow_executions_request::Filters as Closed,
         list_open_workflow_executions_request::Filters as Open,
     },
@@ -64,6 +64,7 @@ pub(super) async fn judge(workload: &Workload, runs: &Runs, shown: &Shown) {
         let events = read(workload, &execution(workflow_id, run_id)).await.unwrap_or_default();
         let mut found =
             format!("lists still show run {run_id} as running; its last events, backwards: {}", last(&events));
+        found += &format!("; its activities: {:?}", pending(workload, execution(workflow_id, run_id)).await);
         if let Some(parent) = parent_of(&events) {
             let events = read(workload, parent).await.unwrap_or_default();
             found += &format!("; those of its parent {} {}: {}", parent.workflow_id, parent.run_id, last(&events));
@@ -87,6 +88,14 @@ pub(super) async fn judge(workload: &Workload, runs: &Runs, shown: &Shown) {
 fn last(events: &[HistoryEvent]) -> String {
     let name = |event: &HistoryEvent| event.event_type().as_str_name().trim_start_matches("EVENT_TYPE_").to_lowercase();
     events.iter().rev().take(EVENTS_SHOWN).map(name).collect::<Vec<_>>().join(", ")
+}
+
+/// How the activities stand that a run waits for.
+async fn pending(workload: &Workload, run: WorkflowExecution) -> Vec<String> {
+    let request = DescribeWorkflowExecutionRequest { namespace: workload.0.namespace.clone(), execution: Some(run) };
+    let described = workload.repeat(WITHIN, &request, rpc!(describe_workflow_execution)).await.result;
+    let activities = described.unwrap_or_default().pending_activities;
+    activities.iter().map(|one| format!("{} is {:?} for try {}", one.activity_id, one.state(), one.attempt)).collect()
 }
 
 /// The run that started a run.
@@ -217,14 +226,15 @@ pub(super) async fn judge_activities(workload: &Workload, activities: &BTreeMap<
     loop {
         let answer = workload.repeat(WITHIN, &request, rpc!(list_activity_executions)).await;
         let Some(page) = workload.answered(ABOUT, "list activities", answer, &[]) else { return };
-        shown.extend(page.executions.into_iter().map(|info| (info.activity_id.clone(), info.status())));
+        shown.extend(page.executions.into_iter().map(|info| (info.activity_id.clone(), info)));
         if page.next_page_token.is_empty() {
             break;
         }
         request.next_page_token = page.next_page_token;
     }
     for (activity_id, activity) in activities {
-        let status = shown.get(activity_id).copied();
+        let info = shown.get(activity_id).filter(|info| !activity.is_begun_anew_as(&info.run_id));
+        let status = info.map(|info| info.status());
         let fits = match &activity.outcome {
             Some(_) if activity.deleted => status.is_none(),
             Some(Ok(_)) => status == Some(ActivityExecutionStatus::Completed),

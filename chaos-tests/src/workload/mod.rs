@@ -60,6 +60,10 @@ use reached::{Reached, refusal};
 /// How long a client goes on with one call: longer than any fault.
 const PATIENCE: Duration = Duration::from_secs(600);
 
+/// How far lists may lag, where they do: longer than any fault.
+const LISTED_WITHIN: Duration = Duration::from_secs(240);
+const LISTS_ASKED_EVERY: Duration = Duration::from_millis(500);
+
 /// How much there is to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
@@ -243,6 +247,17 @@ impl Workload {
                 }
                 None
             }
+        }
+    }
+
+    /// Has `look` tell what lists lack of something. That breaks a promise: at once, or where lists lag, when it stays so.
+    async fn is_listed(&self, about: &str, look: impl AsyncFn() -> Option<String>) {
+        let give_up = Instant::now() + LISTED_WITHIN;
+        while let Some(lack) = look().await {
+            if !self.0.load.lists_lag || Instant::now() >= give_up {
+                return self.broken(Invariant::ListsAgree, about, lack);
+            }
+            sleep(LISTS_ASKED_EVERY).await;
         }
     }
 

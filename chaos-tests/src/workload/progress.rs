@@ -84,6 +84,16 @@ impl Progress {
         }
     }
 
+    /// Reads those of these events that are new. False if some are missing before them.
+    pub(super) fn go_on_with<'e>(&mut self, events: impl IntoIterator<Item = &'e HistoryEvent>) -> bool {
+        events.into_iter().all(|event| {
+            if event.event_id == self.last_event + 1 {
+                self.take(event);
+            }
+            event.event_id <= self.last_event
+        })
+    }
+
     fn begins(&mut self, event: &HistoryEvent, name: String) {
         self.names.insert(event.event_id, name.clone());
         self.begun.insert(name);
@@ -116,4 +126,18 @@ pub(super) fn cancel_of(id: &str) -> String {
 /// The name of a signal to another workflow.
 pub(super) fn signal_of(id: &str) -> String {
     format!("signal {id}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_of_a_task_complete_a_history_unless_some_are_missing() {
+        let events = [4, 5, 6].map(|event_id| HistoryEvent { event_id, ..Default::default() });
+        for (last_event, expected) in [(2, (false, 2)), (3, (true, 6)), (5, (true, 6)), (9, (true, 9))] {
+            let mut progress = Progress { last_event, ..Progress::default() };
+            assert_eq!((progress.go_on_with(&events), progress.last_event), expected);
+        }
+    }
 }

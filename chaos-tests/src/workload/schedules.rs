@@ -158,17 +158,20 @@ impl Planner {
     }
 
     async fn is_listed(&self) {
+        self.workload.is_listed(&self.schedule_id, || self.unlisted()).await;
+    }
+
+    async fn unlisted(&self) -> Option<String> {
         let request = ListSchedulesRequest { namespace: self.namespace(), ..Default::default() };
         let answer = self.workload.repeat(self.patiently(), &request, rpc!(list_schedules)).await;
-        let Some(listed) = self.workload.answered(&self.schedule_id, "list", answer, &[]) else { return };
+        let listed = self.workload.answered(&self.schedule_id, "list", answer, &[])?;
         let request = CountSchedulesRequest { namespace: self.namespace(), ..Default::default() };
         let answer = self.workload.repeat(self.patiently(), &request, rpc!(count_schedules)).await;
-        let Some(counted) = self.workload.answered(&self.schedule_id, "count", answer, &[]) else { return };
+        let count = self.workload.answered(&self.schedule_id, "count", answer, &[])?.count;
         // On a cluster that others use there may be more of them.
         let there = listed.schedules.iter().any(|entry| entry.schedule_id == self.schedule_id);
-        if counted.count == 0 || (!there && listed.next_page_token.is_empty()) {
-            self.broken(Invariant::ListsAgree, format!("it is listed: {there}; {} are counted", counted.count));
-        }
+        let lacks = count == 0 || (!there && listed.next_page_token.is_empty());
+        lacks.then(|| format!("it is listed: {there}; {count} are counted"))
     }
 
     async fn patch(&self, what: &str, patch: SchedulePatch) {

@@ -249,7 +249,13 @@ impl Worker {
             more = !next.is_empty();
             request.next_page_token = next;
         }
-        Some(progress)
+        // A node that has lost the shard and does not know yet tells the history as it was. SDKs give such a task up too.
+        let own = task.history.iter().flat_map(|history| &history.events);
+        let is_whole = progress.go_on_with(own) && progress.last_event >= task.started_event_id;
+        if !is_whole {
+            tracing::debug!(execution.run_id, progress.last_event, task.started_event_id, "a history ends too early");
+        }
+        is_whole.then_some(progress)
     }
 
     async fn page(
