@@ -63,7 +63,7 @@ def parse():
     parser.add_argument("--cassandra-pid", type=int)
     parser.add_argument("--only", default="", help='what contains this, as "Perdure on MySQL" does')
     parser.add_argument("--shards", type=int, default=8, help="history shards of both servers")
-    parser.add_argument("--levels", default="16,64,256", help="workflows at a time; the best level counts")
+    parser.add_argument("--levels", default="16,64,512", help="workflows at a time; the best level counts")
     parser.add_argument("--seconds", type=float, default=10)
     options = parser.parse_args()
     # Servers run in a folder of their own.
