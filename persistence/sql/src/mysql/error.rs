@@ -18,8 +18,9 @@ pub(super) const DATABASE_EXISTS: u16 = 1007;
 pub(super) const FORBIDDEN: [u16; 3] = [1044, 1142, 1227];
 /// The server lets nobody else in, or none of this user.
 pub(super) const TOO_MANY: [u16; 3] = [1040, 1203, 1226];
-/// A user, password or host that is not let in.
-pub(super) const STRANGER: [u16; 6] = [1045, 1129, 1130, 1251, 1698, 1862];
+/// A user, password or host that is not let in. For a user that it does not know the server feigns some way to log in, and
+/// 8.4 may draw one that it has not loaded (1524).
+pub(super) const STRANGER: [u16; 7] = [1045, 1129, 1130, 1251, 1524, 1698, 1862];
 
 /// No room: on the disk, for a file, for a table.
 const DISK_FULL: [u16; 3] = [1021, 1026, 1114];

@@ -287,6 +287,9 @@ async fn what_stands_against_a_connection_is_one_clear_line() {
     let _only = sqlx::ConnectOptions::connect(&_only).await.unwrap();
     let crowded = refuse(ServerOptions { user, ..server.new_database() }).await;
     assert!(crowded.may_pass() && matches!(crowded, ServerOpenError::Crowded { .. }), "{crowded}");
-    let stranger = ServerOptions { user: "nobody_of_that_name".to_owned(), ..server.new_database() };
-    assert!(matches!(refuse(stranger).await, ServerOpenError::Refused { .. }));
+    // The server draws for each unknown name how it is turned away.
+    for _ in 0..20 {
+        let refused = refuse(ServerOptions { user: server.unique(), ..server.new_database() }).await;
+        assert!(matches!(refused, ServerOpenError::Refused { .. }), "{refused}");
+    }
 }
