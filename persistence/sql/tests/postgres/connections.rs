@@ -98,7 +98,12 @@ async fn connections_that_the_server_has_dropped_are_replaced() {
 #[tokio::test]
 async fn an_abandoned_read_ends_in_the_database_too() {
     const OURS: &str = "SELECT count(*) FROM pg_stat_activity WHERE application_name = $1 AND wait_event_type = 'Lock'";
+    const WATCHES: &str = "SELECT 1 FROM pg_settings WHERE name = 'client_connection_check_interval'";
     let server = Server::newest();
+    // Before 14 a server does not look after its client while it works.
+    if sqlx::query(WATCHES).fetch_optional(&mut server.connect("postgres").await).await.unwrap().is_none() {
+        return;
+    }
     let mut options = ServerOptions { call_timeout: Duration::from_secs(600), ..server.new_schema().await };
     let (_, schema) = options.attributes[0].clone();
     let name = server.unique();
