@@ -18,7 +18,7 @@ endif
 export PATH := $(CURDIR)/target/tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help dev cluster test test-stores lint fmt clippy doc build unit processes deny bench package
+.PHONY: help dev cluster test test-stores lint fmt clippy doc build servers unit processes deny bench package
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
@@ -38,6 +38,7 @@ cluster:
 # Cheapest first. The last step is a test run, so its verdict is the last line.
 test:
 	@.ci/packages test
+	@$(MAKE) servers >/dev/null 2>&1 &
 	@$(MAKE) --no-print-directory fmt
 	@$(MAKE) --no-print-directory clippy
 	@$(MAKE) --no-print-directory doc
@@ -68,9 +69,19 @@ build:
 
 # Debian has neither MySQL nor a Java for Cassandra 4. Without a way to them MariaDB and Cassandra 5 stand in.
 ifneq ($(shell command -v micromamba),)
-unit: export PERDURE_MYSQL ?= 8.0
-unit: export PERDURE_CASSANDRA ?= 4.1
+servers unit: export PERDURE_MYSQL ?= 8.0
+servers unit: export PERDURE_CASSANDRA ?= 4.1
 endif
+
+# Database servers are brought while the compiler works. A test waits for its own, or brings it and says what went wrong.
+servers: export SERVICES_INSTALL_ONLY := 1
+servers:
+	-tests/services/cassandra $(PERDURE_CASSANDRA)
+	-tests/services/opensearch
+	-tests/services/$(if $(PERDURE_MYSQL),mysql $(PERDURE_MYSQL),mariadb)
+	-tests/services/postgres 10
+	-tests/services/postgres 18
+
 unit: build
 	@if $(CARGO) nextest --version >/dev/null 2>&1; then \
 	    set -x; $(CARGO) nextest run --workspace --all-targets --locked; \
