@@ -18,7 +18,7 @@ use perdure_rpc::{Ask, matching::TakeQueueOver};
 use perdure_runtime::Ctx;
 use perdure_task_queue::Input;
 
-use super::{Msg, TaskQueue};
+use super::{Msg, TaskQueue, store::ack};
 
 /// The range id of a roll call, which knows of no lease.
 const NO_LEASE: i64 = 0;
@@ -62,15 +62,15 @@ impl TaskQueue {
     pub(super) fn cluster_changed(&mut self, ctx: &mut Ctx<Self>) {
         self.roll_call_at = self.roll_call_at.map(|_| Timestamp::EPOCH);
         if self.machine.waiting_polls() > 0 {
-            self.call_roll(ctx);
+            self.call_roll(ctx.now(), ctx);
         }
     }
 
     /// Calls the roll, if that is due. Polls bring it about, not a timer: without them nobody misses a task, and the queues of
     /// a namespace that was deleted must not come back.
-    pub(super) fn call_roll(&mut self, ctx: &mut Ctx<Self>) {
-        let Some(due) = self.roll_call_at.as_mut().filter(|due| **due <= ctx.now()) else { return };
-        *due = ctx.now() + self.settings.lease_check_interval;
+    pub(super) fn call_roll(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
+        let Some(due) = self.roll_call_at.as_mut().filter(|due| **due <= now) else { return };
+        *due = now + self.settings.lease_check_interval;
         self.verify_lease(ctx);
         let Some(caller) = &self.caller else { return };
         for partition in 1..self.partitions.all() {
@@ -84,8 +84,7 @@ impl TaskQueue {
     fn verify_lease(&self, ctx: &mut Ctx<Self>) {
         let Some(range_id) = self.limits.range_id.filter(|_| !self.stopping) else { return };
         let (store, key) = (Arc::clone(&self.shared.store), self.key.clone());
-        let fenced = async move { store.ack_tasks(&key, range_id, Vec::new()).await };
-        ctx.spawn_io(fenced, move |result| Msg::LeaseVerified(range_id, result));
+        ctx.spawn_io(ack(store, key, range_id, Vec::new()), move |result| Msg::LeaseVerified(range_id, result));
     }
 
     /// A store that does not say is asked again at the next roll call.

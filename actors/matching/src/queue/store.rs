@@ -80,7 +80,7 @@ async fn read(store: Store, key: QueueKey, after: TaskPosition, limit: usize) ->
     store.read_tasks(&key, after, limit).await
 }
 
-async fn ack(store: Store, key: QueueKey, range_id: i64, through: Vec<TaskPosition>) -> StoreResult<()> {
+pub(super) async fn ack(store: Store, key: QueueKey, range_id: i64, through: Vec<TaskPosition>) -> StoreResult<()> {
     store.ack_tasks(&key, range_id, through).await
 }
 
