@@ -8,27 +8,24 @@ use perdure_persistence_sql::{
 };
 use sqlx::{AssertSqlSafe, MySqlConnection, Row};
 
-use super::{SHARD, Server, commit, key, server::run};
+use super::{SHARD, Server, commit, key, server::run, servers::until};
 
-/// Connections of a database that wait for another's lock.
-async fn waiting(conn: &mut MySqlConnection, database: &str) -> Vec<i64> {
+/// The connection to a database that waits for another's lock, once there is one.
+async fn until_one_waits(conn: &mut MySqlConnection, database: &str) -> i64 {
     let waiting = format!(
         "SELECT CAST(p.id AS SIGNED) FROM information_schema.innodb_trx AS t \
          JOIN information_schema.processlist AS p ON p.id = t.trx_mysql_thread_id \
          WHERE t.trx_state = 'LOCK WAIT' AND p.db = '{database}'"
     );
-    let rows = sqlx::raw_sql(AssertSqlSafe(waiting)).fetch_all(conn).await.unwrap();
-    rows.iter().map(|row| row.get_unchecked(0)).collect()
-}
-
-async fn until_one_waits(conn: &mut MySqlConnection, database: &str) -> i64 {
-    loop {
-        if let [process] = waiting(conn, database).await[..] {
-            return process;
-        }
-        // The server tells the same of transactions for as long as it is asked more than ten times a second.
-        tokio::time::sleep(Duration::from_millis(150)).await;
-    }
+    until("a connection waits for a lock", async || {
+        // The server renews its table of transactions only when nobody has read it for a tenth of a second. Two tests
+        // that read it by turns would keep it as it is for ever.
+        run(conn, "DO GET_LOCK('innodb_trx', 60); DO SLEEP(0.15)").await;
+        let rows = sqlx::raw_sql(AssertSqlSafe(waiting.clone())).fetch_all(&mut *conn).await.unwrap();
+        run(conn, "DO RELEASE_LOCK('innodb_trx')").await;
+        rows.first().map(|row| row.get_unchecked(0))
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -8,7 +8,7 @@ use perdure_persistence_sql::{
 };
 use sqlx::{AssertSqlSafe, PgConnection, Row};
 
-use super::{SHARD, Server, commit, key};
+use super::{SHARD, Server, commit, key, servers::until};
 
 /// Somebody else's lock on a shard's row, so that a commit waits in the database.
 async fn hold_shard(server: &Server, options: &ServerOptions) -> PgConnection {
@@ -21,12 +21,10 @@ async fn hold_shard(server: &Server, options: &ServerOptions) -> PgConnection {
 
 /// The server process that waits for the lock.
 async fn waiting_process(holder: &mut PgConnection) -> i32 {
-    const WAITING: &str = "SELECT pid FROM pg_stat_activity WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))";
-    loop {
-        if let Some(row) = sqlx::query(WAITING).fetch_optional(&mut *holder).await.unwrap() {
-            return row.get(0);
-        }
-    }
+    // Not `pg_stat_activity`: a transaction goes on seeing there the processes that it saw first.
+    const WAITING: &str = "SELECT pid FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid)) LIMIT 1";
+    let waiting = async || sqlx::query(WAITING).fetch_optional(&mut *holder).await.unwrap();
+    until("a process waits for the lock", waiting).await.get(0)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -115,7 +113,11 @@ async fn an_abandoned_read_ends_in_the_database_too() {
 
     let mut other = server.connect("postgres").await;
     let mut until_waiting = async |number: i64| {
-        while sqlx::query(OURS).bind(&name).fetch_one(&mut other).await.unwrap().get::<i64, _>(0) != number {}
+        until(&format!("{number} reads wait"), async || {
+            let waiting: i64 = sqlx::query(OURS).bind(&name).fetch_one(&mut other).await.unwrap().get(0);
+            (waiting == number).then_some(())
+        })
+        .await;
     };
     tokio::select! {
         answer = store.cluster_record("x") => panic!("the table is locked: {answer:?}"),

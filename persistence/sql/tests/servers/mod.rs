@@ -5,7 +5,7 @@ mod faulty_ways;
 pub(crate) mod lists;
 mod owners;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use perdure_kernel::{ExecutionKey, NamespaceId, ShardId};
@@ -16,6 +16,21 @@ use crate::{Server, Store};
 use faulty_ways::{Nodes, Proxy};
 
 pub(crate) const SHARD: ShardId = ShardId(1);
+
+/// What a server does not come to within this time it never will.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Asks a server until it has the answer.
+pub(crate) async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
+    let answered = async {
+        loop {
+            if let Some(answer) = ask().await {
+                return answer;
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, answered).await.unwrap_or_else(|_| panic!("waited in vain until {what}"))
+}
 
 async fn two_nodes() -> Option<Nodes> {
     let options = Server::newest().new_schema().await;
