@@ -35,11 +35,11 @@ fn uuid_of(bits: u128, version: u128) -> String {
 
 /// Whether a text is a UUID as ids are written.
 pub fn is_uuid(text: &str) -> bool {
-    let parts: Vec<&str> = text.split('-').collect();
-    let lengths = [8, 4, 4, 4, 12];
-    let fits =
-        |(part, length): (&&str, usize)| part.len() == length && part.bytes().all(|byte| byte.is_ascii_hexdigit());
-    parts.len() == lengths.len() && parts.iter().zip(lengths).all(fits)
+    let fits = |(index, byte): (usize, u8)| match index {
+        8 | 13 | 18 | 23 => byte == b'-',
+        _digit => byte.is_ascii_hexdigit(),
+    };
+    text.len() == 36 && text.bytes().enumerate().all(fits)
 }
 
 /// SplitMix64 (Steele, Lea, Flood 2014): small, fast, seedable; not for secrets.

@@ -1,6 +1,6 @@
 //! Ids and names.
 
-use perdure_kernel::{Limits, NamespaceId, ServiceResult};
+use perdure_kernel::{Limits, NamespaceId, ServiceResult, random};
 use perdure_proto::api::common::WorkflowExecution;
 use perdure_rpc::Address;
 
@@ -88,22 +88,12 @@ pub(crate) fn request_id(request_id: &str, limits: &Limits) -> ServiceResult<()>
 /// hyphens.
 pub(crate) fn is_uuid(text: &str) -> bool {
     let plain = match text.len() {
-        36 => text,
-        38 => match text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
-            Some(inner) => inner,
-            None => return false,
-        },
-        45 => match text.split_at_checked(9) {
-            Some((urn, rest)) if urn.eq_ignore_ascii_case("urn:uuid:") => rest,
-            Some(_) | None => return false,
-        },
         32 => return text.bytes().all(|byte| byte.is_ascii_hexdigit()),
-        _other => return false,
+        38 => text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')),
+        45 => text.split_at_checked(9).and_then(|(urn, rest)| urn.eq_ignore_ascii_case("urn:uuid:").then_some(rest)),
+        _other => Some(text),
     };
-    plain.bytes().enumerate().all(|(index, byte)| match index {
-        8 | 13 | 18 | 23 => byte == b'-',
-        _digit => byte.is_ascii_hexdigit(),
-    })
+    plain.is_some_and(random::is_uuid)
 }
 
 #[cfg(test)]
