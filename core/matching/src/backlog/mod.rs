@@ -273,7 +273,8 @@ impl QueueMachine {
 
     /// When the backlog next needs attention without an input.
     pub(crate) fn backlog_wake(&self) -> Option<Timestamp> {
-        if !self.backlog.stored {
+        // A partition that is to stop takes no lease, reads and writes no task, and deletes without waiting.
+        if !self.backlog.stored || self.draining {
             return None;
         }
         match self.backlog.lease {
@@ -285,7 +286,8 @@ impl QueueMachine {
                 [
                     spill.map(|(_, at)| at),
                     self.wants_to_read().then_some(self.backlog.read_after),
-                    delete.map(|since| since + self.settings.delete_interval),
+                    // The interval may be zero, while an older task that is still out keeps these from being deleted.
+                    delete.map(|since| since + self.settings.delete_interval.max(STORE_RETRY_FIRST)),
                 ]
                 .into_iter()
                 .flatten()

@@ -18,7 +18,10 @@ impl QueueMachine {
 
     pub(super) fn may_append(&self) -> bool {
         let backlog = &self.backlog;
-        backlog.append.is_none() && backlog.reading.is_none() && backlog.survey == Survey::Done
+        let needs_lease = matches!(backlog.lease, Lease::Held { next_id, end_id, .. } if next_id >= end_id);
+        // A delete in flight names the old range id: it must not meet the new lease.
+        let waits_for_delete = needs_lease && backlog.acking.is_some();
+        backlog.append.is_none() && backlog.reading.is_none() && backlog.survey == Survey::Done && !waits_for_delete
     }
 
     pub(super) fn spill(&mut self, now: Timestamp, out: &mut Vec<Output>) {
@@ -31,11 +34,7 @@ impl QueueMachine {
         }
         let Lease::Held { range_id, next_id, end_id } = self.backlog.lease else { return };
         if next_id >= end_id {
-            // A delete in flight names the old range id: it must not meet the new lease.
-            if self.backlog.acking.is_none() {
-                self.acquire(out);
-            }
-            return;
+            return self.acquire(out);
         }
         let mut batch = Vec::new();
         let mut id = next_id;

@@ -63,12 +63,39 @@ proptest! {
         run(Role::Child, faults, steps).check_all_delivered();
     }
 
+    /// Whatever a partition is at when it is told to stop, it sleeps while it waits.
+    #[test]
+    fn stopping(steps in prop::collection::vec(step(), 1..100), child in any::<bool>()) {
+        let mut world = World::new(if child { Role::Child } else { Role::Root }, Faults::ALL);
+        steps.into_iter().for_each(|step| world.step(step));
+        world.drain_unanswered();
+    }
+
+    /// With `matching.taskDeleteInterval` at zero it sleeps too.
+    #[test]
+    fn deleting_at_once(steps in prop::collection::vec(step(), 1..250)) {
+        let mut world = World::new(Role::Root, Faults::NONE);
+        world.delete_at_once();
+        steps.into_iter().for_each(|step| world.step(step));
+    }
+
     /// A sticky queue never touches the store.
     #[test]
     fn sticky(steps in prop::collection::vec(step(), 1..150)) {
         let world = run(Role::Sticky, Faults { starts: true, pollers: true, ..Faults::NONE }, steps);
         prop_assert!(world.stored().is_empty());
     }
+}
+
+#[test]
+fn a_partition_that_stops_without_a_lease_does_not_spin() {
+    let mut world = World::new(Role::Root, Faults::ALL);
+    let (lease, fails) = (0, 0);
+    world.complete_nth(lease, fails);
+    // A query needs no lease, and its start holds the partition up.
+    world.step(Step::Poll);
+    world.step(Step::Query(3000));
+    world.drain_unanswered();
 }
 
 /// A write before loaded tasks, of which the store does not say what became of it, leaves those tasks where they

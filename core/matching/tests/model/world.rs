@@ -124,6 +124,10 @@ impl World {
         world
     }
 
+    pub(crate) fn delete_at_once(&mut self) {
+        self.machine.set_settings(Settings { delete_interval: Duration::ZERO, ..settings() });
+    }
+
     pub(crate) fn stored(&self) -> &BTreeMap<Position, (u64, Arc<QueuedTask>)> {
         &self.rows
     }
@@ -449,6 +453,17 @@ impl World {
         }
         self.machine = QueueMachine::new(self.role, settings(), self.now);
         self.input(Input::Opened);
+    }
+
+    /// Tells the partition to stop, and ends nothing of what is under way: each wake has to be later than the last.
+    pub(crate) fn drain_unanswered(mut self) {
+        let mut out = Vec::new();
+        self.machine.handle(self.now, Input::Drain, &mut out);
+        while let Some(at) = self.machine.next_wake(self.now).filter(|_| !self.machine.is_drained()) {
+            assert!(at > self.now, "a tick at {} left the wake at {at}", self.now);
+            self.now = at;
+            self.machine.handle(at, Input::Tick, &mut out);
+        }
     }
 
     /// Lets everything come to rest, with willing workers and no more faults.
