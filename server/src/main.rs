@@ -36,11 +36,11 @@ fn run() -> Result<(), StartError> {
         Command::Operate(command) => operate(command),
         Command::ConfigCheck(options) => config_check::run(&options),
         Command::Simulate(options, logs) => {
-            log(logs)?;
+            log(logs, logging::start_simulated)?;
             simulate::run(&options)
         }
         Command::Chaos(options, logs) => {
-            log(logs)?;
+            log(logs, logging::start)?;
             chaos::run(&options)
         }
         Command::Start(options) => {
@@ -48,12 +48,12 @@ fn run() -> Result<(), StartError> {
             start(&options)
         }
         Command::StartDev(options) => {
-            log(Some(options.log))?;
+            log(Some(options.log), logging::start)?;
             limits::raise_open_files();
             start_dev_on(*options, cli::dev_ports(std::env::args_os()))
         }
         Command::SkipTime(options, time) => {
-            log(Some(options.log))?;
+            log(Some(options.log), logging::start)?;
             limits::raise_open_files();
             start_skipping(*options, time, cli::dev_ports(std::env::args_os()))
         }
@@ -61,8 +61,8 @@ fn run() -> Result<(), StartError> {
 }
 
 /// Logs as the options say; without any, nothing.
-fn log(options: Option<LogOptions>) -> Result<(), StartError> {
-    options.map_or(Ok(()), logging::start)?;
+fn log(options: Option<LogOptions>, start: fn(LogOptions) -> Result<(), StartError>) -> Result<(), StartError> {
+    options.map_or(Ok(()), start)?;
     logging::never();
     Ok(())
 }

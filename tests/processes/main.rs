@@ -77,6 +77,18 @@ fn simulated_clusters_keep_their_promises_and_repeat_themselves() {
     }
 }
 
+#[test]
+#[ignore = "needs a built server"]
+fn the_log_of_a_simulation_has_the_time_of_its_report() {
+    let perdure = program("PERDURE_BIN");
+    let words = [perdure.to_str().unwrap(), "simulate", "--seed", "1", "--faults", "calm", "--log-level", "info"];
+    let output = limited(&words).output().unwrap();
+    for text in [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap()) {
+        let healed = text.lines().find(|line| line.ends_with("is whole again")).unwrap();
+        assert!(healed.trim_start().starts_with("117.000 s "), "{healed}");
+    }
+}
+
 /// Other seeds each time. The first is printed, and one that breaks a promise with the command that repeats it.
 #[test]
 #[ignore = "needs a built server"]

@@ -36,7 +36,7 @@ use tower::service_fn;
 
 pub use faults::Profile;
 pub use seeds::{Report, Seeds};
-pub use trace::Event;
+pub use trace::{Event, elapsed};
 
 use crate::{
     operators::{agree, check_database},

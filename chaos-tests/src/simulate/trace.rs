@@ -1,8 +1,25 @@
 //! What happened in a simulation, in order.
 
-use std::{cell::RefCell, fmt, hash::Hasher, rc::Rc, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    fmt,
+    hash::Hasher,
+    rc::Rc,
+    time::Duration,
+};
 
-use tokio::time::Instant;
+use tokio::{runtime::Handle, time::Instant};
+
+thread_local! {
+    /// When the simulation of this thread began.
+    static ORIGIN: Cell<Option<Instant>> = const { Cell::new(None) };
+}
+
+/// How long the simulation of this thread has lasted, as its events count it. `None` outside of one.
+pub fn elapsed() -> Option<Duration> {
+    // Without a runtime the clock is the machine's.
+    Handle::try_current().ok().and(ORIGIN.get()).map(|origin| origin.elapsed())
+}
 
 /// Something that happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +43,6 @@ impl fmt::Display for Event {
 /// The events of a simulation. Cheap to clone; clones share them.
 #[derive(Clone)]
 pub(super) struct Trace {
-    origin: Instant,
     events: Rc<RefCell<Vec<Event>>>,
 }
 
@@ -36,7 +52,8 @@ pub(super) struct Began(usize);
 
 impl Trace {
     pub(super) fn new() -> Self {
-        Self { origin: Instant::now(), events: Rc::default() }
+        ORIGIN.set(Some(Instant::now()));
+        Self { events: Rc::default() }
     }
 
     pub(super) fn say(&self, place: &str, text: impl Into<String>) {
@@ -52,8 +69,8 @@ impl Trace {
     /// Says with what it is over.
     pub(super) fn end(&self, began: impl Into<Option<Began>>, place: &str, text: impl Into<String>) {
         let ends = began.into().map(|Began(number)| number);
-        let event = Event { at: self.origin.elapsed(), place: place.to_owned(), text: text.into(), ends };
-        tracing::info!("{event}");
+        let event = Event { at: elapsed().unwrap_or_default(), place: place.to_owned(), text: text.into(), ends };
+        tracing::info!("{place} {}", event.text);
         self.events.borrow_mut().push(event);
     }
 

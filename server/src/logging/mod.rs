@@ -2,6 +2,7 @@
 
 mod file;
 mod throttle;
+mod time;
 
 use std::{
     io::{IsTerminal, stderr, stdout},
@@ -22,6 +23,7 @@ use tracing_subscriber::{
 use crate::{LogFormat, LogLevel, LogOptions, StartError};
 use file::Lines;
 use throttle::Throttle;
+use time::Time;
 
 /// Crates below us that tell every frame and statement at debug. They are held to warnings.
 const CHATTY: [&str; 7] = ["h2", "hyper", "hyper_util", "scylla", "sqlx", "tonic", "tower"];
@@ -31,7 +33,12 @@ static FILE: OnceLock<Lines> = OnceLock::new();
 
 /// Starts logging to stderr, once in a process.
 pub fn start(options: LogOptions) -> Result<(), StartError> {
-    start_to(options, BoxMakeWriter::new(stderr), stderr().is_terminal())
+    start_to(options, BoxMakeWriter::new(stderr), stderr().is_terminal(), Time::Real)
+}
+
+/// As [`start`], for simulations: lines have the time of theirs, and none is left out.
+pub fn start_simulated(options: LogOptions) -> Result<(), StartError> {
+    start_to(options, BoxMakeWriter::new(stderr), stderr().is_terminal(), Time::Simulated)
 }
 
 /// Starts logging as a static configuration says, once in a process. `level` and `format` have the last word.
@@ -54,7 +61,7 @@ pub fn start_configured(log: &Log, level: Option<LogLevel>, format: Option<LogFo
         }),
     };
     if *log.stdout {
-        return start_to(options, BoxMakeWriter::new(stdout), stdout().is_terminal());
+        return start_to(options, BoxMakeWriter::new(stdout), stdout().is_terminal(), Time::Real);
     }
     match log.output_file.as_str() {
         "" => start(options),
@@ -64,7 +71,7 @@ pub fn start_configured(log: &Log, level: Option<LogLevel>, format: Option<LogFo
                     format!("log.outputFile: {path} cannot be written ({error}); write another, or stdout: true");
                 StartError::Usage(text)
             })?;
-            start_to(options, BoxMakeWriter::new(lines.clone()), false)?;
+            start_to(options, BoxMakeWriter::new(lines.clone()), false, Time::Real)?;
             let _ = FILE.set(lines);
             Ok(())
         }
@@ -78,7 +85,7 @@ pub fn finish() {
     }
 }
 
-fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool) -> Result<(), StartError> {
+fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: Time) -> Result<(), StartError> {
     let level = match options.level {
         LogLevel::Debug => LevelFilter::DEBUG,
         LogLevel::Info => LevelFilter::INFO,
@@ -89,7 +96,7 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool) -> Resul
     };
     let chatty = CHATTY.map(|target| (target, level.min(LevelFilter::WARN)));
     let filter = Targets::new().with_default(level).with_targets(chatty);
-    let lines = fmt::layer().with_writer(writer);
+    let lines = fmt::layer().with_writer(writer).with_timer(time);
     let lines = match options.format {
         LogFormat::Text => lines.with_ansi(false).boxed(),
         LogFormat::Pretty => lines.with_ansi(terminal).boxed(),
@@ -97,7 +104,7 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool) -> Resul
     };
     tracing_subscriber::registry()
         .with(lines)
-        .with(Throttle::default())
+        .with((time == Time::Real).then(Throttle::default))
         .with(filter)
         .try_init()
         .map_err(|error| StartError::Failed(format!("cannot start logging: {error}")))

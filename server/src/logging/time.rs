@@ -1,0 +1,28 @@
+//! The time with which a line begins.
+
+use std::fmt;
+
+use tracing_subscriber::fmt::{
+    format::Writer,
+    time::{FormatTime, SystemTime},
+};
+
+/// Whose clock is asked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Time {
+    Real,
+    /// Seconds since the simulation began, as its report and its picture have them.
+    Simulated,
+}
+
+impl FormatTime for Time {
+    fn format_time(&self, line: &mut Writer<'_>) -> fmt::Result {
+        match self {
+            Self::Real => SystemTime.format_time(line),
+            Self::Simulated => match perdure_chaos::simulate::elapsed() {
+                Some(elapsed) => write!(line, "{:.3} s", elapsed.as_secs_f64()),
+                None => line.write_str("-"),
+            },
+        }
+    }
+}
