@@ -30,7 +30,7 @@ use super::{
 use crate::{
     operators::{agree, check_database},
     page::{Call, Page},
-    workload::{Load, Workload, calls::Counts},
+    workload::{Load, Workload, calls::Counts, timers::Punctuality},
 };
 
 /// How long everything may take to end once it is whole.
@@ -240,6 +240,11 @@ impl<'a> Course<'a> {
         let workload = self.workload.clone();
         let working = spawn_local(async move { workload.run().await });
         faults::rage(plan, self.story, self.own.as_ref(), seed).await?;
+        // Of a user's cluster neither the clocks are known, nor how long a command takes effect.
+        if self.own.is_some() {
+            let skew = if plan.needs_clocks() { 2 * plan::SHIFT_MAX } else { Duration::ZERO };
+            self.workload.hold_timers_to(Punctuality::after_faults(SystemClock::new().time_of_day(), skew));
+        }
         self.story.mark(CLIENTS, "begin nothing new; everything has to end");
         match timeout(ENDS_WITHIN, working).await {
             Ok(_) => {

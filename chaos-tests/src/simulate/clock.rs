@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicI64, Ordering},
+        atomic::{AtomicI64, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -18,6 +18,8 @@ pub(super) struct Wall {
     base: Timestamp,
     /// Nanoseconds that it was set forward in all; negative when it was set back.
     set: AtomicI64,
+    /// Nanoseconds that it was set in all, either way.
+    moved: AtomicU64,
     /// Nanoseconds that it goes wrong in a second.
     drift: i64,
 }
@@ -25,7 +27,7 @@ pub(super) struct Wall {
 impl Wall {
     /// A clock that shows `base` now.
     pub(super) fn new(base: Timestamp, drift: i64) -> Self {
-        Self { origin: Instant::now(), base, set: AtomicI64::new(0), drift }
+        Self { origin: Instant::now(), base, set: AtomicI64::new(0), moved: AtomicU64::new(0), drift }
     }
 
     fn now(&self) -> Timestamp {
@@ -38,6 +40,12 @@ impl Wall {
     /// Sets it forward, or back.
     pub(super) fn set(&self, by: i64) {
         self.set.fetch_add(by, Ordering::Relaxed);
+        self.moved.fetch_add(by.unsigned_abs(), Ordering::Relaxed);
+    }
+
+    /// How far it was set in all, either way.
+    pub(super) fn moved(&self) -> Duration {
+        Duration::from_nanos(self.moved.load(Ordering::Relaxed))
     }
 }
 

@@ -125,7 +125,7 @@ impl Host {
         let (done, mut ended) = oneshot::channel();
         let process = LocalSet::new();
         let seat = {
-            let way = Way::new(&world.weather, seed.rotate_left(11), alive);
+            let way = Way::new(world, seed.rotate_left(11), alive);
             let clock = Arc::new(ProcessClock::new(&self.wall));
             let (store, network) = (Arc::clone(&world.store), &world.network);
             let (internal, public) = (self.internal.clone(), self.public.clone());

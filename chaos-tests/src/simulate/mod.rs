@@ -8,6 +8,7 @@
 mod clock;
 mod faults;
 mod host;
+mod leases;
 mod picture;
 mod seeds;
 mod store;
@@ -26,7 +27,7 @@ use hyper_util::rt::TokioIo;
 use perdure_kernel::{Random, Timestamp, invariants::Broken, random::SplitMix};
 use perdure_persistence::{SharedStore, memory::MemoryStore};
 use perdure_rpc::transport::{Network, Transport};
-use perdure_runtime::ActorSystem;
+use perdure_runtime::{ActorSystem, lock};
 use tokio::{
     task::{LocalSet, spawn_local},
     time::{Instant, timeout},
@@ -41,9 +42,10 @@ pub use trace::{Event, elapsed};
 use crate::{
     operators::{agree, check_database},
     page::Message,
-    workload::{Load, Workload, reached::Reached},
+    workload::{Load, Workload, reached::Reached, timers::Punctuality},
 };
 use host::Host;
+use leases::Leases;
 use store::Weather;
 use trace::{Trace, fingerprint};
 use traffic::Traffic;
@@ -65,6 +67,9 @@ const STARTS_WITHIN_MS: u64 = 3000;
 
 /// How long everything may take to end once it is whole.
 const ENDS_WITHIN: Duration = Duration::from_secs(120);
+
+/// How late a timer may be where nothing fails.
+const CALM_TIMERS_WITHIN: Duration = Duration::from_secs(1);
 
 /// Whether a seed gives the same run again: see `.cargo/config.toml`.
 pub const REPEATS: bool = cfg!(tokio_unstable);
@@ -169,6 +174,7 @@ struct World {
     network: Network,
     store: SharedStore,
     weather: Arc<Mutex<Weather>>,
+    leases: Arc<Mutex<Leases>>,
     hosts: Vec<Rc<Host>>,
     shards: u32,
     trace: Trace,
@@ -219,6 +225,11 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
     let until = began + options.rages;
     let mut reached = faults::rage(&world, options.profile, SplitMix::new(random.next_u64()), until).await;
     world.trace.say("all", "is whole again");
+    workload.hold_timers_to(if load.calm {
+        Punctuality { since: BEGINS, within: CALM_TIMERS_WITHIN }
+    } else {
+        Punctuality::after_faults(BEGINS + began.elapsed(), world.hosts.iter().map(|host| host.wall.moved()).sum())
+    });
     if timeout(ENDS_WITHIN, working).await.is_err() {
         broken.extend(workload.unfinished());
         world.trace.say("client", "gives up");
@@ -229,6 +240,7 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
     broken.extend(workload.audit(ENDS_WITHIN).await);
     broken.extend(check_database(channels[0].clone()).await);
     broken.extend(world.hosts.iter().flat_map(|host| host.found_broken()));
+    broken.extend(lock(&world.leases).broken());
     world.trace.say("all", "is over");
     let (lasted, events, calls) = (began.elapsed(), world.trace.taken(), workload.calls());
     hosts.iter().for_each(tokio::task::JoinHandle::abort);
@@ -256,6 +268,7 @@ impl World {
             network,
             store: Arc::new(MemoryStore::new()),
             weather: Arc::new(Mutex::new(Weather::FAIR)),
+            leases: Arc::default(),
             hosts,
             shards: options.shards,
             trace: Trace::new(),

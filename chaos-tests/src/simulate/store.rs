@@ -9,10 +9,15 @@ use std::{
     time::Duration,
 };
 
-use perdure_kernel::{Random, random::SplitMix};
+use perdure_kernel::{Random, ShardId, random::SplitMix};
 use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult, decorator::Interceptor};
 use perdure_runtime::lock;
 use tokio::time::sleep;
+
+use super::{
+    World,
+    leases::{Holder, Leases},
+};
 
 /// How the store treats everybody at the moment.
 #[derive(Clone, Copy, Debug)]
@@ -36,13 +41,21 @@ impl Weather {
 #[derive(Debug)]
 pub(super) struct Way {
     weather: Arc<Mutex<Weather>>,
+    leases: Arc<Mutex<Leases>>,
+    process: u64,
     random: Mutex<SplitMix>,
     alive: Arc<AtomicBool>,
 }
 
 impl Way {
-    pub(super) fn new(weather: &Arc<Mutex<Weather>>, seed: u64, alive: &Arc<AtomicBool>) -> Self {
-        Self { weather: Arc::clone(weather), random: Mutex::new(SplitMix::new(seed)), alive: Arc::clone(alive) }
+    pub(super) fn new(world: &World, seed: u64, alive: &Arc<AtomicBool>) -> Self {
+        Self {
+            weather: Arc::clone(&world.weather),
+            leases: Arc::clone(&world.leases),
+            process: seed,
+            random: Mutex::new(SplitMix::new(seed)),
+            alive: Arc::clone(alive),
+        }
     }
 
     async fn travel(&self) {
@@ -80,6 +93,14 @@ impl Interceptor for Way {
             return fails(StoreErrorKind::OutcomeUnknown);
         }
         result
+    }
+
+    fn acquired(&self, shard: ShardId, range_id: i64) {
+        lock(&self.leases).acquired(shard, Holder { process: self.process, range_id });
+    }
+
+    fn committed(&self, shard: ShardId, range_id: i64) {
+        lock(&self.leases).committed(shard, Holder { process: self.process, range_id });
     }
 
     /// Others go on using it.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use futures::{StreamExt, stream};
-use perdure_kernel::{Timestamp, invariants::Invariant, time::span};
+use perdure_kernel::invariants::Invariant;
 use perdure_proto::api::{
     common::WorkflowExecution,
     enums::{EventType, WorkflowExecutionStatus},
@@ -22,7 +22,7 @@ use super::{
     ledger::{Ending, Part, Standalone, Workflow},
     lists,
     messages::{execution, text},
-    presence, reached, reads, standalone, task_queues, updates,
+    presence, reached, reads, standalone, task_queues, timers, updates,
 };
 
 /// How long an audit goes on with one call.
@@ -150,19 +150,11 @@ fn judge_run(workload: &Workload, run_id: &str, run: &Run) {
         let last = run.events.last().map(HistoryEvent::event_type);
         broken(Invariant::ClosedRunsStay, format!("it ended {closes} times, and its last event is {last:?}"));
     }
-    let (mut timers, mut ends) = (BTreeMap::new(), BTreeMap::<i64, usize>::new());
+    let mut ends = BTreeMap::<i64, usize>::new();
     for event in &run.events {
-        let at = event.event_time.as_ref().map(Timestamp::from_proto).unwrap_or_default();
         match event.attributes.as_ref() {
-            Some(Attributes::TimerStartedEventAttributes(timer)) => {
-                timers.insert(event.event_id, at + span(timer.start_to_fire_timeout.as_ref()));
-            }
-            Some(Attributes::TimerFiredEventAttributes(timer)) => {
-                *ends.entry(timer.started_event_id).or_default() += 1;
-                match timers.get(&timer.started_event_id) {
-                    Some(due) if at >= *due => {}
-                    due => broken(Invariant::TimersAreNotEarly, format!("due at {due:?}, fired at {at}")),
-                }
+            Some(Attributes::TimerFiredEventAttributes(end)) => {
+                *ends.entry(end.started_event_id).or_default() += 1;
             }
             Some(Attributes::ActivityTaskCompletedEventAttributes(end)) => {
                 *ends.entry(end.scheduled_event_id).or_default() += 1;
@@ -188,7 +180,8 @@ fn judge_run(workload: &Workload, run_id: &str, run: &Run) {
     for (begun, times) in ends.into_iter().filter(|(_, times)| *times > 1) {
         broken(Invariant::ResultsCountOnce, format!("what began with event {begun} ended {times} times"));
     }
-    histories::flaws(&run.events).into_iter().for_each(|(invariant, found)| broken(invariant, found));
+    let timers = timers::flaws(&run.events, workload.0.punctuality.get());
+    histories::flaws(&run.events).into_iter().chain(timers).for_each(|(invariant, found)| broken(invariant, found));
 }
 
 /// A parent's end is that of its children. How soon is promised only where nothing fails.

@@ -35,10 +35,17 @@ pub mod script;
 mod standalone;
 mod task_queues;
 mod tending;
+pub mod timers;
 pub mod updates;
 mod worker;
 
-use std::{cell::RefCell, collections::BTreeMap, future::Future, rc::Rc, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+    future::Future,
+    rc::Rc,
+    time::Duration,
+};
 
 use futures::future::join_all;
 use perdure_kernel::{Random, invariants::Broken, invariants::Invariant, random::SplitMix};
@@ -56,6 +63,7 @@ use calls::{Answer, Counts, OperatorRpc, Rpc, SHORT_CALL, may_retry, until_ackno
 use latencies::Latencies;
 use ledger::Ledger;
 use reached::{Reached, refusal};
+use timers::Punctuality;
 
 /// How long a client goes on with one call: longer than any fault.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -97,6 +105,7 @@ struct Shared {
     namespace: String,
     queue: String,
     load: Load,
+    punctuality: Cell<Option<Punctuality>>,
     random: RefCell<SplitMix>,
     ledger: RefCell<Ledger>,
     reached: RefCell<Reached>,
@@ -127,6 +136,7 @@ impl Workload {
             namespace: namespace.to_owned(),
             queue: format!("chaos-{seed}"),
             load,
+            punctuality: Cell::new(None),
             random: RefCell::new(SplitMix::new(seed)),
             ledger: RefCell::default(),
             reached: RefCell::default(),
@@ -160,6 +170,11 @@ impl Workload {
         let planner = spawn_local(schedules::session(self.clone()));
         let operator = spawn_local(batches::session(self.clone()));
         join_all(clients.into_iter().chain(alone).chain([founder, planner, operator])).await;
+    }
+
+    /// Has the audit look for timers that were late. It is for whoever knows when the faults ended.
+    pub fn hold_timers_to(&self, punctuality: Punctuality) {
+        self.0.punctuality.set(Some(punctuality));
     }
 
     /// Reads everything back, and says which promises were broken.

@@ -11,6 +11,8 @@ pub enum Invariant {
     StoredStateAgrees,
     /// Of the runs of an id one is open at most.
     OneOpenRun,
+    /// Only whoever took a shard's lease last writes to it.
+    OldLeasesWriteNothing,
     /// What was acknowledged is there.
     NothingAcknowledgedIsLost,
     /// A request that was made again counts once.
@@ -23,6 +25,8 @@ pub enum Invariant {
     TriesFollowPolicies,
     /// A timer does not fire before its time.
     TimersAreNotEarly,
+    /// Once nothing fails any more, a timer fires soon after its time.
+    TimersAreNotLate,
     /// A run that has closed does not change.
     ClosedRunsStay,
     /// Lists show what there is.
@@ -37,16 +41,18 @@ pub enum Invariant {
 
 impl Invariant {
     /// All of them.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 16] = [
         Self::EventsAreContiguous,
         Self::StoredStateAgrees,
         Self::OneOpenRun,
+        Self::OldLeasesWriteNothing,
         Self::NothingAcknowledgedIsLost,
         Self::RequestsCountOnce,
         Self::ResultsCountOnce,
         Self::TasksAreGivenOnce,
         Self::TriesFollowPolicies,
         Self::TimersAreNotEarly,
+        Self::TimersAreNotLate,
         Self::ClosedRunsStay,
         Self::ListsAgree,
         Self::DeletedIsGone,
@@ -60,12 +66,14 @@ impl Invariant {
             Self::EventsAreContiguous => "events_are_contiguous",
             Self::StoredStateAgrees => "stored_state_agrees",
             Self::OneOpenRun => "one_open_run",
+            Self::OldLeasesWriteNothing => "old_leases_write_nothing",
             Self::NothingAcknowledgedIsLost => "nothing_acknowledged_is_lost",
             Self::RequestsCountOnce => "requests_count_once",
             Self::ResultsCountOnce => "results_count_once",
             Self::TasksAreGivenOnce => "tasks_are_given_once",
             Self::TriesFollowPolicies => "tries_follow_policies",
             Self::TimersAreNotEarly => "timers_are_not_early",
+            Self::TimersAreNotLate => "timers_are_not_late",
             Self::ClosedRunsStay => "closed_runs_stay",
             Self::ListsAgree => "lists_agree",
             Self::DeletedIsGone => "deleted_is_gone",

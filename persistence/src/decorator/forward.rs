@@ -21,11 +21,16 @@ use crate::{
 #[async_trait]
 impl<S: ShardStore + ?Sized, I: Interceptor> ShardStore for Decorated<S, I> {
     async fn acquire_shard(&self, shard: ShardId, owner: &str) -> StoreResult<ShardLease> {
-        self.interceptor.around(Operation::AcquireShard, self.inner.acquire_shard(shard, owner)).await
+        let call = self.inner.acquire_shard(shard, owner);
+        let call = async { call.await.inspect(|lease| self.interceptor.acquired(shard, lease.range_id)) };
+        self.interceptor.around(Operation::AcquireShard, call).await
     }
 
     async fn commit(&self, commit: ShardCommit) -> StoreResult<()> {
-        self.interceptor.around(Operation::Commit, self.inner.commit(commit)).await
+        let (shard, range_id) = (commit.shard, commit.range_id);
+        let call = self.inner.commit(commit);
+        let call = async { call.await.inspect(|()| self.interceptor.committed(shard, range_id)) };
+        self.interceptor.around(Operation::Commit, call).await
     }
 
     async fn load_execution(&self, shard: ShardId, key: &ExecutionKey) -> StoreResult<Option<StoredExecution>> {

@@ -9,6 +9,8 @@ mod metrics;
 
 use std::{future::Future, sync::Arc};
 
+use perdure_kernel::ShardId;
+
 pub use fault::{DelayFault, FaultConfigError, FaultInjection, FaultStore, Faults, MethodFaults, StoreFaults};
 pub use metrics::{MetricsStore, StoreMetrics};
 
@@ -22,6 +24,12 @@ pub trait Interceptor: Send + Sync + 'static {
         operation: Operation,
         call: impl Future<Output = StoreResult<T>> + Send,
     ) -> impl Future<Output = StoreResult<T>> + Send;
+
+    /// The store inside has given the lease of a shard, whatever [`around`](Self::around) answers.
+    fn acquired(&self, _shard: ShardId, _range_id: i64) {}
+
+    /// The store inside has applied a commit, whatever [`around`](Self::around) answers.
+    fn committed(&self, _shard: ShardId, _range_id: i64) {}
 
     /// Closes the store inside, unless others still use it.
     fn close(&self, inner: impl Future<Output = ()> + Send) -> impl Future<Output = ()> + Send {

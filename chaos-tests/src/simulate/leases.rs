@@ -1,0 +1,63 @@
+//! Who may write to which shard, kept apart from what the store and the nodes believe.
+
+use std::collections::BTreeMap;
+
+use perdure_kernel::{
+    ShardId,
+    invariants::{Broken, Invariant},
+};
+
+/// A lease in the hands of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Holder {
+    /// Its seed: no two have the same.
+    pub(super) process: u64,
+    pub(super) range_id: i64,
+}
+
+/// The leases that a store has given, and the writes that it should not have taken.
+#[derive(Debug, Default)]
+pub(super) struct Leases {
+    latest: BTreeMap<ShardId, Holder>,
+    /// The first of each shard.
+    broken: BTreeMap<ShardId, Broken>,
+}
+
+impl Leases {
+    pub(super) fn acquired(&mut self, shard: ShardId, holder: Holder) {
+        self.latest.insert(shard, holder);
+    }
+
+    pub(super) fn committed(&mut self, shard: ShardId, writer: Holder) {
+        let found = match self.latest.get(&shard) {
+            Some(holder) if *holder == writer => return,
+            Some(holder) if holder.range_id > writer.range_id => {
+                format!("written under range id {} after {} was given", writer.range_id, holder.range_id)
+            }
+            Some(_) | None => format!("written under range id {}, which its writer was not given", writer.range_id),
+        };
+        let about = format!("shard {shard}");
+        self.broken.entry(shard).or_insert(Broken { invariant: Invariant::OldLeasesWriteNothing, about, found });
+    }
+
+    pub(super) fn broken(&self) -> impl Iterator<Item = Broken> {
+        self.broken.values().cloned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_last_lease_writes_and_only_in_the_hands_that_took_it() {
+        for (process, range_id, broken) in [(8, 2, 0), (7, 1, 1), (7, 2, 1), (8, 1, 1), (8, 3, 1)] {
+            let mut leases = Leases::default();
+            leases.acquired(ShardId(1), Holder { process: 7, range_id: 1 });
+            leases.acquired(ShardId(1), Holder { process: 8, range_id: 2 });
+            leases.acquired(ShardId(2), Holder { process: 7, range_id: 5 });
+            leases.committed(ShardId(1), Holder { process, range_id });
+            assert_eq!(leases.broken().count(), broken, "process {process}, range id {range_id}");
+        }
+    }
+}
