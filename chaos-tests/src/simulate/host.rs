@@ -2,18 +2,19 @@
 
 use std::{
     cell::{Cell, RefCell},
-    future::Future,
-    pin::Pin,
     rc::Rc,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    task::{Context, Poll, Waker},
     time::Duration,
 };
 
-use perdure_kernel::{Random, invariants::Broken, random::SplitMix};
+use perdure_kernel::{
+    Random,
+    invariants::{Broken, Invariant},
+    random::SplitMix,
+};
 use perdure_persistence::decorator::Decorated;
 use perdure_runtime::{ActorSystem, Breaches, Turns};
 use tokio::{
@@ -25,6 +26,7 @@ use tokio::{
 use super::{
     Seat, World,
     clock::{ProcessClock, Wall},
+    process::{Breath, Process, Spins},
     store::Way,
     trace::Began,
 };
@@ -54,6 +56,8 @@ pub(super) struct Host {
     turns: RefCell<Option<Turns>>,
     /// What each of its processes found broken.
     breaches: Rc<RefCell<Vec<Breaches>>>,
+    /// Whether one of them has spun.
+    spun: Cell<bool>,
     serves: Cell<bool>,
     serves_changed: Notify,
     /// Since when there is no process.
@@ -66,6 +70,7 @@ pub(super) struct Host {
 enum End {
     Killed,
     Stopped,
+    Spun,
     Failed(String),
 }
 
@@ -84,6 +89,7 @@ impl Host {
             asked: RefCell::default(),
             turns: RefCell::default(),
             breaches: Rc::default(),
+            spun: Cell::new(false),
             serves: Cell::new(false),
             serves_changed: Notify::new(),
             down: Cell::new(None),
@@ -106,6 +112,11 @@ impl Host {
             match end {
                 End::Killed => self.down.set(Some(world.trace.begin(&self.name, "killed"))),
                 End::Stopped => self.down.set(Some(world.trace.begin(&self.name, "stopped"))),
+                End::Spun => {
+                    self.spun.set(true);
+                    self.down.set(Some(world.trace.begin(&self.name, "spins, and is killed")));
+                    sleep(START_PAUSE).await;
+                }
                 End::Failed(why) => {
                     world.trace.say(&self.name, format!("did not start: {why}"));
                     sleep(START_PAUSE).await;
@@ -123,7 +134,7 @@ impl Host {
         self.asked.replace(Some(ask));
         let (serve, mut serves) = oneshot::channel();
         let (done, mut ended) = oneshot::channel();
-        let process = LocalSet::new();
+        let tasks = LocalSet::new();
         let seat = {
             let way = Way::new(world, seed.rotate_left(11), alive);
             let clock = Arc::new(ProcessClock::new(&self.wall));
@@ -143,7 +154,7 @@ impl Host {
             }
         };
         let (program, breaches) = (Arc::clone(&world.program), Rc::clone(&self.breaches));
-        process.spawn_local(async move {
+        tasks.spawn_local(async move {
             let seat = seat();
             breaches.borrow_mut().push(seat.system.breaches().clone());
             let end = match program.start(seat).await {
@@ -159,7 +170,7 @@ impl Host {
             let _ = done.send(end);
         });
         let span = tracing::info_span!("node", name = self.name);
-        let mut process = Breathing { process, breath: &self.breath, span };
+        let mut process = Process::new(tasks, &self.breath, span);
         loop {
             tokio::select! {
                 biased;
@@ -169,16 +180,24 @@ impl Host {
                     self.set_serves(true);
                 }
                 end = &mut ended => return end.unwrap_or(End::Killed),
-                () = &mut process => {}
+                ran = &mut process => if ran == Err(Spins) {
+                    return End::Spun;
+                },
             }
         }
     }
 
-    /// The promises that its processes found broken themselves.
+    /// The promises that its processes found broken themselves, or broke by spinning.
     pub(super) fn found_broken(&self) -> Vec<Broken> {
         let all = self.breaches.borrow();
         let last = all.iter().flat_map(Breaches::all).map(|breach| breach.last);
-        last.map(|broken| Broken { found: format!("{}: {}", self.name, broken.found), ..broken }).collect()
+        let found = last.map(|broken| Broken { found: format!("{}: {}", self.name, broken.found), ..broken });
+        let spun = self.spun.get().then(|| Broken {
+            invariant: Invariant::EverythingEnds,
+            about: self.name.clone(),
+            found: "it worked on and on while no time passed".to_owned(),
+        });
+        found.chain(spun).collect()
     }
 
     fn set_serves(&self, serves: bool) {
@@ -228,43 +247,5 @@ impl Host {
         if let Some(turns) = &*self.turns.borrow() {
             turns.panic_after(messages);
         }
-    }
-}
-
-/// Whether a process goes on.
-#[derive(Default)]
-struct Breath {
-    held: Cell<bool>,
-    waker: RefCell<Option<Waker>>,
-}
-
-impl Breath {
-    fn hold(&self, held: bool) {
-        self.held.set(held);
-        if let Some(waker) = self.waker.take() {
-            waker.wake();
-        }
-    }
-}
-
-/// Everything of a process, as long as it may go on.
-struct Breathing<'a> {
-    process: LocalSet,
-    breath: &'a Breath,
-    /// Says in whatever is logged which node it was.
-    span: tracing::Span,
-}
-
-impl Future for Breathing<'_> {
-    type Output = ();
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        if self.breath.held.get() {
-            self.breath.waker.replace(Some(cx.waker().clone()));
-            return Poll::Pending;
-        }
-        let Self { process, span, .. } = &mut *self;
-        let _entered = span.enter();
-        Pin::new(process).poll(cx)
     }
 }

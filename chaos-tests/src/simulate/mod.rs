@@ -10,6 +10,7 @@ mod faults;
 mod host;
 mod leases;
 mod picture;
+mod process;
 mod seeds;
 mod store;
 mod trace;
