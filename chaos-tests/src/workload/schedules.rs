@@ -32,8 +32,9 @@ use super::{
 const EVERY: Duration = Duration::from_secs(4);
 const THEN_EVERY: Duration = Duration::from_secs(3600);
 
-/// A little more than one, since clocks may be set back by as much as nodes differ.
-const SECOND: Duration = Duration::from_millis(1500);
+/// The time that a trigger names. Ids have the second in them, and by a clock that was set back the present one may be that
+/// of a workflow that still runs.
+const TRIGGERED_FOR: perdure_proto::Timestamp = perdure_proto::Timestamp { seconds: 1, nanos: 0 };
 
 /// How long a schedule may take to do what it has to: longer than any fault.
 const DOES_WITHIN: Duration = Duration::from_secs(120);
@@ -60,9 +61,7 @@ pub(super) async fn session(workload: Workload) {
     planner.patch("pause", SchedulePatch { pause: "chaos".to_owned(), ..Default::default() }).await;
     planner.change().await;
     let Some(before) = planner.changed().await else { return };
-    // The ids of what it starts have the second in them.
-    sleep(SECOND).await;
-    let trigger = TriggerImmediatelyRequest::default();
+    let trigger = TriggerImmediatelyRequest { scheduled_time: Some(TRIGGERED_FOR), ..Default::default() };
     planner.patch("trigger", SchedulePatch { trigger_immediately: Some(trigger), ..Default::default() }).await;
     planner.started(before.info.map_or(0, |info| info.action_count) + 1).await;
     planner.delete().await;
