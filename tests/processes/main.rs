@@ -12,6 +12,7 @@ use std::{
     ffi::OsStr,
     path::{Path, PathBuf},
     process::Command,
+    thread,
 };
 
 /// Several times what the slowest of them takes.
@@ -93,10 +94,13 @@ fn the_log_of_a_simulation_has_the_time_of_its_report() {
 #[test]
 #[ignore = "needs a built server"]
 fn simulated_clusters_keep_their_promises_under_all_faults() {
-    for seed in ONCE_BROKEN {
-        simulate(&["--seed", &seed.to_string()]);
-    }
-    println!("{}", simulate(&["--seeds", "60"]));
+    let share = ONCE_BROKEN.len().div_ceil(thread::available_parallelism().unwrap().get());
+    thread::scope(|scope| {
+        for seeds in ONCE_BROKEN.chunks(share) {
+            scope.spawn(move || seeds.iter().for_each(|seed| drop(simulate(&["--seed", &seed.to_string()]))));
+        }
+    });
+    println!("{}", simulate(&["--seeds", "200"]));
 }
 
 #[test]
