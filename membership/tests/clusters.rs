@@ -155,6 +155,20 @@ fn one_that_was_cut_off_comes_back() {
     assert!(took <= secs(11), "{took:?}");
 }
 
+/// With each return a node gives up its task queues.
+#[test]
+fn a_death_that_is_told_many_times_is_one_death() {
+    for seed in 0..20 {
+        let mut world = World::settled_by(seed, 3, 0);
+        world.part([address(2)].into());
+        world.run(secs(20));
+        world.heal();
+        world.run(secs(120));
+        assert!(world.agrees());
+        assert!((1..=3).contains(&world.returns), "seed {seed}: {} returns of three nodes", world.returns);
+    }
+}
+
 #[test]
 fn a_restart_at_the_same_address_replaces_the_one_before() {
     for wait in [0, 3, 30, 90] {

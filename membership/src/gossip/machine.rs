@@ -67,6 +67,8 @@ enum Alarm {
 struct Returns {
     last: Timestamp,
     doublings: u32,
+    /// One is to come. Until then each packet that tells of this node's death tells of the same one.
+    is_due: bool,
 }
 
 impl Returns {
@@ -318,6 +320,7 @@ impl Gossip {
 
     /// After the others had taken this node for dead.
     fn come_back(&mut self, news: &mut News) {
+        self.returns.is_due = false;
         news.came_back = true;
         self.become_another(self.foca.identity().renewed(), news);
         self.ask_seeds(news);
@@ -360,7 +363,8 @@ impl Gossip {
         if news.came_back {
             out.push(Output::CameBack);
         }
-        if news.dead {
+        if news.dead && !self.returns.is_due {
+            self.returns.is_due = true;
             let wait = self.returns.wait(now);
             self.alarms.set(now + wait, Alarm::Return);
         }

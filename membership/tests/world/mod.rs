@@ -60,6 +60,8 @@ pub(crate) struct World {
     pub(crate) sent: u64,
     /// How often any node saw other members than before.
     pub(crate) changes: u64,
+    /// How often any node came back after it was taken for dead.
+    pub(crate) returns: u64,
 }
 
 impl World {
@@ -79,6 +81,7 @@ impl World {
             sent_to: BTreeMap::new(),
             sent: 0,
             changes: 0,
+            returns: 0,
         }
     }
 
@@ -287,7 +290,7 @@ impl World {
             match output {
                 Output::Send { to, packet } => self.send(address, to, packet),
                 Output::Members(_) => self.changes += 1,
-                Output::CameBack => {}
+                Output::CameBack => self.returns += 1,
                 Output::Refused(refusal) => self.nodes.get_mut(address).unwrap().refusals.push(refusal),
             }
         }
