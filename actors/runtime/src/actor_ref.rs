@@ -136,7 +136,7 @@ impl<M: Send + 'static> ActorRef<M> {
         N: Send + 'static,
         M: From<N>,
     {
-        Recipient { tell: Arc::new(self.clone()) }
+        Recipient::new(Arc::new(self.clone()))
     }
 
     /// A name with no actor behind it: what it is told comes out of the [`Inbox`]. For tests of the actors
@@ -167,6 +167,10 @@ impl<N> fmt::Debug for Recipient<N> {
 }
 
 impl<N: Send + 'static> Recipient<N> {
+    pub(crate) fn new(tell: Arc<dyn Tell<N>>) -> Self {
+        Self { tell }
+    }
+
     /// As [`ActorRef::tell`].
     ///
     /// # Errors
@@ -177,7 +181,7 @@ impl<N: Send + 'static> Recipient<N> {
     }
 }
 
-trait Tell<N>: Send + Sync {
+pub(crate) trait Tell<N>: Send + Sync {
     fn tell(&self, msg: N) -> Result<(), Gone<N>>;
 }
 

@@ -7,7 +7,7 @@ use perdure_kernel::Timestamp;
 use tokio::time::Instant;
 
 use crate::{
-    Actor, ActorRef, ActorSystem, Placement, Reply,
+    Actor, ActorRef, ActorSystem, Placement, Recipient, Reply,
     host::Envelope,
     io::IoScope,
     panic_text,
@@ -42,6 +42,12 @@ impl<A: Actor> Ctx<A> {
     /// This actor's own name; stays valid across restarts.
     pub fn myself(&self) -> ActorRef<A::Msg> {
         ActorRef::new(Arc::clone(&self.slot) as _)
+    }
+
+    /// The name of this incarnation alone, for answers to what it has asked: the next one counts from the beginning, and
+    /// would take them for answers to questions of its own.
+    pub fn incarnation(&self) -> Recipient<A::Msg> {
+        Recipient::new(Arc::clone(&self.life) as _)
     }
 
     /// The present instant by the system's clock.
@@ -150,7 +156,7 @@ impl<A: Actor> Ctx<A> {
     }
 
     /// A reply for a question to another actor: the answer comes to this actor as a message, `None` when the
-    /// other dropped the question.
+    /// other dropped the question. It comes after a restart too; [`Ctx::incarnation`] is for those that must not.
     pub fn reply<T: Send + 'static>(&self, message: impl FnOnce(Option<T>) -> A::Msg + Send + 'static) -> Reply<T> {
         let myself = self.myself();
         Reply::callback(move |answer| {

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 
 use crate::{
     Actor, Gone, Status,
-    actor_ref::Mail,
+    actor_ref::{Mail, Tell},
     gate::Gate,
     host::{Envelope, Host},
     latch::Latch,
@@ -57,6 +57,12 @@ impl<A: Actor> Life<A> {
     /// An order of the runtime; not counted. Lost when the actor is gone.
     pub(crate) fn order(&self, envelope: Envelope<A::Msg>) {
         let _ = self.addr.try_send(envelope);
+    }
+}
+
+impl<A: Actor> Tell<A::Msg> for Life<A> {
+    fn tell(&self, msg: A::Msg) -> Result<(), Gone<A::Msg>> {
+        if self.gate.enter() { self.deliver(msg) } else { Err(Gone(msg)) }
     }
 }
 
@@ -135,8 +141,8 @@ impl<A: Actor> Mail<A::Msg> for Slot<A> {
     fn tell(&self, msg: A::Msg) -> Result<(), Gone<A::Msg>> {
         let life = self.life.load();
         match life.as_ref() {
-            Some(life) if life.gate.enter() => life.deliver(msg),
-            Some(_) | None => Err(Gone(msg)),
+            Some(life) => life.tell(msg),
+            None => Err(Gone(msg)),
         }
     }
 

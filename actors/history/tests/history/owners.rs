@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::FutureExt;
-use perdure_kernel::{ErrorKind, ShardId, error::Retry};
+use perdure_kernel::{ErrorKind, ServiceError, ShardId, error::Retry};
 use perdure_persistence::Operation;
 use perdure_proto::api::{
     enums::{ParentClosePolicy, UpdateWorkflowExecutionLifecycleStage as Stage, WorkflowExecutionStatus as Status},
@@ -105,6 +105,26 @@ fn a_task_that_another_owner_offers_is_started_with_the_lease_alone() {
             let stored = cluster.node("c:1").events("order", "").await.len();
             assert_eq!(stored, if answer.is_ok() { 3 } else { 2 }, "{started_before}");
         }
+    });
+}
+
+/// The start of the task is lost with the panic, so that it was given to a worker counts no more.
+#[test]
+fn a_shard_that_panicked_hears_no_answer_to_what_it_offered_before() {
+    run(async {
+        let mut world = World::new();
+        world.settings.lazy_flush = secs(3_600);
+        let node = world.boot().await;
+        node.ask("order", start("order")).await.unwrap();
+        let before = world.matching.offer().await;
+        node.take_workflow_task_as(&before.request, "a:1").await.unwrap();
+        world.script.panic_in_next_call();
+        node.ask("other", signal("other", "go")).await.unwrap_err();
+        let after = world.matching.offer().await;
+        before.reply.send(Ok(()));
+        after.refuse(ServiceError::unavailable("not stored"));
+        let again = timeout(secs(60), world.matching.task()).await;
+        assert!(again.is_ok(), "the task is forgotten");
     });
 }
 

@@ -58,6 +58,7 @@ struct State {
     faults: BTreeMap<Operation, VecDeque<(usize, Fault)>>,
     /// Whether shards can write nothing.
     refuses_writes: bool,
+    panics_next: bool,
     /// The next call of this operation waits, before it is made or with its answer.
     holds_next: Option<(Operation, Moment)>,
 }
@@ -80,6 +81,7 @@ impl Default for Script {
             calls: BTreeMap::new(),
             faults: BTreeMap::new(),
             refuses_writes: false,
+            panics_next: false,
             holds_next: None,
         };
         Self { state: Arc::new(Mutex::new(state)), changed: Arc::default() }
@@ -141,6 +143,11 @@ impl Script {
         self.state().refuses_writes = refuses;
     }
 
+    /// Has whoever calls next panic.
+    pub(crate) fn panic_in_next_call(&self) {
+        self.state().panics_next = true;
+    }
+
     /// Calls of an operation so far.
     pub(crate) fn count(&self, operation: Operation) -> usize {
         self.state().calls.get(&operation).copied().unwrap_or(0)
@@ -158,6 +165,8 @@ impl Script {
 
     /// Notes a call, and says how it fails.
     fn enter(&self, operation: Operation) -> Option<Fault> {
+        let panics = std::mem::take(&mut self.state().panics_next);
+        assert!(!panics, "made to panic");
         let mut state = self.state();
         *state.calls.entry(operation).or_default() += 1;
         if state.refuses_writes && matches!(operation, Operation::Commit | Operation::AcquireShard) {

@@ -122,7 +122,7 @@ impl TaskQueue {
 
     /// Has the machine told when the client of a waiting poll leaves, or would rather be answered now.
     pub(super) fn watch_poll(&self, poll: PollId, ctx: &Ctx<Self>) {
-        let myself = ctx.myself();
+        let myself = ctx.incarnation();
         let told = move || {
             // An actor that is gone has dropped the poll.
             let _ = myself.tell(Msg::PollGone(poll));

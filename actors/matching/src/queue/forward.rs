@@ -108,7 +108,7 @@ impl TaskQueue {
         self.count(|metrics| &metrics.forwarded);
         let request = OfferTask { queue: parent.clone(), task: task.clone(), until };
         let caller = Caller { deadline: Some(until), ..caller.clone() };
-        let myself = ctx.myself();
+        let myself = ctx.incarnation();
         let ask = Ask::with_callback(caller, request, move |result| {
             let _ = myself.tell(Msg::TaskForwarded(forward, result));
         });
@@ -132,7 +132,7 @@ impl TaskQueue {
             return self.inputs.push_back(Input::QueryAnswered { query });
         };
         self.count(|metrics| &metrics.forwarded);
-        let myself = ctx.myself();
+        let myself = ctx.incarnation();
         let mut request = ask.request;
         request.queue = parent.clone();
         let (reply, permit) = (ask.reply, ask.permit);

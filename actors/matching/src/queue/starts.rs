@@ -39,7 +39,7 @@ pub(super) struct Given {
 impl Given {
     /// Tells the queue what becomes of the task.
     fn delivery(self, start: StartId, ctx: &Ctx<TaskQueue>) -> Delivery {
-        let (myself, request_id) = (ctx.myself(), self.request_id);
+        let (myself, request_id) = (ctx.incarnation(), self.request_id);
         Delivery::telling(move |fate| {
             // Without the queue whoever added the task offers it to the next one.
             let _ = myself.tell(Msg::Delivered(start, request_id, fate));
@@ -85,7 +85,7 @@ impl TaskQueue {
                     self.polls.insert(poll, waiting);
                     return self.inputs.push_back(Input::Started { start, outcome: StartOutcome::Dropped });
                 };
-                let myself = ctx.myself();
+                let myself = ctx.incarnation();
                 let request = QueryTaskStart { sticky: self.name.kind == QueueKind::Sticky };
                 let call = Ask::with_callback(waiting.ask.caller().clone(), request, move |result| {
                     let _ = myself.tell(Msg::QueryTaskStarted(start, result));
@@ -109,7 +109,7 @@ impl TaskQueue {
         MatchingCall: From<AskOf<K>>,
         HistoryCall: From<Ask<Box<K::Start>, Box<K::Response>>>,
     {
-        let myself = ctx.myself();
+        let myself = ctx.incarnation();
         let call = Ask::with_callback(caller, Box::new(request), move |answer| {
             let _ = myself.tell(K::started(start, answer));
         });
@@ -177,7 +177,7 @@ impl TaskQueue {
                 response.task_token = token.encode_to_vec().into();
                 response.query = self.queries.get(&query).map(|ask| ask.request.query.clone());
                 self.count(|metrics| &metrics.poll_success);
-                let myself = ctx.myself();
+                let myself = ctx.incarnation();
                 let lost = move || {
                     // An actor that is gone has refused the query.
                     let _ = myself.tell(Msg::QueryUndelivered(query));

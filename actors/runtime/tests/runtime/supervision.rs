@@ -10,8 +10,8 @@ use std::{
 
 use perdure_kernel::Timestamp;
 use perdure_runtime::{
-    Actor, ActorRef, ActorSystem, Ctx, Drained, Escalation, Gone, Reply, ReplyDropped, RestartPolicy, Status,
-    Supervision,
+    Actor, ActorRef, ActorSystem, Ctx, Drained, Escalation, Gone, Recipient, Reply, ReplyDropped, RestartPolicy,
+    Status, Supervision,
 };
 
 use crate::{START, local, place, threaded};
@@ -20,6 +20,7 @@ enum Msg {
     Add,
     Get(Reply<u64>),
     Keep(Reply<u64>),
+    Incarnation(Reply<Recipient<Msg>>),
     Panic,
     PanicInIo,
     PanicInTimer,
@@ -40,6 +41,7 @@ impl Actor for Fragile {
             Msg::Add => self.sum += 1,
             Msg::Get(reply) => reply.send(self.sum),
             Msg::Keep(reply) => self.kept.push(reply),
+            Msg::Incarnation(reply) => reply.send(ctx.incarnation()),
             Msg::Panic => {
                 self.sum = 1_000_000;
                 panic!("told to");
@@ -106,6 +108,28 @@ async fn isolated(system: ActorSystem) {
 fn a_panic_stays_in_its_actor() {
     local(isolated);
     threaded(isolated);
+}
+
+#[test]
+fn what_is_meant_for_one_incarnation_does_not_reach_the_next() {
+    local(async |system| {
+        let actor = fragile(&system, 0);
+        let incarnation = async || {
+            let (reply, name) = Reply::channel();
+            insist(&actor, Msg::Incarnation(reply)).await;
+            name.await.unwrap()
+        };
+        let first = incarnation().await;
+        let (reply, kept) = Reply::channel();
+        first.tell(Msg::Keep(reply)).unwrap();
+        first.tell(Msg::Panic).unwrap();
+        assert_eq!(kept.await, Err(ReplyDropped));
+        let second = incarnation().await;
+        assert!(first.tell(Msg::Add).is_err());
+        let (reply, sum) = Reply::channel();
+        second.tell(Msg::Get(reply)).unwrap();
+        assert_eq!(sum.await, Ok(0));
+    });
 }
 
 /// Panics as it starts, until it was built often enough.

@@ -235,7 +235,7 @@ impl Shard {
         let Some(add) = add_task(&task, ctx.now()) else { return };
         let Some(caller) = self.internal_caller(&add.queue.namespace_id) else { return };
         let queue = add.queue.clone();
-        let myself = ctx.myself();
+        let myself = ctx.incarnation();
         let ask = Ask::with_callback(caller, add, move |result: ServiceResult<()>| match result {
             Ok(()) => {}
             Err(error) if error.kind == ErrorKind::StickyWorkerUnavailable => {

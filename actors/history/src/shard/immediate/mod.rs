@@ -185,7 +185,7 @@ impl Shard {
     /// Tells the shard what a task hears, as long as the lease is the one under which it asked. After that, as in a shard
     /// that is gone, the task is read from the store and begins anew.
     fn ear(&self, id: i64, ctx: &Ctx<Self>) -> impl FnOnce(Heard) + Send + use<> {
-        let (myself, epoch) = (ctx.myself(), self.epoch);
+        let (myself, epoch) = (ctx.incarnation(), self.epoch);
         move |heard| {
             let _ = myself.tell(ShardMsg::TaskHeard { epoch, id, heard });
         }
