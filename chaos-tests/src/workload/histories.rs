@@ -7,7 +7,7 @@ use std::{
 
 use perdure_kernel::{Timestamp, invariants::Invariant};
 use perdure_proto::api::{
-    enums::{EventType, RetryState},
+    enums::{EventType, RetryState, WorkflowTaskFailedCause},
     history::{
         ActivityTaskScheduledEventAttributes as Scheduled,
         ChildWorkflowExecutionStartedEventAttributes as ChildStarted, HistoryEvent, history_event::Attributes,
@@ -19,7 +19,8 @@ const CHILDREN_END_WITHIN: Duration = Duration::from_secs(1);
 
 /// What is wrong with a run's events, and which promise that breaks.
 pub(super) fn flaws(events: &[HistoryEvent]) -> Vec<(Invariant, String)> {
-    let twice = begun_twice(events).into_iter().map(|found| (Invariant::RequestsCountOnce, found));
+    let twice = begun_twice(events).into_iter().chain(refused_children(events));
+    let twice = twice.map(|found| (Invariant::RequestsCountOnce, found));
     let tries = wrong_tries(events).into_iter().map(|found| (Invariant::TriesFollowPolicies, found));
     twice.chain(tries).collect()
 }
@@ -39,6 +40,24 @@ fn begun_twice(events: &[HistoryEvent]) -> Vec<String> {
     });
     let twice = ids.filter(|(kind, id)| !begun.insert((kind.as_str_name(), *id)));
     twice.map(|(kind, id)| format!("{kind:?} is there twice for {id}")).collect()
+}
+
+/// Whether the run goes on from here in place of one that was reset.
+pub(super) fn is_reset(event: &HistoryEvent) -> bool {
+    matches!(
+        &event.attributes,
+        Some(Attributes::WorkflowTaskFailedEventAttributes(task)) if task.cause() == WorkflowTaskFailedCause::ResetWorkflow
+    )
+}
+
+/// Until a reset nobody else has a child's id: a start that is refused has met an earlier try of itself.
+fn refused_children(events: &[HistoryEvent]) -> impl Iterator<Item = String> {
+    events.iter().take_while(|event| !is_reset(event)).filter_map(|event| match event.attributes.as_ref()? {
+        Attributes::StartChildWorkflowExecutionFailedEventAttributes(child) => {
+            Some(format!("the start of {} was refused: {:?}", child.workflow_id, child.cause()))
+        }
+        _ => None,
+    })
 }
 
 /// Activities that were tried more often than their policy says, or given up earlier.

@@ -3,10 +3,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use perdure_kernel::{Timestamp, invariants::Invariant, time::span};
-use perdure_proto::api::{
-    enums::WorkflowTaskFailedCause,
-    history::{HistoryEvent, history_event::Attributes},
-};
+use perdure_proto::api::history::{HistoryEvent, history_event::Attributes};
+
+use super::histories::is_reset;
 
 /// After the last fault every shard has an owner that works within this time.
 const RECOVERS_WITHIN: Duration = Duration::from_secs(30);
@@ -38,11 +37,7 @@ pub(super) fn flaws(events: &[HistoryEvent], promised: Option<Punctuality>) -> V
             Some(Attributes::TimerStartedEventAttributes(timer)) => {
                 due_at.insert(event.event_id, at + span(timer.start_to_fire_timeout.as_ref()));
             }
-            Some(Attributes::WorkflowTaskFailedEventAttributes(task))
-                if task.cause() == WorkflowTaskFailedCause::ResetWorkflow =>
-            {
-                made = at;
-            }
+            Some(_) if is_reset(event) => made = at,
             Some(Attributes::TimerFiredEventAttributes(timer)) => {
                 let Some(&due) = due_at.get(&timer.started_event_id) else {
                     flaws.push((Invariant::TimersAreNotEarly, format!("not started, fired at {at}")));
