@@ -25,6 +25,9 @@ use crate::{
 /// Events that are shown of a seed in which a promise was broken: the last ones.
 const EVENTS_SHOWN: usize = 40;
 
+/// Seeds between two lines on how it goes: about a minute.
+const SEEDS_A_LINE: u64 = 500;
+
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   A thousand clusters, each with a fate of its own:
@@ -107,12 +110,15 @@ pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
     }
     let seeds = Seeds { first, count: options.seeds, until_broken: options.until_broken };
     let mut drawn = None;
-    let seen = |outcome: &Outcome| {
+    let seen = |outcome: &Outcome, so_far: &Report| {
         if !outcome.broken.is_empty() || options.seeds == 1 {
             say(&told(outcome, options));
             if let (Some(file), None) = (&options.trace, &drawn) {
                 drawn = Some(draw(outcome, options, file));
             }
+        }
+        if so_far.seeds.is_multiple_of(SEEDS_A_LINE) && so_far.seeds < options.seeds {
+            say(&format!("{} of {} seeds are through, {} broke a promise", so_far.seeds, options.seeds, so_far.failed));
         }
     };
     let report = seeds.simulate(&simulated, &program, seen).map_err(|error| StartError::Failed(error.to_string()))?;
@@ -128,9 +134,9 @@ pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
     if options.seeds > 1 {
         say(&summed_up(&report, options.faults));
     }
-    match report.failed.as_slice() {
-        [] => Ok(()),
-        failed => Err(StartError::Failed(format!("{} of {} seeds broke a promise", failed.len(), report.seeds))),
+    match report.failed {
+        0 => Ok(()),
+        failed => Err(StartError::Failed(format!("{failed} of {} seeds broke a promise", report.seeds))),
     }
 }
 
@@ -236,4 +242,37 @@ async fn start(seat: Seat) -> Result<Node, StartError> {
         });
     }
     Ok(node)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::sync::{Mutex, Weak};
+
+    use perdure_chaos::simulate::simulate;
+    use perdure_kernel::Clock;
+
+    use super::*;
+
+    /// Remembers the clock of each process, which nearly all of its parts lead to.
+    #[derive(Default)]
+    struct Watched(Mutex<Vec<Weak<dyn Clock>>>);
+
+    impl Program for Watched {
+        fn start(&self, seat: Seat) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
+            self.0.lock().unwrap().push(Arc::downgrade(seat.system.clock()));
+            ThisProgram.start(seat)
+        }
+    }
+
+    #[test]
+    fn a_simulation_leaves_none_of_its_nodes_in_memory() {
+        let (watched, options) =
+            (Arc::<Watched>::default(), Options { profile: Profile::Crashes, ..Options::default() });
+        simulate(1, &options, Arc::clone(&watched) as _).unwrap();
+        let left: Vec<usize> = watched.0.lock().unwrap().iter().map(Weak::strong_count).collect();
+        assert!(left.len() > options.nodes, "no node was started again");
+        assert_eq!(left, vec![0; left.len()]);
+    }
 }

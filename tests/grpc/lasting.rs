@@ -2,6 +2,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use perdure_persistence::memory::MemoryStore;
 use perdure_persistence_sql::{SqliteOptions, SqliteStore};
 use perdure_proto::api::{
     enums::{EventType, WorkflowExecutionStatus},
@@ -20,6 +21,15 @@ async fn over_file(path: &Path) -> Server {
 /// The same workflow, seen through another server.
 fn through(server: &Server, flow: &Flow) -> Flow {
     Flow { rpc: server.rpc(), ..flow.clone() }
+}
+
+#[tokio::test]
+async fn a_server_that_has_stopped_lets_go_of_its_store() {
+    let store = Arc::new(MemoryStore::new());
+    let server = Server::over(Arc::clone(&store) as _, &[]).await;
+    Flow::new(&server).begin(vec![timer("nap", Duration::from_secs(3600))]).await;
+    server.stop().await;
+    assert_eq!(Arc::strong_count(&store), 1);
 }
 
 #[tokio::test]

@@ -70,16 +70,14 @@ pub struct History {
     keeping: OnceLock<Keeping>,
 }
 
-/// Spawns a shard on a thread of a system.
-type Spawn = dyn Fn(&ActorSystem, usize, ShardId) -> ActorRef<ShardMsg> + Send + Sync;
+/// Spawns a shard on a thread. What shards are made of leads back to [`History`], which would keep itself alive with it.
+type Spawn = Arc<dyn Fn(usize, ShardId) -> ActorRef<ShardMsg> + Send + Sync>;
 
-/// What it takes to start shards.
+/// The shards that were started, and what they share.
 struct Keeping {
-    system: ActorSystem,
     courier: Option<Courier>,
     budget: Arc<Budget>,
     leases: Leases,
-    spawn: Box<Spawn>,
     slots: BTreeMap<ShardId, Slot>,
 }
 
@@ -121,7 +119,12 @@ impl History {
         let mut began = false;
         let keeping = self.keeping.get_or_init(|| {
             began = true;
-            self.keeping(system, parts, matching)
+            Keeping {
+                courier: parts.courier.clone(),
+                budget: Arc::new(Budget::new(parts.settings.cache_bytes)),
+                leases: Leases::default(),
+                slots: self.shard_map.shards().map(|id| (id, Slot::default())).collect(),
+            }
         });
         if !began {
             return;
@@ -140,20 +143,26 @@ impl History {
                 }
             });
         }
-        drop(self.settle(true));
+        let spawn = self.spawner(keeping, system.clone(), parts, matching);
+        drop(self.settle(&spawn, true));
         if let Some(courier) = &parts.courier {
             let (history, views) = (Arc::clone(self), courier.views().clone());
             let supervision = Supervision::new("shard keeper", STAGE);
             system.spawn(Placement::Thread(0), supervision, move || Keeper {
                 history: Arc::clone(&history),
+                spawn: Arc::clone(&spawn),
                 views: Some(views.clone()),
             });
         }
     }
 
-    fn keeping(self: &Arc<Self>, system: &ActorSystem, parts: &HistoryParts, matching: &MatchingClient) -> Keeping {
-        let budget = Arc::new(Budget::new(parts.settings.cache_bytes));
-        let leases = Leases::default();
+    fn spawner(
+        self: &Arc<Self>,
+        keeping: &Keeping,
+        system: ActorSystem,
+        parts: &HistoryParts,
+        matching: &MatchingClient,
+    ) -> Spawn {
         let shared = ShardParts {
             id: ShardId(0),
             store: Arc::clone(&parts.store),
@@ -165,38 +174,30 @@ impl History {
             archives: Arc::clone(&parts.archives),
             destinations: Arc::<Destinations>::default(),
             outage: Arc::<Outage>::default(),
-            leases: leases.clone(),
+            leases: keeping.leases.clone(),
             metrics: Arc::new(WorkflowMetrics::new()),
             lists: Arc::clone(&parts.lists),
             visibility: parts.visibility.clone(),
             courier: parts.courier.clone(),
-            budget: Arc::clone(&budget),
+            budget: Arc::clone(&keeping.budget),
             starts: Arc::new(Semaphore::new(STARTS_MAX)),
             settings: parts.settings.clone(),
             time: parts.time.clone(),
             seed: parts.seed,
         };
-        let spawn = move |system: &ActorSystem, thread: usize, id: ShardId| {
+        Arc::new(move |thread: usize, id: ShardId| {
             let parts = ShardParts { id, seed: shared.seed ^ (u64::from(id.0) << 32), ..shared.clone() };
             let mut incarnation = 0;
             system.spawn(Placement::Thread(thread), Supervision::new(format!("shard {id}"), STAGE), move || {
                 incarnation += 1;
                 Shard::new(&parts, incarnation)
             })
-        };
-        Keeping {
-            system: system.clone(),
-            courier: parts.courier.clone(),
-            budget,
-            leases,
-            spawn: Box::new(spawn),
-            slots: self.shard_map.shards().map(|id| (id, Slot::default())).collect(),
-        }
+        })
     }
 
     /// Starts the shards that belong here and lets the others go. Gives those whose end is to be waited for: a shard
     /// that comes back while it leaves starts when it has left. `all` gives those too that were given before.
-    fn settle(&self, all: bool) -> Vec<ActorRef<ShardMsg>> {
+    fn settle(&self, spawn: &Spawn, all: bool) -> Vec<ActorRef<ShardMsg>> {
         let Some(keeping) = self.keeping.get() else { return Vec::new() };
         let view = keeping.view();
         let mut leaving = Vec::new();
@@ -214,7 +215,7 @@ impl History {
             }
             match (std::mem::take(&mut *held), wanted) {
                 (Held::Not, true) => {
-                    let shard = (keeping.spawn)(&keeping.system, thread, *id);
+                    let shard = spawn(thread, *id);
                     slot.open.store(Some(Arc::new(shard.recipient())));
                     *held = Held::Here(shard);
                 }
@@ -327,6 +328,7 @@ impl HistoryDirectory for History {
 /// Follows the views. What it keeps is in [`History`], so it can be restarted.
 struct Keeper {
     history: Arc<History>,
+    spawn: Spawn,
     /// Taken by the wait for the next one.
     views: Option<Views>,
 }
@@ -338,7 +340,7 @@ enum KeeperMsg {
 
 impl Keeper {
     fn settle(&self, all: bool, ctx: &mut Ctx<Self>) {
-        for shard in self.history.settle(all) {
+        for shard in self.history.settle(&self.spawn, all) {
             ctx.spawn_io(async move { shard.ended().await }, |()| KeeperMsg::ShardEnded);
         }
     }

@@ -29,8 +29,8 @@ pub struct Seeds {
 /// What many seeds came to.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Those in which a promise was broken, in the order of their seeds.
-    pub failed: Vec<Outcome>,
+    /// How many broke a promise.
+    pub failed: u64,
     /// How many were simulated.
     pub seeds: u64,
     /// Simulated time in seconds.
@@ -43,8 +43,21 @@ pub struct Report {
     pub fingerprint: u64,
 }
 
+impl Report {
+    fn add(&mut self, outcome: &Outcome) {
+        self.seeds += 1;
+        self.failed += u64::from(!outcome.broken.is_empty());
+        self.fingerprint = self.fingerprint.wrapping_add(outcome.fingerprint);
+        self.seconds += outcome.lasted.as_secs_f64();
+        for (name, count) in &outcome.calls {
+            *self.calls.entry(name.clone()).or_default() += count;
+        }
+        self.reached.extend(outcome.reached.iter().cloned());
+    }
+}
+
 impl Seeds {
-    /// Simulates all of them, and shows each outcome to `seen` as it comes.
+    /// Simulates all of them, and shows each outcome to `seen` as it comes, with what all have come to so far.
     ///
     /// # Errors
     ///
@@ -53,11 +66,11 @@ impl Seeds {
         self,
         options: &Options,
         program: &Arc<dyn Program>,
-        mut seen: impl FnMut(&Outcome),
+        mut seen: impl FnMut(&Outcome, &Report),
     ) -> std::io::Result<Report> {
         let next = AtomicU64::new(0);
         let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-        let (sender, outcomes) = mpsc::channel();
+        let (sender, outcomes) = mpsc::sync_channel(threads);
         thread::scope(|scope| {
             for _ in 0..threads {
                 let (sender, next) = (sender.clone(), &next);
@@ -78,22 +91,12 @@ impl Seeds {
             let mut report = Report::default();
             for outcome in outcomes {
                 let outcome = outcome?;
-                seen(&outcome);
-                report.seeds += 1;
-                report.fingerprint = report.fingerprint.wrapping_add(outcome.fingerprint);
-                report.seconds += outcome.lasted.as_secs_f64();
-                for (name, count) in &outcome.calls {
-                    *report.calls.entry(name.clone()).or_default() += count;
-                }
-                report.reached.extend(outcome.reached.iter().cloned());
-                if !outcome.broken.is_empty() {
-                    if self.until_broken {
-                        next.store(self.count, Ordering::Relaxed);
-                    }
-                    report.failed.push(outcome);
+                report.add(&outcome);
+                seen(&outcome, &report);
+                if self.until_broken && report.failed > 0 {
+                    next.store(self.count, Ordering::Relaxed);
                 }
             }
-            report.failed.sort_by_key(|outcome| outcome.seed);
             Ok(report)
         })
     }

@@ -11,7 +11,7 @@ use std::{
     collections::BTreeMap,
     fmt, io,
     pin::pin,
-    sync::{Arc, OnceLock, PoisonError, RwLock},
+    sync::{Arc, OnceLock, PoisonError, RwLock, Weak},
     task::{Context, Poll},
     time::Duration,
 };
@@ -114,8 +114,8 @@ struct Inner {
     peers: RwLock<BTreeMap<Arc<str>, Lanes>>,
     /// Takes gossip, once it is there.
     inlet: OnceLock<Arc<dyn GossipInlet>>,
-    /// Take calls, once they are there.
-    owners: OnceLock<Owners>,
+    /// Take calls, once they are there. They lead back here, so the tasks that serve keep them, and not this.
+    owners: Weak<OnceLock<Owners>>,
     /// Calls of other nodes that are under way here.
     permits: Permits,
 }
@@ -139,16 +139,17 @@ impl Peers {
     /// Takes connections from other nodes from now on, until the system stops and what they asked for is answered.
     /// Nobody is connected to before somebody is called.
     pub fn start(system: &ActorSystem, identity: Identity, transport: Arc<dyn Transport>) -> Self {
+        let owners = Arc::default();
         let peers = Self(Arc::new(Inner {
             system: system.clone(),
             identity,
             transport,
             peers: RwLock::default(),
             inlet: OnceLock::new(),
-            owners: OnceLock::new(),
+            owners: Arc::downgrade(&owners),
             permits: Permits::new("calls from other nodes", CALLS_MAX),
         }));
-        serve::start(&peers);
+        serve::start(&peers, &owners);
         peers
     }
 
@@ -160,7 +161,9 @@ impl Peers {
 
     /// Hands calls to `owners`. Those that came before were told to come again. Second owners are ignored.
     pub fn give_calls_to(&self, owners: Owners) {
-        let _ = self.0.owners.set(owners);
+        if let Some(place) = self.0.owners.upgrade() {
+            let _ = place.set(owners);
+        }
     }
 
     /// This node's internal address.

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     future::Future,
     pin::Pin,
-    sync::{Arc, LazyLock},
+    sync::{Arc, LazyLock, OnceLock},
     task::{Context, Poll},
     time::Duration,
 };
@@ -66,14 +66,17 @@ pub struct Owners {
 }
 
 /// Takes connections, and serves each on one of the system's threads.
-pub(super) fn start(peers: &Peers) {
+pub(super) fn start(peers: &Peers, owners: &Arc<OnceLock<Owners>>) {
     let (system, transport) = (&peers.0.system, Arc::clone(&peers.0.transport));
     let mut threads = Vec::with_capacity(system.thread_count());
     for thread in 0..system.thread_count() {
         let (connections, accepted) = mpsc::channel::<Accepted>(CONNECTIONS_WAITING_MAX);
         threads.push(connections);
-        let peers = peers.clone();
-        system.spawn_task(Placement::Thread(thread), format!("peers {thread}"), move || serve(peers, accepted));
+        let (peers, owners) = (peers.clone(), Arc::clone(owners));
+        system.spawn_task(Placement::Thread(thread), format!("peers {thread}"), move || async move {
+            serve(peers, accepted).await;
+            drop(owners);
+        });
     }
     let stopping = system.stopping();
     system.spawn_task(Placement::Thread(0), "peers' listener", move || async move {
@@ -296,7 +299,7 @@ impl Peers {
 
     /// What this node says of itself, once it is there.
     pub(crate) fn own_facts(&self) -> Option<NodeFacts> {
-        self.0.owners.get().map(|owners| (owners.facts)())
+        self.0.owners.upgrade()?.get().map(|owners| (owners.facts)())
     }
 
     async fn answer(&self, call: Call) -> (Outcome, Delivery) {
@@ -317,7 +320,8 @@ impl Peers {
     async fn carry_out(&self, call: Call) -> ServiceResult<Done> {
         let Call { to, number, request, namespace_id, namespace_version, time_left, client_name, trace, .. } = call;
         // A node that starts hears calls before it can carry them out.
-        let Some(owners) = self.0.owners.get() else { return Ok(Done::NotTaken(None)) };
+        let owners = self.0.owners.upgrade();
+        let Some(owners) = owners.as_deref().and_then(OnceLock::get) else { return Ok(Done::NotTaken(None)) };
         let permit = self.0.permits.try_acquire().ok_or_else(no_room)?;
         let namespace = owners.namespace(namespace_id, namespace_version).await?;
         let now = self.0.system.clock().now();
