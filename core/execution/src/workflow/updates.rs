@@ -152,6 +152,12 @@ impl WorkflowState {
         outgoing.filter_map(message).collect()
     }
 
+    /// Ids of the updates that the worker has who is given the workflow task now.
+    pub fn sent_updates(&self) -> Vec<String> {
+        let sent = self.volatile.updates.iter().filter(|pending| pending.stage == PendingStage::Sent);
+        sent.map(|pending| pending.id.clone()).collect()
+    }
+
     /// Updates that an event admitted and that no worker has seen since the run came into memory.
     fn admitted_unseen(&self) -> impl Iterator<Item = &String> {
         // Seldom: only a reset admits by events.
@@ -203,11 +209,20 @@ impl Draft<'_, '_> {
         self.notices.push(UpdateNotice { id: id.to_owned(), end: UpdateEnd::Rejected(failure) });
     }
 
+    /// Has updates go out again that were sent to another worker than the one who answers, and who `had` these.
+    pub(crate) fn recall_updates(&mut self, had: &[String]) {
+        for pending in &mut self.state.volatile.updates {
+            // One without a request is in the history, which every worker has.
+            if pending.stage == PendingStage::Sent && pending.request.is_some() && !had.contains(&pending.id) {
+                Arc::make_mut(pending).stage = PendingStage::Admitted;
+                self.updates_changed = true;
+            }
+        }
+    }
+
     /// Rejects updates that the worker was sent and said nothing of: asking again would not help.
     pub(crate) fn reject_unprocessed_updates(&mut self) {
-        let sent = self.state.volatile.updates.iter().filter(|pending| pending.stage == PendingStage::Sent);
-        let ids: Vec<String> = sent.map(|pending| pending.id.clone()).collect();
-        for id in ids {
+        for id in self.state.sent_updates() {
             self.reject_update(&id, unprocessed());
         }
     }

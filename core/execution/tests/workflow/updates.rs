@@ -92,6 +92,23 @@ fn an_update_that_the_worker_passes_over_is_rejected() {
 }
 
 #[test]
+fn an_update_is_not_rejected_for_the_silence_of_a_worker_that_never_had_it() {
+    for heartbeat in [false, true] {
+        // The first start is lost with its shard's memory. On a clock that is behind the run's, the second has its time.
+        let (mut lost, mut kit) = (Kit::new(), Kit::new());
+        let token = lost.start_task();
+        kit.update("u").unwrap();
+        kit.start_task();
+        let answer = kit.complete_as(&token, Vec::new(), |request| {
+            request.force_create_new_workflow_task = heartbeat;
+            request.return_new_workflow_task = true;
+        });
+        let sent: Vec<String> = answer.unwrap().messages.into_iter().map(|sent| sent.protocol_instance_id).collect();
+        assert_eq!((sent, kit.notices), (vec!["u".to_owned()], Vec::new()), "heartbeat: {heartbeat}");
+    }
+}
+
+#[test]
 fn a_heartbeat_says_nothing_of_updates_and_makes_the_task_an_ordinary_one() {
     let mut kit = idle();
     kit.update("u").unwrap();

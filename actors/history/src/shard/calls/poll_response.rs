@@ -57,6 +57,7 @@ impl TaskAnswer {
             started_time: task.started_time,
             attempt: task.attempt,
             given,
+            update_ids: state.sent_updates(),
         };
         let mut response = PollWorkflowTaskQueueResponse {
             task_token: encode(token),

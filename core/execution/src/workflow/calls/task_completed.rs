@@ -123,6 +123,7 @@ pub fn decide(
     }
     let forced = request.force_create_new_workflow_task;
     if draft.state.is_open() {
+        draft.recall_updates(&token.update_ids);
         if !forced {
             draft.reject_unprocessed_updates();
         }

@@ -87,6 +87,7 @@ impl Kit {
             started_time: task.started_time,
             attempt: task.attempt,
             given: 0,
+            update_ids: self.state.sent_updates(),
         }
     }
 
