@@ -187,6 +187,8 @@ async fn a_history_file_is_shown_and_not_kept() {
     assert!(shown.status == 200 && shown.body.contains("timer of 1 h"), "{}", shown.body);
     let event = browser.ask("POST", "/open?event=5", &headers(&browser.token), &json).await;
     assert!(event.body.contains("How things stood then") && !event.body.contains("Reset to here"), "{}", event.body);
+    let beyond = browser.ask("POST", &format!("/open?from={}", usize::MAX), &headers(&browser.token), &json).await;
+    assert!(beyond.body.contains("It has no more than"), "{}", beyond.body);
     let none = browser.ask("POST", "/open", &headers(&browser.token), "hello").await;
     assert!(none.body.contains("It is no history"), "{}", none.body);
     assert_eq!(browser.ask("POST", "/open", &headers("00"), &json).await.status, 403);

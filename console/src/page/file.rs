@@ -48,6 +48,9 @@ async fn shown(visit: &Visit, bytes: &[u8]) -> Result<Markup, String> {
     }
     let from = visit.parameter("from").parse().unwrap_or_default();
     let part = file::part(&text, from).await?;
+    if from > 0 && from >= part.length {
+        return Err(format!("It has no more than {from} events."));
+    }
     Ok(history(&part, from))
 }
 

@@ -136,8 +136,8 @@ pub(crate) fn moment(moment: &Moment, source: &Source) -> Markup {
     html! {
         div.title { h1 { (events::name(event)) } span.quiet { "event " (id) ", " (words::time(at)) } }
         nav.actions aria-label="Events" {
-            (step(id - 1, "← Earlier", "prev", "ArrowLeft"))
-            (step(id + 1, "Later →", "next", "ArrowRight"))
+            (step(id.saturating_sub(1), "← Earlier", "prev", "ArrowLeft"))
+            (step(id.saturating_add(1), "Later →", "next", "ArrowRight"))
             @if let Some(reset) = reset { a.button href=(reset) { "Reset to here" } }
         }
         div.data {

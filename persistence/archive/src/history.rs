@@ -179,7 +179,7 @@ pub(crate) async fn page(
 }
 
 fn next_event(events: &[HistoryEvent]) -> i64 {
-    events.last().map_or(1, |event| event.event_id + 1)
+    events.last().map_or(1, |event| event.event_id.saturating_add(1))
 }
 
 fn not_there() -> ArchiveError {

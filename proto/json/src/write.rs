@@ -19,6 +19,11 @@ use crate::{
 /// How deep messages may lie in each other: as deep as services read them, with what they put around them.
 const NESTING_MAX: usize = 200;
 
+/// Seconds that times and spans have in protobuf's JSON: the years 1 to 9999, and 10,000 years. Clients may have sent more,
+/// which is written as the nearest: a reader would refuse the whole history for it.
+const TIMES: (i64, i64) = (-62_135_596_800, 253_402_300_799);
+const SPAN_MAX: i64 = 315_576_000_000;
+
 /// The bytes are not of the message that they should be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unreadable;
@@ -53,8 +58,14 @@ impl Writer<'_> {
     fn message(&mut self, message: MessageId, bytes: &[u8]) -> Result<(), Unreadable> {
         let described = self.schema.message(message);
         match described.form {
-            Form::Timestamp => self.text(&Timestamp::decode(bytes)?.to_string()),
-            Form::Duration => self.text(&Duration::decode(bytes)?.to_string()),
+            Form::Timestamp => {
+                let time = Timestamp::decode(bytes)?.normalized();
+                self.text(&Timestamp { seconds: time.seconds.clamp(TIMES.0, TIMES.1), ..time }.to_string());
+            }
+            Form::Duration => {
+                let span = Duration::decode(bytes)?.normalized();
+                self.text(&Duration { seconds: span.seconds.clamp(-SPAN_MAX, SPAN_MAX), ..span }.to_string());
+            }
             Form::FieldMask => {
                 let paths = FieldMask::decode(bytes)?.paths;
                 self.text(&paths.iter().map(|path| camel_case(path)).collect::<Vec<_>>().join(","));

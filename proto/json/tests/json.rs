@@ -173,6 +173,24 @@ fn what_is_wrong_with_a_request_is_said() {
 }
 
 #[test]
+fn times_that_json_has_no_room_for_are_written_as_the_nearest() {
+    let schema = Schema::new().unwrap();
+    for (name, seconds, expected) in [
+        ("Duration", i64::MIN, "-315576000000s"),
+        ("Duration", i64::MAX, "315576000000s"),
+        ("Timestamp", i64::MIN, "0001-01-01T00:00:00Z"),
+        ("Timestamp", i64::MAX, "9999-12-31T23:59:59Z"),
+    ] {
+        // Both have the same fields.
+        let bytes = prost_types::Duration { seconds, nanos: 0 }.encode_to_vec();
+        let message = schema.find(&format!("google.protobuf.{name}")).unwrap();
+        let json = write(&schema, message, false, &bytes).unwrap();
+        assert_eq!(String::from_utf8_lossy(&json), format!("{expected:?}"));
+        read(&schema, message, SHORT, &json).unwrap();
+    }
+}
+
+#[test]
 fn indented_as_people_read_it() {
     let json = br#"{"a":[],"b":{},"c":[1,{"d":"{,:\" "}]}"#;
     let expected = "{\n  \"a\": [],\n  \"b\": {},\n  \"c\": [\n    1,\n    {\n      \"d\": \"{,:\\\" \"\n    }\n  ]\n}";
