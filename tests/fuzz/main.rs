@@ -11,4 +11,7 @@ mod calls;
 mod files;
 mod filters;
 mod gossip;
+mod histories;
+mod json;
+mod plans;
 mod values;

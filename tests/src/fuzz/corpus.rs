@@ -8,6 +8,8 @@ pub fn escaped(input: &[u8]) -> String {
             match letter {
                 '\\' => line.push_str("\\\\"),
                 '\n' => line.push_str("\\n"),
+                // It would be taken for a comment.
+                '#' if line.is_empty() => line.push_str("\\x23"),
                 letter if letter.is_control() || (letter.is_whitespace() && letter != ' ') => {
                     letter.encode_utf8(&mut [0; 4]).bytes().for_each(|byte| line.push_str(&format!("\\x{byte:02x}")));
                 }
@@ -52,6 +54,7 @@ mod tests {
         let line = escaped(&input);
         assert_eq!(line, "a: 'b'\\x0d\\n\\\\x ü\\xff\\x00\\xc2\\x85\\xe2\\x80\\xa8");
         assert_eq!(unescaped(&line), input);
+        assert_eq!(escaped(b"# a # b"), "\\x23 a # b");
         let all: Vec<u8> = (0..=255).collect();
         assert_eq!(unescaped(&escaped(&all)), all);
     }

@@ -119,9 +119,13 @@ fn number(variable: &str) -> Option<u64> {
 
 /// What tells an outcome from others: neither numbers do nor what is quoted from the input.
 fn news(outcome: &str) -> String {
-    let mut quote = None;
+    let (mut quote, mut escaped) = (None, false);
     let told = outcome.chars().filter(|letter| {
         match quote {
+            Some(_) if escaped || *letter == '\\' => {
+                escaped = !escaped;
+                return false;
+            }
             Some(open) if open == *letter => quote = None,
             Some(_) => return false,
             None if matches!(letter, '"' | '\'' | '`') => quote = Some(*letter),
@@ -169,5 +173,6 @@ mod tests {
     #[test]
     fn numbers_and_quotes_are_no_news() {
         assert_eq!(news("line 12: \"it\" is 'no' key"), "line : \"\" is '' key");
+        assert_eq!(news(&format!("{:?} is none", "a\"b\\")), "\"\" is none");
     }
 }
