@@ -93,6 +93,17 @@ impl<Q, R: Send + 'static> Ask<Q, R> {
         });
         self
     }
+
+    /// Has `amend` change a refusal just before the caller hears it, whoever has held it on the way.
+    #[must_use]
+    pub fn amending(mut self, amend: impl FnOnce(&mut ServiceError) + Send + 'static) -> Self {
+        self.reply = self.reply.watched(move |answer| {
+            if let Some(Err(error)) = answer {
+                amend(error);
+            }
+        });
+        self
+    }
 }
 
 /// Tells a caller that he is refused.
@@ -162,6 +173,12 @@ macro_rules! calls {
                 hold: impl FnOnce(::perdure_kernel::ServiceError, $crate::Refuse) + Send + 'static,
             ) -> Self {
                 match self { $(Self::$name(ask) => Self::$name(ask.refusing_through(hold)),)* }
+            }
+
+            /// Has `amend` change a refusal just before the caller hears it.
+            #[must_use]
+            pub fn amending(self, amend: impl FnOnce(&mut ::perdure_kernel::ServiceError) + Send + 'static) -> Self {
+                match self { $(Self::$name(ask) => Self::$name(ask.amending(amend)),)* }
             }
         }
 

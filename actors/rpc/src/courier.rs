@@ -230,6 +230,7 @@ impl<D: Destination> Trip for Traveller<D> {
         }
         drop(asking);
         let refuse = |packed: Packed<D::Calls>, error| packed.asker.answer(Err(error), Delivery::careless(), &codec);
+        let may_have_counted = matches!(end, End::Unknown);
         let owner = match end {
             End::Answered(answer, delivery) => return packed.asker.answer(answer, delivery, &codec),
             End::Unknown if !repeats || journey.repeats >= REPEATS_MAX => return refuse(packed, connection_broke()),
@@ -247,6 +248,7 @@ impl<D: Destination> Trip for Traveller<D> {
             }
         };
         let Some(call) = packed.restore(&codec) else { return };
+        let call = if may_have_counted { call.repeated(connection_broke) } else { call };
         match owner {
             Some(owner) => courier.send(&owner, to, call, journey),
             None => courier.hold(to, call, journey),

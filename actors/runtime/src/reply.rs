@@ -44,7 +44,7 @@ struct Through<T> {
 }
 
 /// Sees an answer; `None`: there is none.
-type Seen<T> = Box<dyn FnOnce(Option<&T>) + Send>;
+type Seen<T> = Box<dyn FnOnce(Option<&mut T>) + Send>;
 
 /// See [`Reply::watched`].
 struct Watched<T> {
@@ -150,9 +150,10 @@ impl<T> Reply<T> {
         Self { route: Some(Route::Through(Box::new(Through { taker: Box::new(taker), reply }))) }
     }
 
-    /// Has `seen` see what the asker hears, on the answering thread; `None` when the reply is dropped unanswered.
+    /// Has `seen` see what the asker hears, and change it if need be, on the answering thread; `None` when the reply is
+    /// dropped unanswered.
     #[must_use]
-    pub fn watched(mut self, seen: impl FnOnce(Option<&T>) + Send + 'static) -> Self {
+    pub fn watched(mut self, seen: impl FnOnce(Option<&mut T>) + Send + 'static) -> Self {
         let route = match self.route.take() {
             // Whoever gets the answer in the asker's place may be replaced.
             Some(Route::Through(through)) => {
@@ -229,7 +230,7 @@ impl<T> Reply<T> {
 
 impl<T> Route<T> {
     /// Gives the answer back when nobody is there.
-    fn answer(self, answer: Option<T>, delivery: Delivery) -> Option<T> {
+    fn answer(self, mut answer: Option<T>, delivery: Delivery) -> Option<T> {
         match self {
             Self::Channel(state) => {
                 let mut guard = lock(&state);
@@ -263,7 +264,7 @@ impl<T> Route<T> {
             }
             Self::Watched(watched) => {
                 let Watched { seen, mut reply } = *watched;
-                seen(answer.as_ref());
+                seen(answer.as_mut());
                 match reply.route.take() {
                     Some(route) => route.answer(answer, delivery),
                     None => answer,

@@ -95,14 +95,20 @@ pub(crate) fn unknown(set: &str, number: u32) -> ServiceError {
 }
 
 /// Which calls may be made again.
-pub trait Repeats {
+pub trait Repeats: Sized {
     /// Whether the call may be made again when it is not known what became of it: it changes nothing, or carries
     /// an identity by which its receiver recognises it.
     fn repeats(&self, codec: &Codec) -> bool;
+
+    /// The call as it is made again. Its caller hears `unknown` in place of a refusal that its first try may have caused.
+    #[must_use]
+    fn repeated(self, _unknown: fn() -> ServiceError) -> Self {
+        self
+    }
 }
 
 /// A set of calls that may leave the node. Made by the macro `calls`.
-pub trait Calls: Repeats + Sized + Send + 'static {
+pub trait Calls: Repeats + Send + 'static {
     /// The service that is asked.
     const SERVICE: &'static str;
 

@@ -1,5 +1,6 @@
 //! Which calls may be made again when a connection broke before their answer.
 
+use perdure_kernel::{ErrorKind, ServiceError};
 use perdure_proto::api::{
     enums::{WorkflowIdConflictPolicy, WorkflowIdReusePolicy},
     workflowservice::SignalWithStartWorkflowExecutionRequest,
@@ -59,6 +60,18 @@ impl Repeats for HistoryCall {
             // Two workers would get it.
             Self::ReturnTask(_) => false,
         }
+    }
+
+    fn repeated(self, unknown: fn() -> ServiceError) -> Self {
+        // Only the run that took one of these knows its request id, and the workflow may have ended in a later run since.
+        if !matches!(self, Self::Signal(_) | Self::RequestCancel(_) | Self::Pause(_) | Self::Unpause(_)) {
+            return self;
+        }
+        self.amending(move |refusal| {
+            if refusal.kind == ErrorKind::NotFound {
+                *refusal = unknown();
+            }
+        })
     }
 }
 

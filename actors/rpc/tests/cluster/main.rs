@@ -247,6 +247,28 @@ fn what_was_sent_is_made_again_only_if_it_is_recognised() {
 }
 
 #[test]
+fn a_signal_that_may_have_counted_is_not_said_to_have_come_too_late() {
+    run(async {
+        let (network, mut a, mut b) = two();
+        let (id, too_late) = (id_at("b:1", &BOTH), || ServiceError::not_found("workflow execution already completed"));
+        let (answer, ()) = tokio::join!(a.signal(&id, "r-1", a.caller()), async {
+            b.signalled().await.ask.refuse(too_late());
+        });
+        assert_eq!(answer.unwrap_err().kind, ErrorKind::NotFound);
+
+        let (answer, ()) = tokio::join!(a.signal(&id, "r-2", a.caller()), async {
+            let _first = b.signalled().await;
+            network.cut("a:1", "b:1");
+            a.sees(&["a:1"]);
+            // As shards do, until they are sure of their leases.
+            a.signalled().await.ask.refusing_through(|error, refuse| refuse(error)).refuse(too_late());
+        });
+        let refused = answer.unwrap_err();
+        assert!(refused.kind == ErrorKind::Unavailable && refused.message.contains("may or may not"), "{refused}");
+    });
+}
+
+#[test]
 fn a_silent_peer_is_noticed_and_its_successor_answers() {
     run(async {
         let network = Network::default();
