@@ -170,6 +170,22 @@ fn a_death_that_is_told_many_times_is_one_death() {
 }
 
 #[test]
+fn two_that_take_each_other_for_dead_do_not_say_so_back_and_forth() {
+    for seed in 0..5 {
+        let mut world = World::settled_by(seed, 2, 0);
+        // Each death makes the wait for the next return longer, in the end by seconds.
+        for _ in 0..8 {
+            world.part([address(1)].into());
+            world.run(secs(15));
+            world.heal();
+            let before = world.sent;
+            world.until(secs(60), World::agrees);
+            assert!(world.sent - before < 100, "seed {seed}: {} packets", world.sent - before);
+        }
+    }
+}
+
+#[test]
 fn a_restart_at_the_same_address_replaces_the_one_before() {
     for wait in [0, 3, 30, 90] {
         let mut world = World::settled(5, 0);

@@ -349,7 +349,11 @@ impl Gossip {
     }
 
     /// Carries out what `foca` wants.
-    fn settle(&mut self, now: Timestamp, news: News, out: &mut Vec<Output>) {
+    fn settle(&mut self, now: Timestamp, mut news: News, out: &mut Vec<Output>) {
+        if news.dead && self.returns.is_due {
+            // `foca` answers "you are dead" with the same if it thinks so too, and the two would go on until one is back.
+            news.packets.clear();
+        }
         for (peer, body) in news.packets {
             self.send(Arc::clone(&peer.member.address), Body::Swim(body), out);
         }
