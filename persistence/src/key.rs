@@ -286,9 +286,16 @@ mod tests {
         }
     }
 
+    /// Stored rows are found by these values. They come from an independent implementation.
     #[test]
-    fn digests_are_those_of_fnv() {
-        assert_eq!(digest(b"a") >> 96, 0xd228_cb69);
+    fn digests_never_change() {
+        assert_eq!(digest(b"a"), 0xd228_cb69_6f1a_8caf_7891_2b70_4e4a_8964);
+        let business = perdure_kernel::BusinessKey::workflow(
+            &NamespaceId::from("2f1d4d1c-6a0e-4d4f-9a52-0f3f3c1f9a11"),
+            "order-1",
+        );
+        let key = ExecutionKey { business, run_id: "018bcfe5-6800-7a3c-8d21-5b7e0c9f4e12".into() };
+        assert_eq!(short_run(&key), 0x018b_cfe5_6800_7a3c_415f_0be9_0cce_ee2b_u128.to_be_bytes());
     }
 
     #[test]

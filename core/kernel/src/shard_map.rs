@@ -113,12 +113,19 @@ mod tests {
         assert!(counts.iter().all(|count| (850..1150).contains(count)), "{counts:?}");
     }
 
+    /// Stored runs are found by these values. They come from an independent implementation.
     #[test]
     fn the_token_of_an_id_never_changes() {
-        let key = BusinessKey::workflow(&NamespaceId::from("ns"), "workflow");
-        assert_eq!(token(&key), token(&key.clone()));
-        let other_kind = BusinessKey { archetype: crate::Archetype(9), ..key.clone() };
-        assert_eq!(token(&key), token(&other_kind));
+        for (namespace, id, expected, shard_of_512) in [
+            ("ns", "workflow", 0x5e95_dc7b, 190),
+            ("2f1d4d1c-6a0e-4d4f-9a52-0f3f3c1f9a11", "order-1", 0x7e52_5f95, 253),
+            ("2f1d4d1c-6a0e-4d4f-9a52-0f3f3c1f9a11", "bestellung/ü", 0xca00_fcd1, 405),
+        ] {
+            let key = BusinessKey::workflow(&NamespaceId::from(namespace), id);
+            assert_eq!(token(&key), expected, "{id}");
+            assert_eq!(ShardMap::uniform(512).shard_of(&key), ShardId(shard_of_512), "{id}");
+            assert_eq!(token(&BusinessKey { archetype: crate::Archetype(9), ..key }), expected, "{id}");
+        }
     }
 
     #[test]

@@ -185,4 +185,10 @@ mod tests {
         assert_eq!([0.0, -1.0, 0.000_1, 5_000.0, 2.5].map(clamp), [1.0, 1.0, WEIGHT_MIN, WEIGHT_MAX, 2.5]);
         assert!(clamp(f32::NAN) == 1.0);
     }
+
+    /// Backlog rows store this number. The value comes from an independent implementation.
+    #[test]
+    fn the_number_of_a_key_never_changes() {
+        assert_eq!((number_of(""), number_of("tenant-1")), (0, 0x8592_d6e5_4081_7fa1));
+    }
 }

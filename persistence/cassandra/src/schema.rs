@@ -267,3 +267,15 @@ pub(crate) fn refused(options: &CassandraOptions, error: &ExecutionError) -> Cas
         _ => CassandraOpenError::Away { server, reason },
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Nodes of two releases that create the table at once must agree on its id. The value comes from an independent
+    /// implementation.
+    #[test]
+    fn the_id_of_the_versions_table_never_changes() {
+        assert_eq!(table_id("temporal"), "cbdebf6f-1765-8b91-9dc0-1b9aac5ca643");
+    }
+}

@@ -94,4 +94,11 @@ mod tests {
         let letters = "é".repeat(TEXT_MAX);
         assert!(String::from_utf8(text(letters.as_bytes())).is_ok());
     }
+
+    /// Stored rows are found by these values. They come from an independent implementation.
+    #[test]
+    fn the_short_form_of_a_long_value_never_changes() {
+        assert_eq!(text(&[b'a'; 2_000]), [&[b'a'; 1_868][..], b"62dc414150ece13f274e8b58b5d7c05d"].concat());
+        assert_eq!(name(&[b'a'; 301]), [&[b'a'; 268][..], b"9d81e893c6453dd44929ea42addb2e68"].concat());
+    }
 }
