@@ -108,11 +108,13 @@ describe('workflows and each other', { concurrency: true, timeout: 60_000 }, () 
     await idle(handle, 2);
     await handle.signal(workflows.put, 2);
     await idle(handle, 3);
+    const { events } = await handle.fetchHistory();
+    const firstTask = events?.find((event) => event.workflowTaskCompletedEventAttributes);
     const { runId } = await connection.workflowService.resetWorkflowExecution({
       namespace: 'default',
       workflowExecution: { workflowId: handle.workflowId },
       reason: 'try again',
-      workflowTaskFinishEventId: { low: 4, high: 0, unsigned: false } as never,
+      workflowTaskFinishEventId: firstTask?.eventId,
       requestId: 'reset',
     });
     const again = client.workflow.getHandle(handle.workflowId, runId);

@@ -149,15 +149,18 @@ class Env:
                 await asyncio.sleep(0.02)
         raise AssertionError(what)
 
-    async def event(self, handle: WorkflowHandle, kind: EventType.ValueType, count: int = 1) -> Any:
-        """Long-polls the history until the `count`th event of a type."""
+    async def event(
+        self, handle: WorkflowHandle, kind: EventType.ValueType, count: int = 1, after: Any = None
+    ) -> Any:
+        """Long-polls the history until the `count`th event of a type that follows event `after`."""
         pinned = self.client.get_workflow_handle(
             handle.id, run_id=handle.run_id or handle.result_run_id
         )
         seen = 0
         async with asyncio.timeout(PATIENCE_SECONDS):
             async for event in pinned.fetch_history_events(wait_new_event=True):
-                seen += event.event_type == kind
+                if after is None or event.event_id > after.event_id:
+                    seen += event.event_type == kind
                 if seen == count:
                     return event
         raise AssertionError(f"{handle.id} closed before {EventType.Name(kind)} x{count}")

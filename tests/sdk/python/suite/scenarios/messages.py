@@ -388,7 +388,8 @@ async def signals_fill_several_pages_of_history(env: Env) -> None:
         token = page.next_page_token
         if not token:
             break
-    assert ids == list(range(1, count + 6)), ids
+    closed = await env.event(handle, EventType.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED)
+    assert closed.event_id > count and ids == list(range(1, closed.event_id + 1)), ids
     env.note("pages", [size for size in pages if size])
     reverse, token = [], b""
     while True:

@@ -155,7 +155,8 @@ async def reset_between_children(env: Env) -> None:
         done = EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_COMPLETED
         first = await env.event(handle, done)
         # The task that hears of the first child's end.
-        again = await reset(env, handle, first.event_id + 3)
+        task = await env.event(handle, EventType.EVENT_TYPE_WORKFLOW_TASK_COMPLETED, after=first)
+        again = await reset(env, handle, task.event_id)
         assert await again.result() == ["one", "two"]
 
 
