@@ -75,6 +75,23 @@ async def rolling(nodes: list[Node], client: Client, rounds: int) -> None:
     assert not asked.failed, asked.failed
 
 
+async def upgrade(nodes: list[Node], client: Client, rounds: int) -> None:
+    """The same, while the nodes go from the previous release to the checkout and back. See upgrade.sh."""
+    programs = (os.environ["PERDURE_BIN"], os.environ["PREVIOUS_BIN"])
+    async with load(client) as orders, calls(ADDRESS) as asked:
+        for program in programs * rounds:
+            for node in nodes:
+                await asyncio.sleep(CALM_SECONDS)
+                await node.end()
+                node.program = program
+                await node.start()
+    # Not under load: a check is paced, and would hardly catch up with new runs.
+    check = await asyncio.create_subprocess_exec(programs[0], "db", "check", "--address", ADDRESS, "--rate", "10000")
+    assert await check.wait() == 0, "the database is damaged"
+    print(f"== {rounds} upgrades and downgrades: {asked.report()}; {await orders.report()}")
+    assert not asked.failed, asked.failed
+
+
 async def kills(nodes: list[Node], client: Client, rounds: int) -> None:
     """Workflows, while each node is killed by turns."""
     async with load(client) as orders:
@@ -119,6 +136,7 @@ async def partition(nodes: list[Node], _client: Client, _rounds: int) -> None:
 PARTS: dict[str, Callable[[list[Node], Client, int], Awaitable[None]]] = {
     "restarts": restarts,
     "rolling": rolling,
+    "upgrade": upgrade,
     "kills": kills,
     "partition": partition,
     # Last: the nodes go on with TLS, and those before it know none.
@@ -147,7 +165,7 @@ async def cluster(folder: Path) -> AsyncIterator[list[Node]]:
         async with way_to_databases(Path(os.environ["DATABASE_SOCKETS"]), HOME):
             # A node makes databases and tables, but no keyspace.
             words = ("db", "create", "--config-file", str(file))
-            made = await asyncio.create_subprocess_exec(os.environ["PERDURE_BIN"], *words)
+            made = await asyncio.create_subprocess_exec(nodes[0].program, *words)
             assert await made.wait() == 0, "the databases cannot be made"
             await asyncio.gather(*(node.start() for node in nodes))
             yield nodes
@@ -164,11 +182,11 @@ async def cluster(folder: Path) -> AsyncIterator[list[Node]]:
 
 async def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("parts", nargs="*", help=f"{', '.join(PARTS)}; all but rolling if none are given")
+    parser.add_argument("parts", nargs="*", help=f"{', '.join(PARTS)}; all but rolling and upgrade if none are given")
     parser.add_argument("--rounds", type=int, default=1, help="how often each node is killed, or restarted by `rolling`")
     parser.add_argument("--logs", type=Path, help="keep the logs of the nodes in this folder")
     given = parser.parse_args()
-    parts = given.parts or [part for part in PARTS if part != "rolling"]
+    parts = given.parts or [part for part in PARTS if part not in ("rolling", "upgrade")]
     if unknown := set(parts) - set(PARTS):
         parser.error(f"no such part: {', '.join(unknown)}")
     with tempfile.TemporaryDirectory(prefix="perdure-cluster.") as folder:

@@ -20,6 +20,7 @@ class Node:
     def __init__(self, host: Host, configuration: Path, folder: Path) -> None:
         self.host = host
         self.configuration = configuration
+        self.program = os.environ.get("PREVIOUS_BIN") or os.environ["PERDURE_BIN"]
         self.log = folder / f"{host.address}.log"
         self.process: asyncio.subprocess.Process | None = None
         # Variables, for its configuration and for whoever asks it.
@@ -33,7 +34,7 @@ class Node:
             "DYNAMIC_CONFIG_FILE_PATH": str(ROOT / "tests/cluster/allowed.yaml"),
         }
         words = ("start", "--config-file", str(self.configuration))
-        command = self.host.command(os.environ["PERDURE_BIN"], *words, "--namespace", "default", "--allow-no-auth")
+        command = self.host.command(self.program, *words, "--namespace", "default", "--allow-no-auth")
         with self.log.open("ab") as log:
             self.process = await asyncio.create_subprocess_exec(*command, env=environment, stdout=log, stderr=log)
         async with asyncio.timeout(START_SECONDS):

@@ -187,3 +187,9 @@ fn filters_find_what_they_find_on_temporal() {
 fn metrics_count_what_those_of_temporal_count() {
     run(&["tests/dashboards/compare.sh"]);
 }
+
+#[test]
+#[ignore = "needs a built server, Python, libfaketime and the database servers of tests/services"]
+fn what_releases_have_stored_opens_whole() {
+    run(&["tests/releases/run.sh"]);
+}
