@@ -38,6 +38,7 @@ where
     builder.timer(TokioTimer::new()).header_read_timeout(HEADERS_WAIT).max_buf_size(HEAD_SIZE_MAX);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(io), service));
     let result = tokio::select! {
+        biased;
         result = connection.as_mut() => result,
         () = stopping => {
             connection.as_mut().graceful_shutdown();

@@ -43,6 +43,7 @@ impl Console {
                 }
             };
             tokio::select! {
+                biased;
                 () = accept => {}
                 () = stopping => {}
             }

@@ -32,6 +32,7 @@ impl Test {
     /// Waits for a sleep, unless the server stops first.
     async fn unless_leaving<T>(&self, sleep: impl Future<Output = T>) -> Result<T, Status> {
         tokio::select! {
+            biased;
             slept = sleep => Ok(slept),
             () = self.leaving.begun() => Err(Status::unavailable("the server is stopping")),
         }

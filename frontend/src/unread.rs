@@ -48,6 +48,7 @@ impl Unread {
                 }
             };
             tokio::select! {
+                biased;
                 () = telling => {}
                 () = stopping => {}
             }

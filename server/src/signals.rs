@@ -42,6 +42,7 @@ impl Stop {
 
 async fn next(interrupt: &mut Signal, terminate: &mut Signal) -> Stop {
     tokio::select! {
+        biased;
         _ = interrupt.recv() => Stop::Interrupt,
         _ = terminate.recv() => Stop::Terminate,
     }

@@ -102,9 +102,6 @@ pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
         // A reader that has gone is no failure.
         let _ = writeln!(out, "{text}").and_then(|()| out.flush());
     };
-    if !perdure_chaos::simulate::REPEATS {
-        say("built without --cfg tokio_unstable: a seed may not repeat itself");
-    }
     if options.seeds > 1 {
         say(&format!("{} seeds from {first} on", options.seeds));
     }

@@ -77,6 +77,7 @@ async fn run(options: &StartOptions, loaded: LoadedConfig) -> Result<(), StartEr
     let node = ConfiguredNode::new(loaded.config).services(options.services);
     let node = options.namespaces.iter().fold(node, ConfiguredNode::namespace);
     let node = tokio::select! {
+        biased;
         node = node.start() => node?,
         // Whoever waits for a database can be stopped too.
         asked = &mut stop => {

@@ -76,6 +76,35 @@ fn tests_do_not_sleep_for_luck() {
     assert!(sleeping.is_empty(), "wait on a predicate or on paused time:\n{}", sleeping.join("\n"));
 }
 
+/// Without `biased;` tokio draws the order of the branches from a generator that no seed decides, and a simulation would
+/// not repeat.
+#[test]
+fn selects_poll_in_a_fixed_order() {
+    let is_fair = |branches: &str| {
+        let mut lines = branches.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//"));
+        lines.next() != Some("biased;")
+    };
+    let fair: Vec<String> = rust()
+        .filter(|path| !is_test(path) && !path.starts_with("tests/") && !path.starts_with("bench/"))
+        .filter(|path| read(path).split("select! {").skip(1).any(is_fair))
+        .collect();
+    assert!(fair.is_empty(), "a select! begins with `biased;`:\n{}", fair.join("\n"));
+}
+
+/// The simulator brings tokio's `test-util` into the program. It changes nothing until a clock is paused, which only a
+/// simulation may do.
+#[test]
+fn only_the_simulator_pauses_the_clock() {
+    let pauses = |path: &String| {
+        let text = read(path);
+        let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        ["start_paused", "time::pause", "time::advance"].iter().any(|call| product.contains(call))
+    };
+    let pausing: Vec<String> =
+        rust().filter(|path| !is_test(path) && !path.starts_with("tests/")).filter(pauses).collect();
+    assert_eq!(pausing, ["chaos-tests/src/simulate/mod.rs"]);
+}
+
 #[test]
 fn the_readme_shows_the_example_as_it_is() {
     let readme = read("README.md");

@@ -1,13 +1,19 @@
 //! Which shards of a node have their lease: those that can be asked.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+};
 
 use perdure_kernel::ShardId;
-use tokio::sync::watch;
+use perdure_runtime::{Changes, lock};
 
 /// The shards of a node that have their lease.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Leases(Arc<watch::Sender<BTreeSet<ShardId>>>);
+pub(crate) struct Leases {
+    shards: Arc<Mutex<BTreeSet<ShardId>>>,
+    changes: Changes,
+}
 
 /// Says for as long as it is there that a shard has its lease.
 #[derive(Debug)]
@@ -24,17 +30,21 @@ impl Leases {
         Serving { leases: self.clone(), shard }
     }
 
-    /// Those that have theirs, now and later.
-    pub(crate) fn watch(&self) -> watch::Receiver<BTreeSet<ShardId>> {
-        self.0.subscribe()
+    pub(crate) fn holds(&self, shard: ShardId) -> bool {
+        lock(&self.shards).contains(&shard)
+    }
+
+    /// Tells when a shard gets or loses its lease.
+    pub(crate) fn changes(&self) -> Changes {
+        self.changes.clone()
     }
 
     fn change(&self, change: impl FnOnce(&mut BTreeSet<ShardId>) -> bool) {
-        self.0.send_if_modified(|shards| {
-            let changed = change(shards);
-            metrics::gauge!("numshards_gauge").set(shards.len() as f64);
-            changed
-        });
+        let mut shards = lock(&self.shards);
+        if change(&mut shards) {
+            self.changes.announce();
+        }
+        metrics::gauge!("numshards_gauge").set(shards.len() as f64);
     }
 }
 

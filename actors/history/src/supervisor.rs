@@ -254,14 +254,12 @@ impl History {
     pub async fn loaded(&self) {
         let Some(keeping) = self.keeping.get() else { return };
         let mut views = keeping.courier.as_ref().map(|courier| courier.views().clone());
-        let mut leases = keeping.leases.watch();
+        let mut leases = keeping.leases.changes();
         loop {
             let view = keeping.view();
             let is_member = view.as_ref().is_none_or(|view| view.member(view.me()).is_some());
-            let has_all = {
-                let held = leases.borrow_and_update();
-                keeping.slots.keys().all(|id| !belongs_here(view.as_deref(), *id) || held.contains(id))
-            };
+            let has_all =
+                keeping.slots.keys().all(|id| !belongs_here(view.as_deref(), *id) || keeping.leases.holds(*id));
             if is_member && has_all {
                 return;
             }
@@ -272,7 +270,8 @@ impl History {
                 }
             };
             tokio::select! {
-                _ = leases.changed() => {}
+                biased;
+                () = leases.changed() => {}
                 () = view_changed => {}
             }
         }

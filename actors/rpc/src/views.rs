@@ -1,32 +1,31 @@
 //! The newest view of the cluster, for whoever wants to know who owns what.
 
-use std::{future::pending, sync::Arc};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use perdure_membership::{Member, View};
-use perdure_runtime::{ActorSystem, Placement};
-use tokio::sync::watch;
+use perdure_runtime::{ActorSystem, Changes, Placement};
 
 /// A handle on the newest [`View`]. Cheap to clone; reading it takes no lock.
 #[derive(Clone, Debug)]
 pub struct Views {
     newest: Arc<ArcSwap<View>>,
-    changes: watch::Receiver<()>,
+    changes: Changes,
 }
 
 /// The end at which views come in. There is one; when it is dropped the last view stays.
 #[derive(Debug)]
 pub struct ViewsSender {
     newest: Arc<ArcSwap<View>>,
-    changes: watch::Sender<()>,
+    changes: Changes,
 }
 
 impl Views {
     /// A handle that shows `first` until the sender has another.
     pub fn new(first: View) -> (ViewsSender, Self) {
         let newest = Arc::new(ArcSwap::from_pointee(first));
-        let (sender, changes) = watch::channel(());
-        (ViewsSender { newest: Arc::clone(&newest), changes: sender }, Self { newest, changes })
+        let changes = Changes::default();
+        (ViewsSender { newest: Arc::clone(&newest), changes: changes.clone() }, Self { newest, changes })
     }
 
     /// What a node sees that is a cluster by itself, for ever.
@@ -42,9 +41,7 @@ impl Views {
     /// Resolves when there is a view that came after the last one this handle waited for, or after the handle was
     /// made. Views in between are passed over. Never resolves when there will be no other.
     pub async fn changed(&mut self) -> Arc<View> {
-        if self.changes.changed().await.is_err() {
-            return pending().await;
-        }
+        self.changes.changed().await;
         self.current()
     }
 
@@ -65,6 +62,7 @@ impl Views {
                 }
             };
             tokio::select! {
+                biased;
                 () = follow => {}
                 () = stopping => {}
             }
@@ -82,7 +80,7 @@ impl ViewsSender {
     pub fn send(&self, view: View) {
         if **self.newest.load() != view {
             self.newest.store(Arc::new(view));
-            self.changes.send_replace(());
+            self.changes.announce();
         }
     }
 }

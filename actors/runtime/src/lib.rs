@@ -50,6 +50,7 @@ pub use actor_ref::{ActorRef, Gone, Inbox, Recipient, Status};
 pub use breaches::{Breach, Breaches};
 pub use clock::{SystemClock, TokioClock};
 pub use context::Ctx;
+pub use latch::{Changes, StopSignal};
 pub use permits::{Permit, PermitMany, Permits};
 pub use registry::{NotTold, Registry, RegistryFull};
 pub use reply::{Answer, Delivery, Fate, Reply, ReplyDropped, WithDelivery};

@@ -110,6 +110,7 @@ impl TimeSkipper {
             }
             let left = until.since(self.time_of_day()).min(LONGEST_SLEEP);
             tokio::select! {
+                biased;
                 () = woken => {}
                 () = sleep(left) => {}
             }

@@ -99,6 +99,7 @@ pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> 
     let (story, mut random, mut folder) = (Story::new(say), SplitMix::new(options.seed), None);
     tokio::pin!(stop);
     let course = tokio::select! {
+        biased;
         begun = Course::begin(&options, &story, &mut random, &mut folder) => begun,
         () = &mut stop => Err(STOPPED.to_owned()),
     };
@@ -108,6 +109,7 @@ pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> 
     };
     let mut found = Found::default();
     let mut followed = tokio::select! {
+        biased;
         followed = course.follow(&options, &mut found, random.next_u64()) => followed,
         () = &mut stop => Err(STOPPED.to_owned()),
     };
@@ -218,6 +220,7 @@ impl<'a> Course<'a> {
         let told = BTreeSet::new();
         let told = std::cell::RefCell::new(told);
         tokio::select! {
+            biased;
             worked = self.work(&options.plan, seed) => found.broken.extend(worked?),
             minded = self.mind() => minded?,
             () = self.tell(&told) => {}

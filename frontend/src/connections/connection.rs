@@ -175,6 +175,7 @@ impl Calls {
     /// Resolves when the connection has come of age, is idle, or the server goes away.
     pub(super) async fn time_to_part(&self, settings: &ConnectionSettings, number: u64, leaving: &Leaving) {
         tokio::select! {
+            biased;
             () = sleep(spread(settings.age_max, number)) => {}
             () = self.idle(settings.idle_max) => {}
             () = leaving.begun() => {

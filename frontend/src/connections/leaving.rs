@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use perdure_runtime::StopSignal;
 use tokio::sync::watch;
 
 /// Tells connections and long polls that this server goes away, and counts those that have not ended.
 #[derive(Clone, Debug)]
 pub(crate) struct Leaving {
-    begun: Arc<watch::Sender<bool>>,
+    begun: Arc<StopSignal>,
     /// Every guest holds a receiver.
     guests: Arc<watch::Sender<()>>,
 }
@@ -18,22 +19,21 @@ pub(crate) struct Guest(#[expect(dead_code, reason = "counted, not read")] watch
 
 impl Leaving {
     pub(crate) fn new() -> Self {
-        Self { begun: Arc::new(watch::Sender::new(false)), guests: Arc::new(watch::Sender::new(())) }
+        Self { begun: Arc::default(), guests: Arc::new(watch::Sender::new(())) }
     }
 
     /// Tells everybody.
     pub(crate) fn begin(&self) {
-        self.begun.send_replace(true);
+        self.begun.raise();
     }
 
     pub(crate) fn has_begun(&self) -> bool {
-        *self.begun.borrow()
+        self.begun.is_raised()
     }
 
     /// Resolves when the server goes away.
     pub(crate) async fn begun(&self) {
-        // The sender lives as long as `self`.
-        let _ = self.begun.subscribe().wait_for(|begun| *begun).await;
+        self.begun.raised().await;
     }
 
     pub(crate) fn guest(&self) -> Guest {

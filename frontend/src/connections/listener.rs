@@ -170,8 +170,9 @@ impl Door {
                 sleep(moment).await;
             }
             tokio::select! {
-                accepted = listener.accept() => Msg::Accepted(accepted.and_then(|(stream, _)| stream.into_std())),
+                biased;
                 () = leaving.begun() => Msg::Closing,
+                accepted = listener.accept() => Msg::Accepted(accepted.and_then(|(stream, _)| stream.into_std())),
             }
         };
         ctx.spawn_io(next, |msg| msg);
@@ -214,6 +215,7 @@ async fn welcome(
         sleep(LAST_HANDSHAKE_WAIT).await;
     };
     let accepted = tokio::select! {
+        biased;
         accepted = tls.accept_as(stream, speaks) => accepted,
         () = last_call => return,
     };

@@ -185,6 +185,7 @@ impl Node {
         let stopping = self.system.stopping();
         self.system.spawn_task(Placement::Thread(0), "dynamic config", move || async move {
             tokio::select! {
+                biased;
                 () = follower.run(interval) => {}
                 () = stopping => {}
             }

@@ -165,6 +165,7 @@ pub(super) fn show_health(system: &ActorSystem, frontend: Frontend, mut views: V
             }
         };
         tokio::select! {
+            biased;
             () = follow => {}
             () = stopping => {}
         }

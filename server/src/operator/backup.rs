@@ -40,6 +40,7 @@ pub(super) async fn backup(options: &BackupOptions) -> Result<(), StartError> {
     let stop = signals::stop_requested().map_err(|error| unwritable(target, &error))?;
     let copy = Unfinished::make(source, target)?;
     tokio::select! {
+        biased;
         copied = SqliteStore::copy(SqliteOptions::file(source), copy.name()?) => {
             copied.map_err(|error| stores::refused(source, &error))?;
         }

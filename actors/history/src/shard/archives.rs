@@ -59,11 +59,12 @@ impl Shard {
             listed: visibility_record(state),
             last: state.next_event_id() - 1,
         };
-        let mut stopping = self.deliveries.stopping();
+        let stopping = self.deliveries.stopping();
         let work = async move {
             tokio::select! {
+                biased;
                 done = copy.make(), if admitted => Some(done),
-                _ = stopping.wait_for(|stopping| *stopping), if admitted => None,
+                () = stopping, if admitted => None,
                 else => Some(false),
             }
         };

@@ -65,14 +65,15 @@ impl Shard {
         metrics::histogram!("pending_tasks", "operation" => "VisibilityQueueProcessor", "task_category" => "visibility")
             .record(self.ledger.visibility.len() as f64);
         metrics::counter!("task_requests", "operation" => OPERATION).increment(changes.len() as u64);
-        let (epoch, mut stopping) = (self.epoch, self.ledger.visibility.stopping.subscribe());
+        let (epoch, stopping) = (self.epoch, self.ledger.visibility.stopping.raised());
         let given_up = |why| StoreError::new(StoreErrorKind::OutcomeUnknown, "write_visibility", why);
         let work = async move {
             let stop = async {
-                let _ = stopping.wait_for(|stopping| *stopping).await;
+                stopping.await;
                 tokio::time::sleep(STOP_PATIENCE).await;
             };
             tokio::select! {
+                biased;
                 result = tokio::time::timeout(WRITE_TIMEOUT, writer.write_visibility(changes)) => {
                     result.unwrap_or_else(|_| Err(given_up("the store did not answer in time")))
                 }

@@ -82,6 +82,7 @@ pub(super) fn start(peers: &Peers, owners: &Arc<OnceLock<Owners>>) {
     system.spawn_task(Placement::Thread(0), "peers' listener", move || async move {
         match transport.listen() {
             Ok(incoming) => tokio::select! {
+                biased;
                 () = accept(incoming, threads) => {}
                 () = stopping => {}
             },
@@ -173,6 +174,7 @@ impl peer_server::Peer for Peers {
             Ok(())
         };
         tokio::select! {
+            biased;
             ended = heard => ended.map(|()| Response::new(GossipTaken {})),
             () = stopping => Ok(Response::new(GossipTaken {})),
         }

@@ -149,6 +149,7 @@ impl<C: Connect> Pool<C> {
         };
         let mut closed = self.shared.closed.subscribe();
         tokio::select! {
+            biased;
             result = in_turn => result,
             _ = closed.wait_for(|closed| *closed) => Err(unavailable(operation, "the store is closed")),
         }

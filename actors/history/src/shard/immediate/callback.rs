@@ -23,8 +23,7 @@ use perdure_proto::{
     },
     records,
 };
-use perdure_runtime::Ctx;
-use tokio::sync::watch;
+use perdure_runtime::{Ctx, StopSignal};
 
 use super::AtWork;
 use crate::{
@@ -44,10 +43,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const AGAIN_DELAY: Duration = Duration::from_millis(500);
 
 /// What this shard has under way.
+#[derive(Default)]
 pub(in crate::shard) struct Deliveries {
     lanes: BTreeMap<Destination, Lane>,
     /// Says that the shard stops: calls under way are given up.
-    stopping: watch::Sender<bool>,
+    stopping: StopSignal,
 }
 
 /// The deliveries of a shard to one destination.
@@ -68,21 +68,15 @@ struct Call {
     destination: String,
 }
 
-impl Default for Deliveries {
-    fn default() -> Self {
-        Self { lanes: BTreeMap::new(), stopping: watch::Sender::new(false) }
-    }
-}
-
 impl Deliveries {
     /// Gives up what is under way. The tasks stay in the store.
     pub(in crate::shard) fn stop(&self) {
-        self.stopping.send_replace(true);
+        self.stopping.raise();
     }
 
     /// Turns true when the shard stops.
-    pub(in crate::shard) fn stopping(&self) -> watch::Receiver<bool> {
-        self.stopping.subscribe()
+    pub(in crate::shard) fn stopping(&self) -> impl Future<Output = ()> + use<> {
+        self.stopping.raised()
     }
 
     /// A call ended. Gives the task that waits for its place.
@@ -162,7 +156,7 @@ impl Shard {
         let key = run.state.key.clone();
         let (sender, store, shard, epoch) =
             (Arc::clone(&self.parts.callbacks), self.parts.store.clone(), self.parts.id, self.epoch);
-        let mut stopping = self.deliveries.stopping();
+        let stopping = self.deliveries.stopping();
         let work = async move {
             let request = match call.close.read(&store, shard, &key).await {
                 Ok(events) => events.first().and_then(|close| {
@@ -178,8 +172,9 @@ impl Shard {
             };
             let began = tokio::time::Instant::now();
             let outcome = tokio::select! {
+                biased;
                 outcome = sender.send(request?) => outcome,
-                _ = stopping.wait_for(|stopping| *stopping) => return None,
+                () = stopping => return None,
             };
             measure(&call.namespace.name, &call.destination, &outcome, began.elapsed());
             Some(outcome)

@@ -11,7 +11,7 @@ use std::{
 
 use perdure_kernel::{ExecutionKey, Random, Timestamp, backoff};
 use perdure_persistence::{VisibilityChange, VisibilityWriter};
-use tokio::sync::watch;
+use perdure_runtime::StopSignal;
 
 /// Rows in one write.
 const BATCH_MAX: usize = 256;
@@ -55,7 +55,7 @@ pub(in crate::shard) struct VisibilityQueue {
     left: Option<i64>,
     reading: bool,
     /// Says that the shard stops.
-    pub(in crate::shard) stopping: watch::Sender<bool>,
+    pub(in crate::shard) stopping: StopSignal,
 }
 
 struct Held {
@@ -91,7 +91,7 @@ impl VisibilityQueue {
             pause: None,
             left: None,
             reading: false,
-            stopping: watch::Sender::new(false),
+            stopping: StopSignal::default(),
         }
     }
 
@@ -117,12 +117,12 @@ impl VisibilityQueue {
 
     /// Begins no more writes, and gives the one under way little time. What was not written stays in the store.
     pub(in crate::shard) fn stop(&self) {
-        self.stopping.send_replace(true);
+        self.stopping.raise();
     }
 
     /// When the next try is due that no message brings about: the end of a write is one.
     pub(in crate::shard) fn next_try(&self) -> Option<Timestamp> {
-        self.pause.filter(|_| self.writing.is_empty() && !self.is_empty() && !*self.stopping.borrow())
+        self.pause.filter(|_| self.writing.is_empty() && !self.is_empty() && !self.stopping.is_raised())
     }
 
     /// Takes in a task whose commit is durable, or one that is to be tried again.
@@ -153,7 +153,7 @@ impl VisibilityQueue {
 
     /// Whether something may be done now.
     pub(in crate::shard) fn can_go_on(&mut self, now: Timestamp) -> bool {
-        if !self.writing.is_empty() || *self.stopping.borrow() {
+        if !self.writing.is_empty() || self.stopping.is_raised() {
             return false;
         }
         if self.pause.is_some_and(|until| until > now) {

@@ -48,7 +48,7 @@ impl Shard {
         let Some(caller) = self.task_caller(id, &key.namespace_id, ctx) else { return };
         let (halt, halted) = oneshot::channel();
         self.errands.insert(Arc::clone(&batch.key.run_id), (id, halt));
-        let mut stopping = self.deliveries.stopping();
+        let stopping = self.deliveries.stopping();
         let (history, hear) = (self.parts.history.clone(), self.ear(id, ctx));
         let batch_itself = Address::from(batch.key.clone());
         let work = Rc::new(Work {
@@ -65,7 +65,7 @@ impl Shard {
                 // Nobody wants to know any more.
                 _ = halted => return,
                 // The next owner of the shard finds the task in the store.
-                _ = stopping.wait_for(|stopping| *stopping) => return,
+                () = stopping => return,
                 outcome = work.run(errand) => outcome,
             };
             let report = Input::Report(BatchReport { errand: number, outcome: Some(outcome) });
