@@ -4,46 +4,39 @@
 # make test-stores  stores on every database server that can be had; ARGS='cassandra3.11 mysql5.7' for some
 
 CARGO ?= cargo
-# Release speed without its link time: builds in minutes, again in seconds.
-QUICK := --profile quick
 # Arguments for the server: make dev ARGS='--db-filename perdure.db'
 ARGS ?=
 # A clean clone is built once: what makes the next build quicker would only cost time and room.
 ifdef CI
 export CARGO_INCREMENTAL := 0
-# A panic names its line without it.
-export CARGO_PROFILE_DEV_DEBUG := false
 endif
 # Where .ci/packages puts what the system has no recent version of.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help dev cluster test test-stores lint fmt clippy doc build servers unit processes deny bench package
+.PHONY: help dev cluster test test-stores lint fmt scripts clippy doc server downloads build servers unit processes simulations deny bench package
 
 help:
 	@sed -n 's/^# \(make .*\)/\1/p' Makefile
 
 dev:
 	@.ci/packages build
-	@echo "building the server; the first time takes up to a quarter of an hour"
-	@$(CARGO) build $(QUICK) --package perdure-server --bin perdure
-	@exec target/quick/perdure server start-dev $(ARGS)
+	@$(MAKE) --no-print-directory server
+	@exec target/debug/perdure server start-dev $(ARGS)
 
 cluster:
 	@.ci/packages cluster
-	@echo "building the server; the first time takes up to a quarter of an hour"
-	@$(CARGO) build $(QUICK) --package perdure-server --bin perdure
+	@$(MAKE) --no-print-directory server
 	@exec config/cluster $(ARGS)
 
-# Cheapest first. The last step is a test run, so its verdict is the last line.
+server:
+	@echo "building the server with little optimisation; for full speed: cargo install --locked --path server"
+	@$(CARGO) build --locked --package perdure-server --bin perdure
+
+# Cheapest first. Downloads, and tests that mostly wait, run beside steps that compute.
 test:
 	@.ci/packages test
-	@$(MAKE) servers >/dev/null 2>&1 &
-	@$(MAKE) --no-print-directory fmt
-	@$(MAKE) --no-print-directory clippy
-	@$(MAKE) --no-print-directory doc
-	@$(MAKE) --no-print-directory unit
-	@$(MAKE) --no-print-directory processes
+	@MAKE="$(MAKE)" .ci/steps fmt+scripts clippy+downloads doc build unit processes+simulations
 
 # More servers than `test` has time for, one after the other.
 test-stores:
@@ -51,29 +44,36 @@ test-stores:
 	@$(MAKE) --no-print-directory build
 	@CARGO="$(CARGO)" tests/services/every $(ARGS)
 
-lint: fmt clippy doc
+lint: fmt scripts clippy doc
 
 fmt:
 	$(CARGO) fmt --all --check
+
+scripts:
+	.ci/lint
 
 clippy:
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 
 # The generated API has no documents of its own.
 doc:
-	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --exclude perdure-proto --no-deps --locked
+	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --exclude perdure-api --exclude perdure-proto --no-deps --locked
 
-# One build with one set of features serves the unit tests, the server and the drivers of `processes`.
+# One build with one set of features serves all tests. Examples have none, and clippy has checked them.
+TESTS := --workspace --locked --tests --bench '*'
 build:
-	$(CARGO) build --workspace --all-targets --locked
+	$(CARGO) test $(TESTS) --no-run
 
 # Debian has neither MySQL nor a Java for Cassandra 4. Without a way to them MariaDB and Cassandra 5 stand in.
 ifneq ($(shell command -v micromamba),)
-servers unit: export PERDURE_MYSQL ?= 8.0
-servers unit: export PERDURE_CASSANDRA ?= 4.1
+servers unit processes: export PERDURE_MYSQL ?= 8.0
+servers unit processes: export PERDURE_CASSANDRA ?= 4.1
 endif
 
-# Database servers are brought while the compiler works. A test waits for its own, or brings it and says what went wrong.
+# Failures are ignored here: a test fetches what it lacks, and says what went wrong.
+downloads: servers
+	-tests/sdk/run.sh packages
+
 servers: export SERVICES_INSTALL_ONLY := 1
 servers:
 	-tests/services/cassandra $(PERDURE_CASSANDRA)
@@ -82,17 +82,18 @@ servers:
 	-tests/services/postgres 10
 	-tests/services/postgres 18
 
+# Twice as many threads as cores, because many tests wait for a database.
 unit: build
-	@if $(CARGO) nextest --version >/dev/null 2>&1; then \
-	    set -x; $(CARGO) nextest run --workspace --all-targets --locked; \
-	else \
-	    set -x; $(CARGO) test --workspace --all-targets --locked; \
-	fi
+	RUST_TEST_THREADS=$$((2 * $$(nproc))) $(CARGO) test $(TESTS)
 
-# The server under official SDKs and under SIGKILL.
+# The server under official SDKs and under SIGKILL, and simulated clusters.
+PROCESSES := $(CARGO) test --workspace --locked --test processes -- --ignored --nocapture
+processes simulations: export PERDURE_BIN := target/debug/perdure
 processes: build
-	PERDURE_BIN=target/debug/perdure \
-	    $(CARGO) test --workspace --locked --test processes -- --ignored --nocapture --test-threads=1
+	$(PROCESSES) --skip simulations:: --test-threads=2
+
+simulations: build
+	nice -n 19 $(PROCESSES) simulations:: --test-threads=1
 
 deny:
 	@$(CARGO) deny --version >/dev/null 2>&1 || { echo "cargo-deny is not installed: cargo install --locked cargo-deny"; exit 1; }

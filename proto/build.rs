@@ -1,6 +1,5 @@
-//! Generates the API types and stubs. No `protoc` and no copied `.proto` files: the public API comes
-//! from the descriptor set that `temporalio-protos` publishes, our own files are parsed by protox
-//! against it.
+//! Generates our own messages and stubs. No `protoc`: protox parses the files, against the descriptor set of Temporal's
+//! API.
 
 use std::{collections::HashSet, env, error::Error, fs, path::PathBuf};
 
@@ -20,35 +19,13 @@ const OWN_PROTOS: &[&str] = &[
     "perdure/token/v1/tokens.proto",
 ];
 
-/// Packages of the SDK's descriptor set that a server neither speaks nor stores.
-const SKIPPED_PACKAGES: &[&str] = &["coresdk", "temporal.api.cloud", "grpc.health"];
-
-/// The two services that the frontend serves; their method names become [`rpcs.rs`].
-const SERVED: &[(&str, &str)] =
-    &[("temporal.api.workflowservice.v1", "WorkflowService"), ("temporal.api.operatorservice.v1", "OperatorService")];
-
-/// A path of the HTTP API a line: service and RPC, method, path, and `*` if the request has a body.
-const HTTP_RULES: &str = "http_rules.txt";
-
-/// Attributes of history events that are much larger than most. Unboxed, every event value would be as large as
-/// the largest of them.
-const LARGE_ATTRIBUTES: &[&str] = &[
-    "workflow_execution_started_event_attributes",
-    "workflow_execution_continued_as_new_event_attributes",
-    "workflow_execution_update_rejected_event_attributes",
-    "workflow_task_failed_event_attributes",
-    "start_child_workflow_execution_initiated_event_attributes",
-    "child_workflow_execution_failed_event_attributes",
-];
+const API_DESCRIPTORS: &str = "api/temporal.binpb";
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
-    println!("cargo:rerun-if-changed={HTTP_RULES}");
+    println!("cargo:rerun-if-changed={API_DESCRIPTORS}");
     let out = PathBuf::from(env::var("OUT_DIR")?);
-    let api_path = env::var("DEP_TEMPORALIO_PROTOS_DESCRIPTOR_PATH")?;
-    println!("cargo:rerun-if-changed={api_path}");
-    let mut api = FileDescriptorSet::decode(fs::read(&api_path)?.as_slice())?;
-    api.file.retain(|file| !SKIPPED_PACKAGES.iter().any(|skip| file.package().starts_with(skip)));
+    let api = FileDescriptorSet::decode(fs::read(API_DESCRIPTORS)?.as_slice())?;
 
     let mut resolver = ChainFileResolver::new();
     resolver.add(IncludeFileResolver::new(PathBuf::from("proto")));
@@ -64,66 +41,20 @@ fn main() -> Result<(), Box<dyn Error>> {
     all.file.extend(own.file.into_iter().filter(|file| !known.contains(file.name())));
 
     fs::write(out.join("descriptors.bin"), all.encode_to_vec())?;
-    fs::write(out.join("rpcs.rs"), rpc_table(&all))?;
-    fs::write(out.join("http_rules.rs"), http_table(&all, &fs::read_to_string(HTTP_RULES)?)?)?;
-    // Comments of the public API are not repeated in generated code: they are published with it.
-    for file in &mut all.file {
-        file.source_code_info = None;
+    // The API's code is in `perdure-api`. Its messages are needed here only to resolve names.
+    for file in all.file.iter_mut().filter(|file| known.contains(file.name())) {
+        file.service.clear();
     }
-    let mut generator = tonic_prost_build::configure();
-    for attributes in LARGE_ATTRIBUTES {
-        generator = generator.boxed(format!(".temporal.api.history.v1.HistoryEvent.attributes.{attributes}"));
-    }
-    // Few runs have it: the others are to keep no room for it.
-    generator = generator.boxed(".perdure.persistence.v1.Workflow.time_skipping");
-    generator
-        .build_client(true)
-        .build_server(true)
+    tonic_prost_build::configure()
+        .extern_path(".temporal.api", "::perdure_api::temporal::api")
+        .extern_path(".google.api", "::perdure_api::google::api")
+        .extern_path(".google.rpc", "::perdure_api::google::rpc")
+        // Few runs have it: the others are to keep no room for it.
+        .boxed(".perdure.persistence.v1.Workflow.time_skipping")
         .bytes(".")
         // Ordered maps: the same message always encodes to the same bytes.
         .btree_map(".")
         .include_file("mod.rs")
         .compile_fds(all)?;
     Ok(())
-}
-
-/// `pub const RPCS: &[(service, method)]`, so that tests can hold the documents against the API.
-fn rpc_table(all: &FileDescriptorSet) -> String {
-    let mut table = String::from("pub const RPCS: &[(&str, &str)] = &[\n");
-    for (package, service_name) in SERVED {
-        let services = all.file.iter().filter(|file| file.package() == *package).flat_map(|file| &file.service);
-        for service in services.filter(|service| service.name() == *service_name) {
-            for method in &service.method {
-                table.push_str(&format!("    (\"{service_name}\", \"{}\"),\n", method.name()));
-            }
-        }
-    }
-    table.push_str("];\n");
-    table
-}
-
-/// `pub const HTTP_RULES: &[HttpRule]`: each line of `rules`, with the types of its RPC.
-fn http_table(all: &FileDescriptorSet, rules: &str) -> Result<String, Box<dyn Error>> {
-    let mut table = String::from("pub const HTTP_RULES: &[HttpRule] = &[\n");
-    for line in rules.lines().filter(|line| !line.starts_with('#')) {
-        let words: Vec<&str> = line.split(' ').collect();
-        let [rpc, verb, path, body @ ..] = words.as_slice() else { return Err(format!("no rule: {line}").into()) };
-        let files = SERVED.iter().flat_map(|(package, _)| all.file.iter().filter(|file| file.package() == *package));
-        let method = files.flat_map(|file| file.service.iter().map(move |service| (file.package(), service))).find_map(
-            |(package, service)| {
-                let name = rpc.strip_prefix(service.name())?.strip_prefix('/')?;
-                let method = service.method.iter().find(|method| method.name() == name)?;
-                Some((format!("/{package}.{rpc}"), method))
-            },
-        );
-        let (rpc, method) = method.ok_or_else(|| format!("there is no such RPC: {line}"))?;
-        let (input, output) = (&method.input_type()[1..], &method.output_type()[1..]);
-        table.push_str(&format!(
-            "    HttpRule {{ rpc: {rpc:?}, input: {input:?}, output: {output:?}, verb: {verb:?}, path: {path:?}, body: \
-             {} }},\n",
-            !body.is_empty()
-        ));
-    }
-    table.push_str("];\n");
-    Ok(table)
 }

@@ -1,6 +1,6 @@
 //! The file that `authorizer: rules` decides by: who may call what in which namespace.
 
-use perdure_proto::RPCS;
+use perdure_api::RPCS;
 
 use crate::{
     keys::nearest,

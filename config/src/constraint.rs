@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use perdure_proto::api::enums::TaskQueueType;
+use perdure_api::enums::TaskQueueType;
 
 /// For whom an entry holds. An entry is found only by a look-up for exactly these.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

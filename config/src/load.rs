@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use perdure_proto::api::enums::TaskQueueType;
+use perdure_api::enums::TaskQueueType;
 
 use crate::{
     Constraints, DynamicConfigError, KnownKey, Scope, Settings, Value, Warning,

@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use perdure_api::enums::TaskQueueType;
 use perdure_kernel::{
     Limits, RequestLimits,
     limits::RequestSettings,
     settings::{Group, QueueSettings},
 };
-use perdure_proto::api::enums::TaskQueueType;
 
 use crate::{
     At, Constraints,

@@ -1,6 +1,7 @@
 //! What every request passes before its handler, and after it.
 
 use std::{
+    any::Any,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -8,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use http::HeaderName;
+use http::{Extensions, HeaderName};
 use perdure_archive::Archives;
 use perdure_kernel::{
     Clock, ErrorKind, Limits, Namespace, NamespaceId, Random, ServiceError, ServiceResult, Timestamp, random::SplitMix,
@@ -101,6 +102,38 @@ impl<T> Call<T> {
     }
 }
 
+impl Call<()> {
+    fn with_token<T>(self, token: T) -> Call<T> {
+        let Self { caller, now, follows_runs, pass, token: (), permit } = self;
+        Call { caller, now, follows_runs, pass, token, permit }
+    }
+}
+
+/// What admission needs of a request. It is not generic, so admission is compiled once and not for each RPC.
+#[derive(Clone, Copy)]
+struct Envelope<'a> {
+    /// `/package.Service/Method`
+    api: &'static str,
+    headers: &'a MetadataMap,
+    extensions: &'a Extensions,
+    scope: Scope<'a>,
+    /// The namespace id in its task token; empty if it has no token.
+    token_namespace: Result<&'a str, &'a ServiceError>,
+    request: &'a (dyn Any + Send + Sync),
+}
+
+impl<'a> Envelope<'a> {
+    fn of<Q: Scoped>(
+        api: &'static str,
+        (headers, extensions): (&'a MetadataMap, &'a Extensions),
+        request: &'a Q,
+        token: &'a ServiceResult<Q::Token>,
+    ) -> Self {
+        let token_namespace = token.as_ref().map(Q::token_namespace);
+        Self { api, headers, extensions, scope: request.scope(), token_namespace, request }
+    }
+}
+
 impl Shared {
     /// Lets a request in: asks who may make it, places it in its namespace, then checks the namespace's state, rates,
     /// client version and room. What comes back with it measures the call and turns its result into an answer.
@@ -111,23 +144,33 @@ impl Shared {
         request: Request<Q>,
     ) -> Result<(Measure, Call<Q::Token>, Q), Status> {
         let (headers, extensions, request) = request.into_parts();
+        let token = request.token();
+        let envelope = Envelope::of(api, (&headers, &extensions), &request, &token);
+        let (measure, call) = self.admit(request.operation(rpc), envelope).await?;
+        match token {
+            Ok(token) => Ok((measure, call.with_token(token), request)),
+            Err(error) => Err(measure.refuse(error)),
+        }
+    }
+
+    async fn admit(&self, operation: Operation, envelope: Envelope<'_>) -> Result<(Measure, Call<()>), Status> {
+        let Envelope { api, headers, .. } = envelope;
         let now = self.clock.now();
         let settings = (self.settings)();
         let mut measure = Measure {
             gate: self.gates.none(),
-            operation: request.operation(rpc),
-            recording: trace::enter(api.trim_start_matches('/'), || parent(&headers)),
+            operation,
+            recording: trace::enter(api.trim_start_matches('/'), || parent(headers)),
             started: now,
             clock: Arc::clone(&self.clock),
             message_length_max: settings.error_message_length_max,
             waits: false,
         };
-        let named = || self.named(&request);
-        let pass = match self.access.of_call((&headers, &extensions), api, named, &request).await {
+        let pass = match self.authorize(envelope).await {
             Ok(pass) => pass,
             Err(status) => return Err(measure.fail(status, type_name(&ErrorKind::PermissionDenied))),
         };
-        let (namespace, token) = match self.place(&request, &settings).await {
+        let namespace = match self.place(envelope, &settings).await {
             Ok(placed) => placed,
             Err(error) => return Err(measure.refuse(error)),
         };
@@ -138,7 +181,7 @@ impl Shared {
         if let Err(error) = measure.admit(namespace.as_deref(), &settings, now, &self.host_rate) {
             return Err(measure.refuse(error));
         }
-        match client_version::check(&headers) {
+        match client_version::check(headers) {
             Ok(()) => {}
             Err(CheckError::Invalid(error)) => return Err(measure.refuse(error)),
             Err(CheckError::Status(status)) => return Err(measure.fail(*status, "ClientVersionNotSupported")),
@@ -146,28 +189,33 @@ impl Shared {
         let Some(permit) = self.permits.try_acquire() else { return Err(measure.refuse(no_room())) };
         let caller = Caller {
             namespace: namespace.unwrap_or_else(|| Arc::clone(&self.no_namespace)),
-            deadline: time_left(&headers).map(|left| now + left),
-            client_name: self.client_names.of(&headers),
+            deadline: time_left(headers).map(|left| now + left),
+            client_name: self.client_names.of(headers),
             trace: measure.recording.trace(),
         };
-        let follows_runs = client_version::follows_runs(&headers);
-        Ok((measure, Call { caller, now, follows_runs, pass, token, permit: Some(permit) }, request))
+        let follows_runs = client_version::follows_runs(headers);
+        Ok((measure, Call { caller, now, follows_runs, pass, token: (), permit: Some(permit) }))
     }
 
     /// Answers an RPC that is not served. Who may not make it learns no more than of others.
     pub(crate) async fn unserved<Q: Scoped>(&self, rpc: &str, api: &'static str, request: Request<Q>) -> Status {
         let (headers, extensions, request) = request.into_parts();
-        let pass = self.access.of_call((&headers, &extensions), api, || self.named(&request), &request).await;
+        let token = request.token();
+        let pass = self.authorize(Envelope::of(api, (&headers, &extensions), &request, &token)).await;
         pass.err().unwrap_or_else(|| status::to_status(ServiceError::unimplemented(rpc), usize::MAX))
     }
 
+    async fn authorize(&self, envelope: Envelope<'_>) -> Result<Pass, Status> {
+        let Envelope { api, headers, extensions, request, .. } = envelope;
+        self.access.of_call((headers, extensions), api, || self.named(envelope), request).await
+    }
+
     /// The name of the namespace that a request is about, as far as it tells; empty for one that is about the cluster.
-    fn named<Q: Scoped>(&self, request: &Q) -> String {
-        match request.scope() {
+    fn named(&self, envelope: Envelope<'_>) -> String {
+        match envelope.scope {
             Scope::Cluster => String::new(),
             Scope::ByToken("") => {
-                let token = request.token().ok();
-                let id = token.as_ref().map(Q::token_namespace).unwrap_or_default();
+                let id = envelope.token_namespace.unwrap_or_default();
                 self.namespaces.by_id(&NamespaceId::from(id)).map(|found| found.name.clone()).unwrap_or_default()
             }
             Scope::Unresolved(name)
@@ -178,12 +226,12 @@ impl Shared {
         }
     }
 
-    async fn place<Q: Scoped>(
+    async fn place(
         &self,
-        request: &Q,
+        envelope: Envelope<'_>,
         settings: &FrontendSettings,
-    ) -> ServiceResult<(Option<Arc<Namespace>>, Q::Token)> {
-        let scope = request.scope();
+    ) -> ServiceResult<Option<Arc<Namespace>>> {
+        let scope = envelope.scope;
         let named = match scope {
             Scope::Cluster | Scope::Optional("") | Scope::ByToken("") => None,
             Scope::Unresolved("") | Scope::Administered("") => return Err(name_not_set()),
@@ -197,14 +245,13 @@ impl Shared {
                 Some(self.by_name(name).await?)
             }
         };
-        let token = request.token()?;
-        let namespace = match scope {
-            Scope::ByToken(_) => Some(self.by_token(named, Q::token_namespace(&token))?),
+        let token_namespace = envelope.token_namespace.map_err(Clone::clone)?;
+        match scope {
+            Scope::ByToken(_) => self.by_token(named, token_namespace).map(Some),
             Scope::Cluster | Scope::Unresolved(_) | Scope::Optional(_) | Scope::Administered(_) | Scope::Named(_) => {
-                named
+                Ok(named)
             }
-        };
-        Ok((namespace, token))
+        }
     }
 
     pub(crate) async fn by_name(&self, name: &str) -> ServiceResult<Arc<Namespace>> {

@@ -10,7 +10,7 @@ use prost::Message;
 use crate::operations::Operation;
 
 /// What a request says about its namespace.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Scope<'a> {
     /// Nothing: it is about the cluster.
     Cluster,

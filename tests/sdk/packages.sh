@@ -1,10 +1,16 @@
 # Python packages of the tests from outside; to be sourced, with `venv` set. Installs when the list is newer than the
 # last installation.
-python_packages() {
+python_packages() (
   local list=$1/requirements.txt stamp=$venv/.installed-${1##*/}
+  take_turns python || return
   [[ -x $venv/bin/python ]] || "${PYTHON:-python3}" -m venv "$venv" || return
   [[ $stamp -nt $list ]] ||
     { "$venv/bin/python" -m pip install --quiet --disable-pip-version-check -r "$list" && touch "$stamp"; }
+)
+
+# Holds a lock until the calling subshell ends: suites run side by side and share what is installed.
+take_turns() { # NAME
+  mkdir -p "$venv" && exec 9>"$venv/$1.lock" && flock 9
 }
 
 # Says what to do when there is no server to test.

@@ -32,23 +32,27 @@ export PERDURE_BIN=${PERDURE_BIN:-$root/target/debug/perdure}
 [[ -n ${PERDURE_ADDRESS:-} ]] || need_server || exit
 
 # Installs when the list of packages is newer than the last installation.
-node_packages() {
+node_packages() (
+  take_turns node || return
   local lock=$here/typescript/package-lock.json stamp=$here/typescript/node_modules/.installed
   [[ $stamp -nt $lock ]] ||
     { (cd "$here/typescript" && npm ci --no-audit --no-fund --loglevel error) && touch "$stamp"; }
-}
+)
 
-go_worker() {
-  (cd "$here/go" && go build -o worker .)
-}
+go_worker() (
+  take_turns go && cd "$here/go" && go build -o worker .
+)
 
 # Maven only brings the packages: the compiler alone is much quicker.
-java_worker() {
+java_worker() (
+  take_turns java || return
   local jars=$here/java/target/dependency stamp=$here/java/target/.installed
   [[ $stamp -nt $here/java/pom.xml ]] ||
     { mvn --quiet --batch-mode --file "$here/java/pom.xml" dependency:copy-dependencies && touch "$stamp"; } || return
-  javac --release 17 -cp "$jars/*" -d "$here/java/target/classes" "$here"/java/*.java
-}
+  local compiled=$here/java/target/.compiled
+  [[ -e $compiled && -z $(find "$here"/java/*.java "$stamp" -newer "$compiled") ]] ||
+    { javac --release 17 -cp "$jars/*" -d "$here/java/target/classes" "$here"/java/*.java && touch "$compiled"; }
+)
 
 # The scenarios whose workflows are written in one language.
 scenarios() {

@@ -5,8 +5,8 @@
 
 use std::{borrow::Cow, fmt};
 
-use perdure_proto::api::enums::{NamespaceState, ResourceExhaustedCause, ResourceExhaustedScope};
-use perdure_proto::api::failure::Failure;
+use perdure_api::enums::{NamespaceState, ResourceExhaustedCause, ResourceExhaustedScope};
+use perdure_api::failure::Failure;
 
 /// A result whose failure can be shown to a client.
 pub type ServiceResult<T> = Result<T, ServiceError>;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use perdure_proto::FieldMask;
+use perdure_api::FieldMask;
 
 /// Checks that every path of a mask names a field of `message`. `known` lists the paths there are. The
 /// refusal is in the words of Temporal's protobuf library.

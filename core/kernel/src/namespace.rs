@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use perdure_proto::api::{
+use perdure_api::{
     enums::{IndexedValueType, NamespaceState},
     rules::WorkflowRule,
 };

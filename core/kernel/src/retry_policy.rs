@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use perdure_proto as proto;
-use proto::api::common::RetryPolicy;
-use proto::api::enums::{RetryState, TimeoutType};
-use proto::api::failure::Failure;
-use proto::api::failure::failure::FailureInfo;
+use perdure_api as proto;
+use proto::common::RetryPolicy;
+use proto::enums::{RetryState, TimeoutType};
+use proto::failure::Failure;
+use proto::failure::failure::FailureInfo;
 
 use crate::backoff::{LONGEST, exponential};
 use crate::time::{span, span_to_proto};

@@ -2,7 +2,7 @@
 
 mod values;
 
-use perdure_proto::api::{
+use perdure_api::{
     common::{Payload, SearchAttributes},
     enums::IndexedValueType::{self, Bool, Datetime, Int, Keyword, KeywordList},
 };

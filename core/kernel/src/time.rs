@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use perdure_proto as proto;
+use perdure_api as proto;
 
 use crate::rfc3339;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use perdure_proto::api::{
+use perdure_api::{
     common::{Memo, SearchAttributes},
     enums::WorkflowExecutionStatus,
 };

@@ -1,6 +1,6 @@
 //! Values of search attributes as records hold them: JSON in payloads that name their type.
 
-use perdure_proto::api::common::Payload;
+use perdure_api::common::Payload;
 
 use crate::Kind;
 

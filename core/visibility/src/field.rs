@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use perdure_api::enums::IndexedValueType;
 use perdure_kernel::{search_attributes::predefined_type, visibility::NAMESPACE_DIVISION};
-use perdure_proto::api::enums::IndexedValueType;
 
 use crate::QueryError;
 

@@ -1,7 +1,7 @@
 //! Literals.
 
+use perdure_api::enums::WorkflowExecutionStatus;
 use perdure_kernel::{Timestamp, go_duration, go_float};
-use perdure_proto::api::enums::WorkflowExecutionStatus;
 
 /// What stands on the right of an operator, before it is known of which type it has to be.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,7 +1,7 @@
 //! What a filter says of a run by its status alone. Stores keep open runs apart from closed ones, and need not look where
 //! none can pass.
 
-use perdure_proto::api::enums::WorkflowExecutionStatus::{
+use perdure_api::enums::WorkflowExecutionStatus::{
     self, Canceled, Completed, ContinuedAsNew, Failed, Paused, Running, Terminated, TimedOut,
 };
 

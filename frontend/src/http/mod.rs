@@ -6,7 +6,6 @@
 //! nobody asks over HTTP does without them.
 
 mod body;
-mod codec;
 mod form;
 mod headers;
 mod parameters;
@@ -33,9 +32,9 @@ use crate::{
     call,
     connections::{Held, arrived},
 };
-use codec::Raw;
 use form::Form;
 use headers::Forwarded;
+use perdure_proto::api::codec::Raw;
 use routes::{Found, Route, Routes};
 
 /// What errors are written as.

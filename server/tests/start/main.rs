@@ -3,7 +3,9 @@
 
 mod archives;
 mod backup;
+mod binary;
 mod cluster;
+mod config_check;
 mod databases;
 mod traces;
 

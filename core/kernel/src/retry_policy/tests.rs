@@ -1,7 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
 use proptest::prelude::*;
-use proto::api::failure::{
+use proto::failure::{
     ApplicationFailureInfo, CanceledFailureInfo, ChildWorkflowExecutionFailureInfo, ServerFailureInfo,
     TerminatedFailureInfo, TimeoutFailureInfo,
 };

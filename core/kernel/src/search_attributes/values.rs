@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use perdure_proto::api::{common::Payload, enums::IndexedValueType};
+use perdure_api::{common::Payload, enums::IndexedValueType};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 

@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use perdure_kernel::{ClosedRecord, ExecutionKey, NamespaceId, Timestamp, VisibilityRecord};
-use perdure_proto::api::{
+use perdure_api::{
     common::{Payload, SearchAttributes},
     enums::{IndexedValueType, WorkflowExecutionStatus},
 };
+use perdure_kernel::{ClosedRecord, ExecutionKey, NamespaceId, Timestamp, VisibilityRecord};
 use perdure_visibility::{Names, Query, QueryError, evaluate};
 
 /// The custom attributes of the namespace.

@@ -1,7 +1,7 @@
 //! What queries mean: the answers of Temporal 1.32's development server about five workflows.
 
+use perdure_api::enums::WorkflowExecutionStatus;
 use perdure_kernel::VisibilityRecord;
-use perdure_proto::api::enums::WorkflowExecutionStatus;
 use perdure_visibility::{ArchetypeNames, GroupBy, Names, Query, SortKey, evaluate};
 
 use crate::kit::{closed, custom, parse, passing, record};

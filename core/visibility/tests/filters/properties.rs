@@ -1,7 +1,7 @@
 //! Generated filters.
 
+use perdure_api::enums::WorkflowExecutionStatus;
 use perdure_kernel::VisibilityRecord;
-use perdure_proto::api::enums::WorkflowExecutionStatus;
 use perdure_visibility::{Attribute, Comparison, Field, Filter, GroupBy, Kind, Query, Scalar, evaluate, text};
 use proptest::prelude::*;
 

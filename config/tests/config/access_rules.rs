@@ -1,7 +1,5 @@
 //! The file of `authorizer: rules`.
 
-#![allow(clippy::unwrap_used)]
-
 use perdure_config::AccessRules;
 
 fn problems(text: &str) -> Vec<String> {

@@ -1,17 +1,13 @@
 //! What malformed requests are told: status code, detail and text, through real gRPC.
 
-#![allow(clippy::unwrap_used)]
-
 mod executions;
 mod rpc;
 mod starts;
-#[path = "../support/mod.rs"]
-mod support;
 mod workers;
 
+use crate::support::{TestServer, detail};
 use perdure_proto::temporal::api::workflowservice::v1::workflow_service_client::WorkflowServiceClient;
 use rpc::{Case, refusal};
-use support::{TestServer, detail};
 use tonic::transport::{Channel, Endpoint};
 
 fn cases() -> Vec<Case> {

@@ -1,5 +1,4 @@
 //! The binary's words and exit codes.
-#![allow(clippy::unwrap_used, missing_docs)]
 
 use std::{net::TcpListener, process::Command};
 

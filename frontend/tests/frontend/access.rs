@@ -1,11 +1,8 @@
 //! Who may make which call: every RPC of the API, by role, through a real connection.
 
-#![allow(clippy::unwrap_used)]
-
-mod support;
-
 use std::{collections::BTreeMap, net::TcpListener, sync::Arc, time::Duration};
 
+use crate::support::{Parts, TestServer, answer_history, answer_matching};
 use async_trait::async_trait;
 use perdure_auth::{Access, AuthError, AuthInfo, ClaimMapper, Claims, Fetch, Guard, Own, Role, needed};
 use perdure_config::static_config::{Authorization, AuthorizationProvider};
@@ -18,7 +15,6 @@ use prost::{
     bytes::{BufMut, Bytes},
 };
 use prost_types::FileDescriptorSet;
-use support::{Parts, TestServer, answer_history, answer_matching};
 use tonic::{
     Code, Request, Status,
     client::Grpc,
@@ -188,7 +184,7 @@ async fn a_refusal_says_no_more_than_that() {
     let request = ws::DescribeNamespaceRequest { namespace: "no such namespace".to_owned(), ..Default::default() };
     let status = server.workflows().describe_namespace(request).await.unwrap_err();
     assert_eq!((status.code(), status.message()), (Code::PermissionDenied, "Request unauthorized."));
-    assert_eq!(support::detail(&status), "PermissionDeniedFailure");
+    assert_eq!(crate::support::detail(&status), "PermissionDeniedFailure");
 }
 
 #[tokio::test]

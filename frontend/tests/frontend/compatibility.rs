@@ -1,11 +1,9 @@
 //! Holds `docs/compatibility.md` against the API and the code.
 
-#![allow(clippy::unwrap_used)]
-
 use perdure_frontend::{OPERATOR_UNSERVED, WORKFLOW_UNSERVED};
 use perdure_proto::api::enums::EventType;
 
-const DOCUMENT: &str = include_str!("../../docs/compatibility.md");
+const DOCUMENT: &str = include_str!("../../../docs/compatibility.md");
 
 /// (heading, first cells) of every row of a table with three columns.
 fn rows() -> Vec<(String, String, String, String)> {

@@ -1,7 +1,5 @@
 //! JSON web tokens, from the sources of their keys to a decision.
 
-#![allow(clippy::unwrap_used, clippy::disallowed_methods)]
-
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},

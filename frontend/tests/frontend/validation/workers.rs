@@ -6,7 +6,7 @@ use perdure_proto::api::{
 };
 use tonic::Code::{FailedPrecondition, PermissionDenied};
 
-use crate::rpc::{Case, Rpc, case, invalid, long, queue};
+use super::rpc::{Case, Rpc, case, invalid, long, queue};
 
 pub(crate) fn poll_cases() -> Vec<Case> {
     let workflow = |timeout, change: fn(&mut ws::PollWorkflowTaskQueueRequest)| {

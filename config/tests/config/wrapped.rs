@@ -1,5 +1,4 @@
 //! Configuration as Kubernetes and Helm hold it.
-#![allow(clippy::unwrap_used, missing_docs)]
 
 use perdure_config::{At, FileKind, Problem, Sources, check_file, load, static_config::StaticConfig};
 use perdure_kernel::settings::FrontendSettings;

@@ -1,5 +1,4 @@
 //! Static configuration: values, defaults, merging, and every refusal with its place and its words.
-#![allow(clippy::unwrap_used, missing_docs)]
 
 use std::{net::IpAddr, time::Duration};
 
@@ -7,7 +6,7 @@ use perdure_config::{Cause, FileKind, Problem, Severity, check, check_merged, st
 use proptest::prelude::*;
 
 /// A file without a fault. Tests change a line of it.
-const SAMPLE: &str = include_str!("static_sample.yaml");
+const SAMPLE: &str = include_str!("../static_sample.yaml");
 
 /// What a check finds, a line each.
 fn found(text: &str) -> Vec<String> {

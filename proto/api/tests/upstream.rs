@@ -1,4 +1,4 @@
-//! `http_rules.txt` is what Temporal's API says.
+//! `temporal.binpb` and `http_rules.txt` say what the .proto files say that Temporal publishes in `temporalio-protos`.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
@@ -8,9 +8,22 @@ use cargo_metadata::MetadataCommand;
 use prost::Message;
 use protox::Compiler;
 
+const DESCRIPTORS: &str = "temporal.binpb";
+
+/// What a server speaks or stores, with whatever these import.
+const ROOTS: &[&str] = &[
+    "temporal/api/workflowservice/v1/service.proto",
+    "temporal/api/operatorservice/v1/service.proto",
+    "temporal/api/testservice/v1/service.proto",
+    "temporal/api/errordetails/v1/message.proto",
+    "temporal/api/sdk/v1/workflow_metadata.proto",
+    "temporal/api/nexusservices/workerservice/v1/request_response.proto",
+    "google/rpc/status.proto",
+];
+
 const RULES: &str = "http_rules.txt";
 
-/// Writes the file anew.
+/// Rewrites the files.
 const RENEW: &str = "PERDURE_RENEW";
 
 /// Descriptors, with the one option that matters here: `prost-types` leaves out options that it does not know.
@@ -66,15 +79,29 @@ struct Rule {
     additional_bindings: Vec<Rule>,
 }
 
-/// The rules of the services, as the file has them.
-fn published() -> String {
+/// The published files, parsed.
+fn upstream(roots: &[&str]) -> Compiler {
     let metadata = MetadataCommand::new().exec().unwrap();
     let package = metadata.packages.iter().find(|package| package.name.as_str() == "temporalio-protos").unwrap();
     let protos = PathBuf::from(package.manifest_path.parent().unwrap()).join("protos");
-    let mut compiler = Compiler::new([protos.join("api_upstream")]).unwrap();
-    for service in ["workflowservice", "operatorservice"] {
-        compiler.open_file(format!("temporal/api/{service}/v1/service.proto")).unwrap();
+    let mut compiler = Compiler::new([protos.join("api_upstream"), protos.join("testsrv_upstream"), protos]).unwrap();
+    compiler.open_files(roots).unwrap();
+    compiler
+}
+
+fn assert_current(file: &str, wanted: &[u8]) {
+    if env::var(RENEW).is_ok() {
+        fs::write(file, wanted).unwrap();
     }
+    assert!(
+        fs::read(file).unwrap() == wanted,
+        "{file} is out of date: {RENEW}=1 cargo test -p perdure-api rewrites it"
+    );
+}
+
+/// The rules of the services, as the file has them.
+fn published() -> String {
+    let compiler = upstream(&ROOTS[..2]);
     let files = Files::decode(compiler.encode_file_descriptor_set().as_slice()).unwrap().file;
     let mut lines = String::new();
     for service in files.iter().flat_map(|file| &file.service) {
@@ -106,9 +133,10 @@ fn published() -> String {
 fn paths_are_those_of_the_api() {
     let kept = fs::read_to_string(RULES).unwrap();
     let head: String = kept.lines().take_while(|line| line.starts_with('#')).map(|line| format!("{line}\n")).collect();
-    let wanted = head + &published();
-    if env::var(RENEW).is_ok() {
-        fs::write(RULES, &wanted).unwrap();
-    }
-    assert!(kept == wanted, "{RULES} is out of date: {RENEW}=1 cargo test -p perdure-proto writes it anew");
+    assert_current(RULES, (head + &published()).as_bytes());
+}
+
+#[test]
+fn descriptors_are_those_of_the_api() {
+    assert_current(DESCRIPTORS, &upstream(ROOTS).include_imports(true).file_descriptor_set().encode_to_vec());
 }

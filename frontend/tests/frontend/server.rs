@@ -1,15 +1,11 @@
 //! The server around the handlers: health, reflection, admission, versions, sizes, clients that go away.
 
-#![allow(clippy::unwrap_used, clippy::disallowed_methods)]
-
-mod support;
-
 use std::{sync::Mutex, time::Duration};
 
+use crate::support::{TestServer, answer_history, answer_matching, detail};
 use perdure_frontend::FrontendSettings;
 use perdure_proto::api::{common::WorkflowExecution, taskqueue::TaskQueue, workflowservice as ws};
 use perdure_rpc::MatchingCall;
-use support::{TestServer, answer_history, answer_matching, detail};
 use tokio::sync::mpsc;
 use tokio_stream::StreamExt;
 use tonic::{Code, Request, Status, codec::CompressionEncoding};
@@ -201,7 +197,7 @@ async fn requests_in_flight_are_bounded() {
 async fn a_client_that_goes_away_takes_its_poll_along() {
     let (tell, mut told) = mpsc::unbounded_channel();
     let held = Mutex::new(Vec::new());
-    let matching = move |call: MatchingCall, _log: &support::Log| {
+    let matching = move |call: MatchingCall, _log: &crate::support::Log| {
         if let MatchingCall::PollWorkflowTask(ask) = call {
             let gone = tell.clone();
             ask.reply.on_closed(move || gone.send("gone").unwrap());

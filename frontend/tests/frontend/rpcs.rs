@@ -1,11 +1,8 @@
 //! What served RPCs do with well-formed requests: defaults, conversions, tokens; and what the others say.
 
-#![allow(clippy::unwrap_used)]
-
-mod support;
-
 use std::time::Duration as StdDuration;
 
+use crate::support::{DEFAULT_ID, OTHER_ID, RUN_ID, TestServer, detail};
 use perdure_frontend::{OPERATOR_SERVED, OPERATOR_UNSERVED, SERVER_VERSION, WORKFLOW_SERVED, WORKFLOW_UNSERVED};
 use perdure_proto::{
     FieldMask,
@@ -24,7 +21,6 @@ use perdure_proto::{
 };
 use perdure_rpc::Address;
 use prost::{Message, bytes::Bytes};
-use support::{DEFAULT_ID, OTHER_ID, RUN_ID, TestServer, detail};
 use tonic::{Code, Request};
 
 const BLOB: usize = 2 * 1024 * 1024;

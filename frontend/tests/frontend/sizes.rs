@@ -1,18 +1,14 @@
 //! Requests that are too large, one by one and together.
 
-#![allow(clippy::unwrap_used, clippy::disallowed_methods)]
-
-mod support;
-
 use std::{sync::Mutex, time::Duration};
 
+use crate::support::{Log, TestServer, answer_history, answer_matching, detail};
 use perdure_frontend::{FrontendSettings, REQUEST_SIZE_MAX};
 use perdure_proto::api::{
     common::{Payload, Payloads, WorkflowExecution},
     workflowservice as ws,
 };
 use perdure_rpc::HistoryCall;
-use support::{Log, TestServer, answer_history, answer_matching, detail};
 use tokio::sync::mpsc;
 use tonic::{Code, Status, codec::CompressionEncoding};
 

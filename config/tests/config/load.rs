@@ -1,14 +1,13 @@
 //! Loading: precedence, types, refusals and warnings.
-#![allow(clippy::unwrap_used, missing_docs)]
 
 use std::time::Duration;
 
+use perdure_api::enums::TaskQueueType;
 use perdure_config::{Assignment, At, DynamicConfig, Loaded, Settings, Sources, Value, load, served};
 use perdure_kernel::{
     Limits,
     settings::{ConnectionSettings, FrontendSettings, Partitions},
 };
-use perdure_proto::api::enums::TaskQueueType;
 
 fn file(text: &str) -> Result<Loaded, String> {
     load(Sources { file: Some(text), ..Sources::default() }).map_err(|error| error.to_string())

@@ -6,10 +6,8 @@ use perdure_proto::api::{
     workflowservice as ws,
 };
 
-use crate::{
-    rpc::{BLOB, Case, Rpc, invalid, long, payloads},
-    support::RUN_ID,
-};
+use super::rpc::{BLOB, Case, Rpc, invalid, long, payloads};
+use crate::support::RUN_ID;
 
 pub(crate) fn execution_cases() -> Vec<Case> {
     let mut cases = Vec::new();

@@ -1,5 +1,4 @@
 //! `perdure config check` as it is run.
-#![allow(clippy::unwrap_used, missing_docs)]
 
 use std::{
     fs,

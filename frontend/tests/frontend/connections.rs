@@ -1,11 +1,8 @@
 //! Connections: how long they last, what ends them, and that no answer is lost by it.
 
-#![allow(clippy::unwrap_used, clippy::disallowed_methods)]
-
-mod support;
-
 use std::{net::TcpListener, sync::Arc, time::Duration};
 
+use crate::support::{Log, Parts, TestServer, answer_history, answer_matching};
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use perdure_frontend::{ConnectionSettings, Entrance, FrontendSettings};
@@ -15,7 +12,6 @@ use perdure_proto::{
 };
 use perdure_rpc::{Ask, MatchingCall, matching::Poll};
 use perdure_runtime::{ActorSystem, Delivery, SystemClock};
-use support::{Log, Parts, TestServer, answer_history, answer_matching};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, DuplexStream},
     sync::mpsc::{self, UnboundedReceiver},

@@ -1,4 +1,4 @@
-//! Messages between this API and the services: bytes that are written already.
+//! A gRPC codec for messages that are already encoded.
 
 use prost::bytes::{Buf, BufMut, Bytes};
 use tonic::{
@@ -8,7 +8,7 @@ use tonic::{
 
 /// Passes bytes as they are.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Raw;
+pub struct Raw;
 
 impl Codec for Raw {
     type Encode = Bytes;

@@ -1,6 +1,5 @@
 //! Configurations in the shapes that operators have: what Temporal's charts, images and samples make of them. Each
 //! must be taken as it is.
-#![allow(clippy::unwrap_used, missing_docs)]
 
 use perdure_config::{Cause, Severity, from_environment, render, static_config::StaticConfig};
 

@@ -13,7 +13,7 @@ use perdure_proto::{
 };
 use tonic::Code::{NotFound, Unimplemented};
 
-use crate::rpc::{BLOB, Case, Rpc, case, invalid, long, payloads, queue, seconds};
+use super::rpc::{BLOB, Case, Rpc, case, invalid, long, payloads, queue, seconds};
 
 pub(crate) fn namespace_cases() -> Vec<Case> {
     vec![

@@ -1,7 +1,5 @@
 //! Another service decides, in the words of Envoy's external authorization.
 
-#![allow(clippy::unwrap_used, clippy::disallowed_methods)]
-
 use std::{
     collections::HashMap,
     convert::Infallible,
