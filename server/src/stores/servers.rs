@@ -141,13 +141,8 @@ fn address(product: Product, sql: &Sql) -> Result<ServerAddress, StartError> {
     if *sql.connect_protocol == Some(ConnectProtocol::Unix) {
         return Ok(ServerAddress::Unix(given.into()));
     }
-    // An IPv6 address has colons of its own, and stands in brackets before its port.
-    let (host, port) = match given.rsplit_once(':') {
-        Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, port.parse().ok()),
-        Some(_) | None => (given, Some(product.port())),
-    };
-    let host = host.trim_matches(['[', ']']).to_owned();
-    port.filter(|_| !host.is_empty()).map(|port| ServerAddress::Tcp { host, port }).ok_or_else(|| {
+    let is_served = product == Product::Postgres || !given.contains(',');
+    ServerAddress::parse(given, product.port()).filter(|_| is_served).ok_or_else(|| {
         StartError::Usage(format!(
             "{} takes host:port, such as db.example.com:{}, not {given:?}",
             sql.origin.key("connectAddr"),

@@ -1,18 +1,22 @@
 //! Connections, from the name of the host to a session that may write.
+//!
+//! A direct connection gets its settings once and keeps prepared statements. A pooler may hand each transaction to another
+//! session of the server, and that session to other clients: there every call is a transaction with local settings and an
+//! unnamed statement.
 
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use sqlx::{
-    AssertSqlSafe, ConnectOptions, PgConnection, Row,
-    postgres::{PgConnectOptions, PgSslMode},
+    AssertSqlSafe, ConnectOptions, Connection, PgConnection, Postgres, Row, Transaction,
+    postgres::{PgConnectOptions, PgRow, PgSslMode},
 };
 use tokio::time::timeout;
 
-use super::error::{NO_DATABASE, TOO_MANY, code, words};
+use super::{
+    attributes::Attributes,
+    error::{NO_DATABASE, TOO_MANY, code, words},
+};
 use crate::server::{ServerAddress, ServerOpenError, ServerOptions, ServerPem, pool::Connect};
-
-/// How long a connection may take to come about, unless `connect_timeout` says otherwise.
-const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 
 /// Prepared statements that a connection keeps: ours, and the latest filters of lists.
 const STATEMENT_CACHE: usize = 256;
@@ -22,8 +26,8 @@ const SOCKET_NAME: &str = ".s.PGSQL.";
 
 /// Plans are kept while tables grow: one that was made for a small table must not read all of a large one.
 /// Statements are short: compiling them costs more than it gains.
-const SETTINGS: &str = "SET default_transaction_isolation = 'read committed'; SET enable_seqscan = off; ";
-const NO_COMPILING: &str = "SET jit = off; ";
+const SETTINGS: [(&str, &str); 1] = [("enable_seqscan", "off")];
+const NO_COMPILING: (&str, &str) = ("jit", "off");
 const COMPILES_FROM: u32 = 110_000;
 
 /// What an abandoned call still does ends soon after its connection, and not with its time. Where a server's system
@@ -32,19 +36,23 @@ const WATCH_CLIENT: &str = "DO $$ BEGIN PERFORM set_config('client_connection_ch
      EXCEPTION WHEN OTHERS THEN NULL; END $$; ";
 const WATCHES_FROM: u32 = 140_000;
 
-/// What is acknowledged is durable, unless an attribute of the connection says otherwise. The row tells what stands
-/// against using this server.
+/// Whether the server has got our start-up parameters from us. A pooler applies them with `SET`, or not at all.
+const IS_DIRECT: &str =
+    "SELECT bool_and(source = 'client') FROM pg_settings WHERE name IN ('application_name', 'DateStyle', 'TimeZone')";
+
+/// What stands against using this server.
 const STATE: &str = "SELECT pg_is_in_recovery(), current_setting('default_transaction_read_only')::boolean, \
-     current_setting('server_encoding'), CASE WHEN current_setting('synchronous_commit') = 'off' \
-     THEN set_config('synchronous_commit', 'on', false) END";
+     current_setting('server_encoding')";
 
 /// Makes the connections of one database.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Connector {
     options: ServerOptions,
-    /// The caller's attributes as statements.
-    attributes: String,
-    limit: Duration,
+    attributes: Attributes,
+    /// Where the primary may be.
+    addresses: Vec<ServerAddress>,
+    /// Set for good once a connection has led to a pooler: what is right there is right anywhere.
+    pooled: AtomicBool,
 }
 
 impl Connect for Connector {
@@ -61,23 +69,41 @@ impl Connect for Connector {
 
 impl Connector {
     pub(super) fn new(options: ServerOptions) -> Result<Self, ServerOpenError> {
-        let mut attributes = String::new();
-        let mut limit = CONNECT_LIMIT;
-        for (name, value) in &options.attributes {
-            let refuse = |reason: &str| ServerOpenError::Attribute { name: name.clone(), reason: reason.to_owned() };
-            if name == "connect_timeout" {
-                let seconds = value.parse().map_err(|_| refuse("it is a number of seconds"))?;
-                // As everywhere in PostgreSQL, 0 is "no limit".
-                limit = if seconds == 0 { Duration::MAX } else { Duration::from_secs(seconds) };
-            } else if name.starts_with("ssl") {
-                return Err(refuse("TLS is set up by the section `tls`"));
-            } else if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || "_.".contains(c)) {
-                return Err(refuse("a name has letters, digits, dots and underscores"));
-            } else {
-                attributes += &format!("SET {name} = {}; ", quoted(value));
-            }
-        }
-        Ok(Self { options, attributes, limit })
+        let attributes = Attributes::parse(&options.attributes, options.tls.is_some())?;
+        Ok(Self { addresses: options.address.each(), pooled: attributes.pooled.into(), options, attributes })
+    }
+
+    /// Whether a call must be made within [`Connector::begin`], and by an unnamed statement.
+    pub(super) fn is_pooled(&self) -> bool {
+        self.pooled.load(Ordering::Relaxed)
+    }
+
+    /// Begins a transaction that has our settings, whichever session it is in.
+    pub(super) async fn begin<'c>(&self, conn: &'c mut PgConnection) -> sqlx::Result<Transaction<'c, Postgres>> {
+        let limit = self.options.call_timeout.as_millis();
+        // The server ends the transaction of a node that has fallen silent, and with it its locks.
+        let text = format!(
+            "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = {limit}; {}",
+            self.settings(conn, true)
+        );
+        conn.begin_with(AssertSqlSafe(text)).await
+    }
+
+    /// Statements that apply our settings and the operator's: to the session, or if `local` to the transaction.
+    fn settings(&self, conn: &PgConnection, local: bool) -> String {
+        let limit = self.options.call_timeout.as_millis().to_string();
+        let compiles = conn.server_version_num().unwrap_or_default() >= COMPILES_FROM;
+        let ours = SETTINGS.into_iter().chain([("statement_timeout", &*limit)]).chain(compiles.then_some(NO_COMPILING));
+        let all = ours.chain(self.attributes.settings.iter().map(|(name, value)| (&**name, &**value)));
+        // Unlike `SET`, this takes a list such as `search_path` as one text.
+        let calls: Vec<_> =
+            all.map(|(name, value)| format!("set_config('{name}', {}, {local})", quoted(value))).collect();
+        // What is acknowledged is durable, whatever the server's default is.
+        format!(
+            "SELECT {}; SELECT set_config('synchronous_commit', 'on', {local}) \
+             WHERE current_setting('synchronous_commit') = 'off'",
+            calls.join(", ")
+        )
     }
 
     /// For messages.
@@ -98,18 +124,7 @@ impl Connector {
     /// anew, and a standby is refused.
     async fn session_with_primary(&self) -> Result<(PgConnection, bool), ServerOpenError> {
         let mut conn = self.connect(&self.options.database).await?;
-        let mut text = format!("{SETTINGS}SET statement_timeout = {}; ", self.options.call_timeout.as_millis());
-        let version = conn.server_version_num().unwrap_or_default();
-        if version >= COMPILES_FROM {
-            text += NO_COMPILING;
-        }
-        if version >= WATCHES_FROM {
-            text += WATCH_CLIENT;
-        }
-        text += &self.attributes;
-        text += STATE;
-        let state = sqlx::raw_sql(AssertSqlSafe(text)).fetch_one(&mut conn);
-        let state = self.in_time(state).await?.map_err(|error| self.failed(&error))?;
+        let state = self.in_time(self.set_up(&mut conn)).await?.map_err(|error| self.failed(&error))?;
         let read = |error: sqlx::Error| self.failed(&error);
         if state.try_get(0).map_err(read)? {
             return Err(ServerOpenError::ReadOnly { server: self.server() });
@@ -122,22 +137,60 @@ impl Connector {
         Ok((conn, !only_reads))
     }
 
-    /// A connection to a database of the server, as it comes.
-    pub(super) async fn connect(&self, database: &str) -> Result<PgConnection, ServerOpenError> {
-        let mut connect = self.target().database(database);
-        if let Some(password) = self.options.password.read().await? {
-            connect = connect.password(&password);
+    /// Finds out whether the connection leads to a pooler, sets up a session that is ours, and reads [`STATE`].
+    async fn set_up(&self, conn: &mut PgConnection) -> sqlx::Result<PgRow> {
+        if !self.is_pooled() && !sqlx::raw_sql(IS_DIRECT).fetch_one(&mut *conn).await?.try_get::<bool, _>(0)? {
+            tracing::info!(
+                server = self.server(),
+                "the database is behind a pooler: each call is a transaction of its own"
+            );
+            self.pooled.store(true, Ordering::Relaxed);
         }
-        self.in_time(connect.connect()).await?.map_err(|error| self.failed(&error))
+        if self.is_pooled() {
+            let mut transaction = self.begin(conn).await?;
+            let state = sqlx::raw_sql(STATE).fetch_one(&mut *transaction).await?;
+            return transaction.commit().await.map(|()| state);
+        }
+        let watch = if conn.server_version_num().unwrap_or_default() >= WATCHES_FROM { WATCH_CLIENT } else { "" };
+        let settings = self.settings(conn, false);
+        let text = format!("SET default_transaction_isolation = 'read committed'; {watch}{settings}; {STATE}");
+        sqlx::raw_sql(AssertSqlSafe(text)).fetch_all(conn).await?.pop().ok_or(sqlx::Error::RowNotFound)
     }
 
-    fn target(&self) -> PgConnectOptions {
+    /// A connection to a database of the server, as it comes. Of several hosts it is to the first that is no standby.
+    pub(super) async fn connect(&self, database: &str) -> Result<PgConnection, ServerOpenError> {
+        let password = self.options.password.read().await?;
+        let mut failure = ServerOpenError::ReadOnly { server: self.server() };
+        for address in &self.addresses {
+            let mut target = self.target(address).database(database);
+            if let Some(password) = &password {
+                target = target.password(password);
+            }
+            let connect = async {
+                let mut conn = target.connect().await?;
+                let skipped = self.addresses.len() > 1
+                    && sqlx::raw_sql(STATE).fetch_one(&mut conn).await?.try_get::<bool, _>(0)?;
+                Ok((!skipped).then_some(conn))
+            };
+            match self.in_time(connect).await.and_then(|connected| connected.map_err(|error| self.failed(&error))) {
+                Ok(Some(conn)) => return Ok(conn),
+                Ok(None) => {}
+                Err(error) if error.may_pass() => failure = error,
+                Err(error) => return Err(error),
+            }
+        }
+        Err(failure)
+    }
+
+    fn target(&self, address: &ServerAddress) -> PgConnectOptions {
         let options = PgConnectOptions::new()
             .username(&self.options.user)
             .application_name("perdure")
+            // PgBouncer refuses this start-up parameter, and numbers travel in binary anyway.
+            .extra_float_digits(None)
             .statement_cache_capacity(STATEMENT_CACHE)
             .disable_statement_logging();
-        let options = match &self.options.address {
+        let options = match address {
             ServerAddress::Tcp { host, port } => options.host(host).port(*port),
             ServerAddress::Unix(path) => {
                 let name = path.file_name().and_then(|name| name.to_str());
@@ -148,7 +201,7 @@ impl Connector {
                 }
             }
         };
-        let Some(tls) = &self.options.tls else { return options.ssl_mode(PgSslMode::Disable) };
+        let Some(tls) = &self.options.tls else { return self.attributes.with_tls(options) };
         let options = match (tls.verify_host, &tls.authorities) {
             (true, _) => options.ssl_mode(PgSslMode::VerifyFull),
             (false, Some(_)) => options.ssl_mode(PgSslMode::VerifyCa),
@@ -175,10 +228,10 @@ impl Connector {
     }
 
     async fn in_time<T>(&self, call: impl Future<Output = T>) -> Result<T, ServerOpenError> {
-        timeout(self.limit, call).await.map_err(|_| ServerOpenError::Away {
-            server: self.server(),
-            reason: format!("no answer within {:?}", self.limit),
-        })
+        let limit = self.attributes.connect_limit;
+        timeout(limit, call)
+            .await
+            .map_err(|_| ServerOpenError::Away { server: self.server(), reason: format!("no answer within {limit:?}") })
     }
 
     /// What a failure to connect, or to set up a session, means.

@@ -2,7 +2,7 @@
 
 use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult};
 use sqlx::{
-    Postgres,
+    PgConnection, Postgres,
     postgres::{PgArguments, PgRow},
     query::Query,
 };
@@ -42,18 +42,39 @@ impl Pool {
         kind: impl Fn(&sqlx::Error) -> StoreErrorKind,
     ) -> StoreResult<Vec<PgRow>> {
         let mut lent = self.lend(operation).await?;
-        let answer = self.in_time(statement.fetch_all(&mut lent.conn)).await;
+        let answer = if self.connector().is_pooled() {
+            self.in_time(Box::pin(self.in_transaction(&mut lent.conn, None, statement))).await
+        } else {
+            self.in_time(statement.fetch_all(&mut lent.conn)).await
+        };
         self.settle(lent, answer.as_ref().err().is_none_or(spares_connection));
         answer.map_err(|error| StoreError::new(kind(&error), operation.name(), words(&error)))
     }
 
     /// Runs a statement that looks through whole tables, for as long as it takes.
     pub(super) async fn look_through(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
-        const UNHURRIED: &str = "SET statement_timeout = 0; SET enable_seqscan = on";
-        let failed = |error: sqlx::Error| StoreError::new(kind_of_write(&error), operation.name(), words(&error));
-        // Not given back: its session is not like the others now.
+        const UNHURRIED: &str = "SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on";
         let mut lent = self.lend(operation).await?;
-        sqlx::raw_sql(UNHURRIED).execute(&mut lent.conn).await.map_err(failed)?;
-        statement.fetch_all(&mut lent.conn).await.map_err(failed)
+        let answer = self.in_transaction(&mut lent.conn, Some(UNHURRIED), statement).await;
+        self.settle(lent, answer.as_ref().err().is_none_or(spares_connection));
+        answer.map_err(|error| StoreError::new(kind_of_write(&error), operation.name(), words(&error)))
+    }
+
+    /// Runs a statement, after further `settings`, so that nothing rests on the session and nothing stays in it.
+    async fn in_transaction(
+        &self,
+        conn: &mut PgConnection,
+        settings: Option<&'static str>,
+        statement: Statement,
+    ) -> sqlx::Result<Vec<PgRow>> {
+        let mut transaction = self.connector().begin(conn).await?;
+        if let Some(settings) = settings {
+            sqlx::raw_sql(settings).execute(&mut *transaction).await?;
+        }
+        match statement.persistent(false).fetch_all(&mut *transaction).await {
+            Ok(rows) => transaction.commit().await.map(|()| rows),
+            // A pooler keeps the server's session, and its locks, until it sees the end.
+            Err(error) => transaction.rollback().await.and(Err(error)),
+        }
     }
 }

@@ -34,7 +34,12 @@ const RIGHTS: &str = "SELECT format('GRANT USAGE ON SCHEMA %I TO %I; ', current_
 /// The schema of a database. Changes nothing.
 pub(super) async fn look(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
     let found = match connector.session().await {
-        Ok(mut conn) => inspect(connector, &mut conn).await?,
+        Ok(mut conn) => {
+            let mut transaction = connector.begin(&mut conn).await.map_err(|error| connector.failed(&error))?;
+            let found = inspect(connector, &mut transaction).await?;
+            transaction.commit().await.map_err(|error| connector.failed(&error))?;
+            found
+        }
         Err(ServerOpenError::NoDatabase { .. }) => 0,
         Err(error) => return Err(error),
     };
@@ -50,12 +55,17 @@ pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSche
         }
         other => other?,
     };
-    let found = inspect(connector, &mut conn).await?;
+    let failed = |error: sqlx::Error| connector.failed(&error);
+    let mut transaction = connector.begin(&mut conn).await.map_err(failed)?;
+    // An upgrade, and the wait for another node's, take as long as they take.
+    sqlx::raw_sql("SET LOCAL statement_timeout = 0").execute(&mut *transaction).await.map_err(failed)?;
+    let found = inspect(connector, &mut transaction).await?;
     if found < SCHEMA.current() {
-        upgrade(connector, conn).await?;
-    } else {
-        sqlx::raw_sql(visibility::AT_START).execute(&mut conn).await.map_err(|error| connector.failed(&error))?;
+        upgrade(connector, &mut transaction).await?;
     }
+    sqlx::raw_sql(visibility::AT_START).execute(&mut *transaction).await.map_err(failed)?;
+    transaction.commit().await.map_err(failed)?;
+    conn.close().await.map_err(failed)?;
     Ok(ServerSchema { found, known: SCHEMA.current() })
 }
 
@@ -63,8 +73,11 @@ pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSche
 pub(super) async fn admit(connector: &Connector, role: &str) -> Result<(), ServerOpenError> {
     let failed = |error: sqlx::Error| connector.failed(&error);
     let mut conn = connector.session().await?;
-    let rights: String = sqlx::query_scalar(RIGHTS).bind(role).fetch_one(&mut conn).await.map_err(failed)?;
-    sqlx::raw_sql(AssertSqlSafe(rights)).execute(&mut conn).await.map_err(failed)?;
+    let mut transaction = connector.begin(&mut conn).await.map_err(failed)?;
+    let rights = sqlx::query_scalar(RIGHTS).bind(role).persistent(false);
+    let rights: String = rights.fetch_one(&mut *transaction).await.map_err(failed)?;
+    sqlx::raw_sql(AssertSqlSafe(rights)).execute(&mut *transaction).await.map_err(failed)?;
+    transaction.commit().await.map_err(failed)?;
     conn.close().await.map_err(failed)
 }
 
@@ -74,7 +87,7 @@ async fn inspect(connector: &Connector, conn: &mut PgConnection) -> Result<u32, 
     const VERSION: &str = "SELECT version, usable_from FROM perdure_schema ORDER BY version DESC LIMIT 1";
     let failed = |error: sqlx::Error| connector.failed(&error);
     let database = connector.options().database.clone();
-    let tables = sqlx::query(TABLES).fetch_one(&mut *conn).await.map_err(failed)?;
+    let tables = sqlx::query(TABLES).persistent(false).fetch_one(&mut *conn).await.map_err(failed)?;
     let (ours, any): (Option<bool>, Option<String>) =
         (tables.try_get(0).map_err(failed)?, tables.try_get(1).map_err(failed)?);
     match (ours, any) {
@@ -82,7 +95,9 @@ async fn inspect(connector: &Connector, conn: &mut PgConnection) -> Result<u32, 
         (_, Some(table)) => return Err(ServerOpenError::Foreign { database, table }),
         (_, None) => return Ok(0),
     }
-    let Some(row) = sqlx::query(VERSION).fetch_optional(conn).await.map_err(failed)? else { return Ok(0) };
+    let Some(row) = sqlx::query(VERSION).persistent(false).fetch_optional(conn).await.map_err(failed)? else {
+        return Ok(0);
+    };
     let (found, usable_from): (i32, i32) = (row.try_get(0).map_err(failed)?, row.try_get(1).map_err(failed)?);
     let (found, usable_from) = (found.unsigned_abs(), usable_from.unsigned_abs());
     if usable_from > SCHEMA.current() {
@@ -121,7 +136,7 @@ async fn create_database(connector: &Connector) -> Result<(), ServerOpenError> {
     Err(last.unwrap_or_else(|| ServerOpenError::Away { server: connector.server(), reason: String::new() }))
 }
 
-async fn upgrade(connector: &Connector, mut conn: PgConnection) -> Result<(), ServerOpenError> {
+async fn upgrade(connector: &Connector, transaction: &mut PgConnection) -> Result<(), ServerOpenError> {
     let failed = |error: sqlx::Error| match code(&error).as_deref() {
         Some(FORBIDDEN) => ServerOpenError::Forbidden {
             database: connector.options().database.clone(),
@@ -130,15 +145,12 @@ async fn upgrade(connector: &Connector, mut conn: PgConnection) -> Result<(), Se
         },
         _ => connector.failed(&error),
     };
-    let mut transaction = conn.begin().await.map_err(failed)?;
-    // Others wait here, for as long as it takes.
-    let lock = format!("SET LOCAL statement_timeout = 0; SELECT pg_advisory_xact_lock({LOCK})");
+    let lock = format!("SELECT pg_advisory_xact_lock({LOCK})");
     sqlx::raw_sql(AssertSqlSafe(lock)).execute(&mut *transaction).await.map_err(failed)?;
-    let found = inspect(connector, &mut transaction).await?;
+    // Another node may have done it meanwhile.
+    let found = inspect(connector, transaction).await?;
     for step in SCHEMA.steps_after(found) {
         sqlx::raw_sql(step.sql).execute(&mut *transaction).await.map_err(failed)?;
     }
-    transaction.commit().await.map_err(failed)?;
-    // What was left open is closed with the connection.
-    conn.close().await.map_err(failed)
+    Ok(())
 }

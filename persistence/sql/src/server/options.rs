@@ -7,7 +7,7 @@ use std::{fmt, path::PathBuf, time::Duration};
 pub enum ServerAddress {
     /// A host, by name or number, and its port. A name is resolved anew for each connection.
     Tcp {
-        /// The host.
+        /// The host. For PostgreSQL also several, as in `a:5432,b`, of which the primary is used.
         host: String,
         /// The port.
         port: u16,
@@ -16,9 +16,37 @@ pub enum ServerAddress {
     Unix(PathBuf),
 }
 
+impl ServerAddress {
+    /// The address in `host` or `host:port`. An IPv6 address has colons of its own, and stands in brackets before its port.
+    /// `None` if the text is neither.
+    pub fn parse(text: &str, default_port: u16) -> Option<Self> {
+        if text.contains(',') {
+            let all_valid = text.split(',').all(|one| Self::parse(one.trim(), default_port).is_some());
+            return all_valid.then(|| Self::Tcp { host: text.to_owned(), port: default_port });
+        }
+        let (host, port) = match text.rsplit_once(':') {
+            Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, port.parse().ok()?),
+            Some(_) | None => (text, default_port),
+        };
+        let host = host.trim_matches(['[', ']']);
+        (!host.is_empty()).then(|| Self::Tcp { host: host.to_owned(), port })
+    }
+
+    /// Each of its hosts as an address of its own.
+    pub(crate) fn each(&self) -> Vec<Self> {
+        match self {
+            Self::Tcp { host, port } if host.contains(',') => {
+                host.split(',').filter_map(|one| Self::parse(one.trim(), *port)).collect()
+            }
+            Self::Tcp { .. } | Self::Unix(_) => vec![self.clone()],
+        }
+    }
+}
+
 impl fmt::Display for ServerAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Tcp { host, .. } if host.contains(',') => f.write_str(host),
             Self::Tcp { host, port } => write!(f, "{host}:{port}"),
             Self::Unix(path) => write!(f, "{}", path.display()),
         }

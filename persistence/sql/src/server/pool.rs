@@ -102,6 +102,10 @@ impl<C: Connect> Pool<C> {
         Self { shared: Arc::new(shared) }
     }
 
+    pub(crate) fn connector(&self) -> &C {
+        &self.shared.connector
+    }
+
     pub(crate) async fn lend(&self, operation: Operation) -> StoreResult<Lent<C::Connection>> {
         let closed = || unavailable(operation, "the store is closed");
         if *self.shared.closed.borrow() {

@@ -275,7 +275,7 @@ async fn what_stands_against_a_connection_is_one_clear_line() {
         let attributes = vec![(name.to_owned(), value.to_owned())];
         refuse(ServerOptions { attributes, database: "postgres".to_owned(), ..server.new_database() }).await
     };
-    assert!(matches!(attribute("sslmode", "disable").await, ServerOpenError::Attribute { .. }));
+    assert!(matches!(attribute("sslmode", "sometimes").await, ServerOpenError::Attribute { .. }));
     assert!(matches!(attribute("a; DROP TABLE shard", "1").await, ServerOpenError::Attribute { .. }));
     let unknown = attribute("no_such_setting", "'; DROP TABLE shard; --").await;
     assert!(unknown.to_string().contains("no_such_setting"), "{unknown}");
@@ -293,4 +293,29 @@ async fn what_stands_against_a_connection_is_one_clear_line() {
     assert!(crowded.may_pass() && matches!(crowded, ServerOpenError::Crowded { .. }), "{crowded}");
     let stranger = ServerOptions { user: "nobody_of_that_name".to_owned(), ..server.new_database() };
     assert!(matches!(refuse(stranger).await, ServerOpenError::Refused { .. }));
+}
+
+#[tokio::test]
+async fn attributes_of_temporals_drivers_are_understood() {
+    let server = Server::newest();
+    let ServerOptions { attributes, .. } = server.new_schema().await;
+    let path = format!("{},public", attributes[0].1);
+    let given = [
+        ("options", &*format!("-c search_path={path}")),
+        ("search_path", &path),
+        ("sslmode", "require"),
+        ("target_session_attrs", "read-write"),
+        ("default_query_exec_mode", "exec"),
+        ("binary_parameters", "yes"),
+    ]
+    .map(|(name, value)| (name.to_owned(), value.to_owned()));
+    // Nobody listens on the first host's port.
+    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = ServerAddress::parse(&format!("{closed}, 127.0.0.1:{}", server.port), 5432).unwrap();
+    let options =
+        ServerOptions { address, database: "postgres".to_owned(), attributes: given.into(), ..server.new_database() };
+    let store = PostgresStore::open(options).await.unwrap();
+    store.acquire_shard(SHARD, "node").await.unwrap();
+    server.run("postgres", &format!("SELECT FROM {}.shard", attributes[0].1)).await;
+    store.close().await;
 }

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod connections;
+mod pooled;
 mod schemas;
 mod server;
 #[path = "../servers/mod.rs"]

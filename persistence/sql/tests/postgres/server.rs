@@ -50,6 +50,12 @@ impl Server {
         Self { port: started.port, started }
     }
 
+    /// A PgBouncer before version 18: see `tests/services/pgbouncer`. `None` where it cannot be had.
+    #[allow(dead_code, reason = "for the tests")]
+    pub(crate) fn pooler() -> Option<Self> {
+        Started::find("pgbouncer", "").map(|started| Self { port: started.port, started })
+    }
+
     /// The id of its first process.
     #[allow(dead_code, reason = "for the example that measures")]
     pub(crate) fn process(&self) -> String {
@@ -79,7 +85,7 @@ impl Server {
     /// A connection of somebody else's.
     pub(crate) async fn connect(&self, database: &str) -> PgConnection {
         let options = PgConnectOptions::new().host("127.0.0.1").port(self.port).username("postgres").database(database);
-        PgConnection::connect_with(&options).await.unwrap()
+        PgConnection::connect_with(&options.extra_float_digits(None)).await.unwrap()
     }
 
     /// Runs statements in a database.

@@ -24,7 +24,7 @@ use super::{
 use crate::visibility as lists;
 
 /// Run when a node starts, for as long as it takes: see the function.
-pub(super) const AT_START: &str = "SET statement_timeout = 0; SELECT perdure_lists_restored()";
+pub(super) const AT_START: &str = "SELECT perdure_lists_restored()";
 
 /// What [`super::maintain`] looks for in the tables of lists.
 pub(super) static KINDS: &[Kind] = &[Kind {
