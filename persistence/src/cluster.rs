@@ -37,6 +37,13 @@ pub trait ClusterStore: Send + Sync + 'static {
         Err(one_node(Operation::DeleteClusterRecord))
     }
 
+    /// Names the database server. It differs after whatever may have lost acknowledged writes: a failover, a restore. A store
+    /// that gives one revokes all leases when it changes, and takes no write under a lease before it has. `None` where the
+    /// store cannot tell.
+    async fn server_identity(&self) -> StoreResult<Option<String>> {
+        Ok(None)
+    }
+
     /// Name of the back end, as `GetClusterInfo` reports it: `sqlite`, `memory`.
     fn backend(&self) -> &'static str;
 

@@ -47,16 +47,24 @@ pub const SQLITE: Schema = Schema {
 /// working beside it; nothing else marks a database as ours.
 pub const POSTGRESQL: Schema = Schema {
     application_id: 0,
-    versions: &[SchemaVersion {
-        number: 1,
-        sql: concat!(include_str!("../postgresql/v1.sql"), include_str!("../postgresql/lists_v1.sql")),
-    }],
+    versions: &[
+        SchemaVersion {
+            number: 1,
+            sql: concat!(include_str!("../postgresql/v1.sql"), include_str!("../postgresql/lists_v1.sql")),
+        },
+        SchemaVersion { number: 2, sql: include_str!("../postgresql/v2.sql") },
+    ],
 };
 
 /// The schema of MySQL and MariaDB. Each version notes itself as that of PostgreSQL does. These databases commit after each
 /// statement that makes a table, so all statements of a version can be run again, and the last one notes it.
-pub const MYSQL: Schema =
-    Schema { application_id: 0, versions: &[SchemaVersion { number: 1, sql: include_str!("../mysql/v1.sql") }] };
+pub const MYSQL: Schema = Schema {
+    application_id: 0,
+    versions: &[
+        SchemaVersion { number: 1, sql: include_str!("../mysql/v1.sql") },
+        SchemaVersion { number: 2, sql: include_str!("../mysql/v2.sql") },
+    ],
+};
 
 /// The schema of Cassandra and ScyllaDB. These databases make one table at a time, so all statements of a version can be run
 /// again, and whoever runs them notes the version in the table of [`CASSANDRA_VERSIONS`].

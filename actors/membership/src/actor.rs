@@ -89,8 +89,10 @@ pub(crate) struct MemberActor {
 struct Inside {
     me: Arc<Member>,
     gossip: Gossip,
-    /// How often the others have taken this node for dead.
+    /// How often this node's leases may have been lost unnoticed: the others took it for dead, or the database changed.
     deaths: u64,
+    /// The database server, as last read.
+    server: Option<String>,
     table: Table,
     own: Own,
     stage: Stage,
@@ -179,6 +181,7 @@ impl MemberActor {
             me: Arc::new(me),
             gossip,
             deaths: 0,
+            server: reading.server.clone(),
             table: Table::default(),
             own: Own::Beat(None),
             stage: Stage::Joining { unheard, until: now + JOIN_WITHIN },
@@ -281,7 +284,14 @@ impl MemberActor {
     /// Takes in what the table says.
     fn take_in(&mut self, reading: Reading, now: Timestamp) {
         let Some(inside) = &mut self.inside else { return };
-        let Reading { beat, rows } = reading;
+        let Reading { beat, rows, server } = reading;
+        if inside.server != server {
+            tracing::error!(before = inside.server, now = server, "{}", Problem::DatabaseChanged);
+            self.problems.show_for_a_while(Problem::DatabaseChanged);
+            inside.server = server;
+            // The store has revoked all leases. A new view has shards and queues check theirs, and so reload.
+            inside.deaths += 1;
+        }
         let (own, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.member.address == inside.me.address);
         inside.own = match (beat, own.first()) {
             (Some(version), _) => Own::Beat(Some(version)),
@@ -332,7 +342,13 @@ impl MemberActor {
                 self.take_in(reading, now);
                 None
             }
-            Err(error) => Some(error),
+            Err(error) => {
+                // After a failover the first round fails on a connection to the old server.
+                if inside.regular {
+                    self.look_soon(now);
+                }
+                Some(error)
+            }
         };
         self.look_for_problems(failed);
     }

@@ -62,6 +62,8 @@ pub enum Problem {
         /// Why.
         error: String,
     },
+    /// The database is on another server than before, which may lack acknowledged writes.
+    DatabaseChanged,
     /// No node runs a service.
     Missing {
         /// Which.
@@ -84,7 +86,7 @@ impl Problem {
             | Self::OtherCluster { address, .. }
             | Self::Clock { address, .. } => Some(address),
             Self::Missing { service } => Some(service.name()),
-            Self::Alone { .. } | Self::AddressTaken { .. } | Self::Database { .. } => None,
+            Self::Alone { .. } | Self::AddressTaken { .. } | Self::Database { .. } | Self::DatabaseChanged => None,
         }
     }
 
@@ -125,6 +127,10 @@ impl fmt::Display for Problem {
                 write!(f, "the clock of the node at {address} is {:.1} s {way} this node's", off.as_secs_f64())
             }
             Self::Database { error } => write!(f, "the table of members cannot be used: {error}"),
+            Self::DatabaseChanged => f.write_str(
+                "the database has been failed over, restarted or restored, and all shards and task queues reload; if it may \
+                 lack acknowledged writes, run `perdure db check --repair`",
+            ),
             Self::Missing { service } => {
                 let so = match service {
                     Service::Frontend => "clients reach nobody",
@@ -161,6 +167,12 @@ impl Problems {
             Refusal::OwnAddress => Problem::AddressTaken { address: Arc::clone(me) },
             Refusal::OutOfReach { address } => Problem::OutOfReach { address },
         };
+        self.show_for_a_while(problem);
+    }
+
+    /// Takes in something that has happened once.
+    pub(crate) fn show_for_a_while(&mut self, problem: Problem) {
+        self.refusals.retain(|(shown, _)| !shown.is_same(&problem));
         if self.refusals.len() < REFUSALS_MAX {
             self.refusals.push((problem, SHOWN_FOR));
         }

@@ -71,6 +71,8 @@ pub(crate) struct Reading {
     pub(crate) beat: Option<i64>,
     /// Every row, the own one too.
     pub(crate) rows: Vec<Row>,
+    /// The database server, where the store can name it.
+    pub(crate) server: Option<String>,
 }
 
 /// Puts a node that starts into the table, in place of whoever was at its address, and gives it a generation that is
@@ -95,7 +97,7 @@ pub(crate) async fn enter(store: Arc<dyn ClusterStore>, mut me: Member) -> Store
         }
     };
     let rows = read(&store).await?;
-    Ok((me, Reading { beat: Some(version), rows }))
+    Ok((me, Reading { beat: Some(version), rows, server: store.server_identity().await? }))
 }
 
 /// What a node does with its own row when it reads the others.
@@ -115,6 +117,7 @@ pub(crate) async fn round(
     own: Own,
     gone: Vec<(Arc<str>, i64)>,
 ) -> StoreResult<Reading> {
+    let server = store.server_identity().await?;
     let beat = match own {
         Own::Beat(version) => {
             let record = Row::record(&me, &side).into();
@@ -125,7 +128,7 @@ pub(crate) async fn round(
     for (address, version) in gone {
         unless_changed(store.delete_cluster_record(&name(&address), version).await)?;
     }
-    Ok(Reading { beat, rows: read(&store).await? })
+    Ok(Reading { beat, rows: read(&store).await?, server })
 }
 
 async fn read(store: &Arc<dyn ClusterStore>) -> StoreResult<Vec<Row>> {

@@ -160,6 +160,10 @@ impl<S: ClusterStore + ?Sized, I: Interceptor> ClusterStore for Decorated<S, I> 
         self.interceptor.around(Operation::DeleteClusterRecord, call).await
     }
 
+    async fn server_identity(&self) -> StoreResult<Option<String>> {
+        self.inner.server_identity().await
+    }
+
     fn backend(&self) -> &'static str {
         self.inner.backend()
     }

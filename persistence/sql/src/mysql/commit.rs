@@ -7,6 +7,7 @@ use perdure_persistence::{
 };
 
 use super::{
+    identity::demand_known,
     pool::{DEMAND, OR_END, Pool},
     script::{Repeated, Script, Value, by_keys},
     visibility,
@@ -116,7 +117,8 @@ impl Transact for Pool {
         // Shards are locked in this order: two nodes that both believe to own some of them wait, but not for each other.
         keyed.sort_by_key(|keyed| keyed.commit.shard);
         let mut script = Script::transaction();
-        let leases = script.repeat(&LEASES, keyed.iter().map(|keyed| lease(keyed.commit)));
+        let leases = script.repeat(&LEASES, keyed.iter().map(|keyed| lease(keyed.commit))) + 1;
+        demand_known(&mut script);
         write_pointers(&keyed, &mut script)?;
         write_runs(&keyed, &mut script);
         write_tasks(&keyed, &mut script);
@@ -134,7 +136,9 @@ impl Transact for Pool {
                 StoreError::new(kind, Operation::Commit.name(), message)
             };
             match ended.refused_after {
-                Some(rows) if rows < leases => failed(StoreErrorKind::LeaseLost, "another range id is held than named"),
+                Some(rows) if rows < leases => {
+                    failed(StoreErrorKind::LeaseLost, "the lease is another node's, or another database server's,")
+                }
                 None if ended.error.kind != StoreErrorKind::AlreadyExists => ended.error,
                 Some(_) | None => failed(StoreErrorKind::Conflict, "a run or a current run is not as expected"),
             }

@@ -9,6 +9,7 @@
 mod commit;
 mod connect;
 mod error;
+mod identity;
 mod maintain;
 mod pool;
 mod queue;

@@ -10,6 +10,7 @@ use sqlx::mysql::MySqlRow;
 
 use super::{
     error::unreadable,
+    identity::demand_known,
     pool::{DEMAND, OR_END, Pool},
     read::only,
     script::{Repeated, Script, Value},
@@ -80,6 +81,7 @@ async fn write(
     let mut script = Script::transaction();
     script.add(HELD, &[key::queue(queue).into(), range_id.into()]);
     script.add(&format!("{DEMAND}@queue IS NOT NULL{OR_END}"), &[]);
+    demand_known(&mut script);
     change(&mut script);
     script.commit();
     let lost = || format!("queue {} is not held under range id {range_id}", queue.name);

@@ -1,6 +1,6 @@
 //! The store's handle.
 
-use super::{connect::Connector, maintain, pool::Pool, queue, read, registry, schema, visibility};
+use super::{connect::Connector, identity, maintain, pool::Pool, queue, read, registry, schema, visibility};
 use crate::server::store::server_store;
 
 server_store! {

@@ -7,6 +7,7 @@ use perdure_persistence::{
 };
 
 use super::{
+    identity::write_if_known,
     pool::{Pool, Statement},
     visibility,
 };
@@ -17,7 +18,8 @@ use crate::{
 };
 
 const COMMIT: &str = "SELECT perdure_commit($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, \
-     $18, $19, $20, $21, $22, $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37::jsonb)";
+     $18, $19, $20, $21, $22, $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37::jsonb) \
+     WHERE perdure_server_is_known()";
 
 impl Transact for Pool {
     type Transaction = Statement;
@@ -50,7 +52,7 @@ impl Transact for Pool {
     }
 
     async fn carry_out(&self, statement: Statement) -> StoreResult<()> {
-        self.write(Operation::Commit, statement).await.map(drop)
+        write_if_known(self, Operation::Commit, statement).await
     }
 }
 

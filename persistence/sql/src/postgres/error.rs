@@ -31,6 +31,8 @@ pub(super) fn code(error: &sqlx::Error) -> Option<String> {
 fn taken(constraint: &str) -> StoreErrorKind {
     match constraint {
         "execution_pkey" | "current_run_pkey" => StoreErrorKind::Conflict,
+        // The sequence is behind the rows. It is repaired when a node starts, or finds the database on another server.
+        "execution_by_run" | "queue_by_number" => StoreErrorKind::Unavailable,
         "namespace_pkey" | "namespace_name_key" => StoreErrorKind::AlreadyExists,
         _ => StoreErrorKind::Corrupt,
     }

@@ -50,6 +50,12 @@ static KINDS: &[Kind] = &[
         rows: " FROM current_run WHERE NOT EXISTS (SELECT FROM execution WHERE key = business || run_id)",
         mend: Mend::Never,
     },
+    Kind {
+        problem: "shared_run_number",
+        what: "run numbers that several runs share, each of which may have overwritten the other's history",
+        rows: " FROM (SELECT FROM execution GROUP BY run HAVING count(*) > 1) AS shared",
+        mend: Mend::Never,
+    },
 ];
 
 /// Looks for everything and, if `remove`, mends what can be mended.

@@ -10,6 +10,7 @@ mod attributes;
 mod commit;
 mod connect;
 mod error;
+mod identity;
 mod maintain;
 mod pool;
 mod queue;

@@ -10,6 +10,7 @@ use sqlx::{FromRow, Row, postgres::PgRow};
 
 use super::{
     error::unreadable,
+    identity::write_if_known,
     pool::Pool,
     read::{bytes, only},
 };
@@ -20,9 +21,10 @@ use crate::{
 
 const ACQUIRE: &str = "INSERT INTO queue(key, range_id, record) VALUES ($1, 1, '') \
      ON CONFLICT (key) DO UPDATE SET range_id = queue.range_id + 1 RETURNING range_id, record";
-const APPEND: &str = "SELECT perdure_append_tasks($1, $2, $3, $4, $5, $6, $7, $8, $9)";
-const ACK: &str = "SELECT perdure_ack_tasks($1, $2, $3, $4, $5)";
-const PUT_RECORD: &str = "UPDATE queue SET record = $3 WHERE key = $1 AND range_id = $2 RETURNING true";
+const APPEND: &str = "SELECT perdure_append_tasks($1, $2, $3, $4, $5, $6, $7, $8, $9) WHERE perdure_server_is_known()";
+const ACK: &str = "SELECT perdure_ack_tasks($1, $2, $3, $4, $5) WHERE perdure_server_is_known()";
+const PUT_RECORD: &str =
+    "UPDATE queue SET record = $3 WHERE key = $1 AND range_id = $2 AND perdure_server_is_known() RETURNING true";
 const DELETE: &str = "SELECT perdure_delete_queue($1)";
 
 const TASKS: &str = "SELECT pass, id, fair_key, created_at, expires_at, task FROM queue_task \
@@ -63,7 +65,7 @@ pub(super) async fn append(pool: &Pool, queue: &QueueKey, range_id: i64, tasks: 
         .bind(column(tasks, |task| task.created_at.as_nanos()))
         .bind(column(tasks, |task| task.expires_at.as_nanos()))
         .bind(values);
-    pool.write(Operation::AppendTasks, statement).await.map(drop)
+    write_if_known(pool, Operation::AppendTasks, statement).await
 }
 
 pub(super) async fn ack(pool: &Pool, queue: &QueueKey, range_id: i64, through: &[TaskPosition]) -> StoreResult<()> {
@@ -71,7 +73,7 @@ pub(super) async fn ack(pool: &Pool, queue: &QueueKey, range_id: i64, through: &
     let passes: Vec<i64> = through.iter().map(|last| last.pass).collect();
     let ids: Vec<i64> = through.iter().map(|last| last.id).collect();
     let statement = sqlx::query(ACK).bind(key::queue(queue)).bind(range_id).bind(levels).bind(passes).bind(ids);
-    pool.write(Operation::AckTasks, statement).await.map(drop)
+    write_if_known(pool, Operation::AckTasks, statement).await
 }
 
 pub(super) async fn put_record(pool: &Pool, queue: &QueueKey, range_id: i64, record: &Bytes) -> StoreResult<()> {

@@ -26,7 +26,7 @@ const TABLES: &str = "SELECT bool_or(relname = 'perdure_schema'), min(relname)::
 
 /// The statements that let a role read and write whatever the schema has.
 const RIGHTS: &str = "SELECT format('GRANT USAGE ON SCHEMA %I TO %I; ', current_schema(), $1::text) || string_agg(format( \
-     CASE relkind WHEN 'S' THEN 'GRANT USAGE ON SEQUENCE %s TO %I' \
+     CASE relkind WHEN 'S' THEN 'GRANT USAGE, SELECT, UPDATE ON SEQUENCE %s TO %I' \
      ELSE 'GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE %s TO %I' END, oid::regclass, $1::text), '; ') FROM pg_class \
      WHERE relkind IN ('r', 'p', 'S') AND relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = current_schema()) \
      AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = pg_class.oid AND deptype = 'e')";
@@ -58,12 +58,17 @@ pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSche
     let failed = |error: sqlx::Error| connector.failed(&error);
     let mut transaction = connector.begin(&mut conn).await.map_err(failed)?;
     // An upgrade, and the wait for another node's, take as long as they take.
-    sqlx::raw_sql("SET LOCAL statement_timeout = 0").execute(&mut *transaction).await.map_err(failed)?;
+    sqlx::raw_sql("SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on")
+        .execute(&mut *transaction)
+        .await
+        .map_err(failed)?;
     let found = inspect(connector, &mut transaction).await?;
     if found < SCHEMA.current() {
         upgrade(connector, &mut transaction).await?;
     }
-    sqlx::raw_sql(visibility::AT_START).execute(&mut *transaction).await.map_err(failed)?;
+    for repair in [visibility::AT_START, "SELECT perdure_repair_run_number()"] {
+        sqlx::raw_sql(repair).execute(&mut *transaction).await.map_err(failed)?;
+    }
     transaction.commit().await.map_err(failed)?;
     conn.close().await.map_err(failed)?;
     Ok(ServerSchema { found, known: SCHEMA.current() })

@@ -11,3 +11,7 @@ pub(crate) mod writer;
 
 pub use open::ServerOpenError;
 pub use options::{ServerAddress, ServerOptions, ServerPassword, ServerPem, ServerSchema, ServerTls};
+
+/// Added to every range id when the database is found on another server. That one may lack the last few acquisitions of a
+/// lease, and none of their range ids may be given out again.
+pub(crate) const RANGE_ID_GAP: i64 = 1024;

@@ -1,14 +1,15 @@
 //! The handle of a store on a database server.
 
 /// Makes the store of a database from the modules beside it, which say everything on its connections: `connect`, `schema`,
-/// `pool`, and `read`, `queue`, `registry`, `visibility` and `maintain` for the traits.
+/// `pool`, and `read`, `queue`, `registry`, `identity`, `visibility` and `maintain` for the traits.
 macro_rules! server_store {
     ($(#[$about:meta])* $store:ident, $backend:literal) => {
         use async_trait::async_trait;
         use bytes::Bytes;
         use perdure_kernel::{BusinessKey, ExecutionKey, NamespaceId, ShardId, Timestamp, VisibilityRecord};
         use perdure_persistence::{
-            ClusterRecord, ClusterStore, MaintenanceStore, NamespaceStore, ShardStore, StoreResult, TaskQueueStore,
+            ClusterRecord, ClusterStore, MaintenanceStore, NamespaceStore, ShardStore, StoreErrorKind, StoreResult,
+            TaskQueueStore,
             VisibilityStore,
             maintenance::Remains,
             namespace::NamespaceRow,
@@ -45,7 +46,24 @@ macro_rules! server_store {
                 let connector = Connector::new(options)?;
                 schema::bring_up_to_date(&connector).await?;
                 let pool = Pool::new(connector);
+                identity::adopt(&pool).await.map_err(|error| {
+                    let (server, reason) = (pool.connector().server(), error.message);
+                    match error.kind {
+                        StoreErrorKind::Corrupt => ServerOpenError::Failed { server, reason },
+                        _ => ServerOpenError::Away { server, reason },
+                    }
+                })?;
                 Ok(Self { writer: Writer::start(pool.clone()), lookups: Lookups::start(pool.clone()), pool })
+            }
+
+            /// The result of a write under a lease. If that is lost because the server is another one, no lease is of use before
+            /// the new one is noted.
+            async fn under_lease(&self, result: StoreResult<()>) -> StoreResult<()> {
+                if result.as_ref().is_err_and(|error| error.kind == StoreErrorKind::LeaseLost) {
+                    // After a failure the next write is refused too, and comes here again.
+                    let _ = Box::pin(identity::adopt(&self.pool)).await;
+                }
+                result
             }
 
             /// Makes the database and its schema, or brings that up to date, and tells what was there before.
@@ -72,7 +90,7 @@ macro_rules! server_store {
             }
 
             async fn commit(&self, commit: ShardCommit) -> StoreResult<()> {
-                self.writer.commit(commit).await
+                self.under_lease(self.writer.commit(commit).await).await
             }
 
             async fn load_execution(&self, shard: ShardId, key: &ExecutionKey) -> StoreResult<Option<StoredExecution>> {
@@ -126,7 +144,7 @@ macro_rules! server_store {
             }
 
             async fn append_tasks(&self, key: &QueueKey, range_id: i64, tasks: Vec<BacklogTask>) -> StoreResult<()> {
-                queue::append(&self.pool, key, range_id, &tasks).await
+                self.under_lease(queue::append(&self.pool, key, range_id, &tasks).await).await
             }
 
             async fn read_tasks(&self, key: &QueueKey, after: TaskPosition, limit: usize) -> StoreResult<Vec<BacklogTask>> {
@@ -138,11 +156,11 @@ macro_rules! server_store {
             }
 
             async fn ack_tasks(&self, key: &QueueKey, range_id: i64, through: Vec<TaskPosition>) -> StoreResult<()> {
-                queue::ack(&self.pool, key, range_id, &through).await
+                self.under_lease(queue::ack(&self.pool, key, range_id, &through).await).await
             }
 
             async fn put_queue_record(&self, key: &QueueKey, range_id: i64, record: Bytes) -> StoreResult<()> {
-                queue::put_record(&self.pool, key, range_id, &record).await
+                self.under_lease(queue::put_record(&self.pool, key, range_id, &record).await).await
             }
 
             async fn list_queues(&self, namespace_id: &NamespaceId) -> StoreResult<Vec<QueueKey>> {
@@ -198,6 +216,10 @@ macro_rules! server_store {
 
             async fn delete_cluster_record(&self, name: &str, expected: i64) -> StoreResult<()> {
                 registry::delete_cluster_record(&self.pool, name, expected).await
+            }
+
+            async fn server_identity(&self) -> StoreResult<Option<String>> {
+                identity::adopt(&self.pool).await.map(Some)
             }
 
             fn backend(&self) -> &'static str {

@@ -1,6 +1,6 @@
 //! Databases that are new, older, newer, or somebody else's.
 
-use perdure_persistence::{ClusterStore, MaintenanceStore, ShardStore};
+use perdure_persistence::{ClusterStore, MaintenanceStore, ShardStore, StoreErrorKind};
 use perdure_persistence_sql::{PostgresStore, ServerOpenError, ServerOptions, ServerSchema};
 use tokio::task::JoinSet;
 
@@ -122,5 +122,60 @@ async fn what_belongs_to_nothing_is_found_and_removed() {
     // A pointer may be what a shard rests on: it stays.
     assert_eq!(seen(true).await, problems.map(|problem| (problem, problem != "pointer_to_nothing")));
     assert_eq!(seen(false).await, [("pointer_to_nothing", false)]);
+    store.close().await;
+}
+
+/// Logical replication copies rows and leaves the sequence at its start.
+#[tokio::test]
+async fn a_sequence_that_is_behind_overwrites_no_history_and_is_repaired() {
+    let server = Server::newest();
+    let options = server.new_database();
+    let store = PostgresStore::open(options.clone()).await.unwrap();
+    store.acquire_shard(SHARD, "node").await.unwrap();
+    store.commit(commit(SHARD, 1, 1, None)).await.unwrap();
+    server.run(&options.database, "ALTER SEQUENCE run_number RESTART").await;
+    assert_eq!(store.commit(commit(SHARD, 1, 2, None)).await.unwrap_err().kind, StoreErrorKind::Unavailable);
+    server.run(&options.database, "ALTER SEQUENCE run_number RESTART").await;
+    PostgresStore::open(options).await.unwrap().close().await;
+    store.commit(commit(SHARD, 1, 2, None)).await.unwrap();
+    assert_eq!(store.verify(false).await.unwrap(), []);
+    store.close().await;
+}
+
+#[tokio::test]
+async fn version_1_is_upgraded_with_its_damage_and_its_roles() {
+    for server in Server::all() {
+        let (options, role) = (server.new_database(), server.unique());
+        server.run("postgres", &format!("CREATE DATABASE {}", options.database)).await;
+        server.run(&options.database, perdure_schema::POSTGRESQL.versions[0].sql).await;
+        let left = format!(
+            "INSERT INTO execution VALUES ('a', 7, 1, ''), ('b', 7, 1, ''); CREATE ROLE {role} LOGIN; \
+             GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO {role}; GRANT USAGE ON run_number TO {role}"
+        );
+        server.run(&options.database, &left).await;
+        assert_eq!(PostgresStore::migrate(options.clone()).await.unwrap().found, 1);
+        let store = PostgresStore::open(ServerOptions { user: role, ..options }).await.unwrap();
+        store.acquire_shard(SHARD, "node").await.unwrap();
+        store.commit(commit(SHARD, 1, 1, None)).await.unwrap();
+        let found = store.verify(false).await.unwrap();
+        assert_eq!(found.iter().map(|found| found.problem).collect::<Vec<_>>(), ["shared_run_number"]);
+        store.close().await;
+    }
+}
+
+/// The name stays and the server too, and the last commit is gone.
+#[tokio::test]
+async fn a_database_that_is_swapped_for_an_older_copy_takes_no_write_under_an_old_lease() {
+    let server = Server::newest();
+    let options = ServerOptions { max_idle_connections: 0, ..server.new_database() };
+    let (name, store) = (&options.database, PostgresStore::open(options.clone()).await.unwrap());
+    store.acquire_shard(SHARD, "node").await.unwrap();
+    let before = store.server_identity().await.unwrap();
+    server.run("postgres", &format!("CREATE DATABASE {name}_copy TEMPLATE {name}")).await;
+    store.commit(commit(SHARD, 1, 1, None)).await.unwrap();
+    server.run("postgres", &format!("DROP DATABASE {name}")).await;
+    server.run("postgres", &format!("ALTER DATABASE {name}_copy RENAME TO {name}")).await;
+    assert_eq!(store.commit(commit(SHARD, 1, 2, None)).await.unwrap_err().kind, StoreErrorKind::LeaseLost);
+    assert_ne!(store.server_identity().await.unwrap(), before);
     store.close().await;
 }

@@ -1,5 +1,6 @@
 //! What holds for the stores of all database servers. The test that has this module names its `Store` and `Server`.
 
+mod failovers;
 #[path = "../../../../tests/services/faulty_ways.rs"]
 mod faulty_ways;
 pub(crate) mod lists;
