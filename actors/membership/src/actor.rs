@@ -14,7 +14,7 @@ use bytes::Bytes;
 use perdure_kernel::{Random, ServiceError, ServiceResult, Timestamp, random::SplitMix};
 use perdure_membership::{
     Member, Service, View,
-    gossip::{Gossip, Input, Output},
+    gossip::{self, Gossip, Input, Output},
 };
 use perdure_persistence::{StoreError, StoreResult};
 use perdure_rpc::ViewsSender;
@@ -22,8 +22,9 @@ use perdure_runtime::{Actor, Ctx, Drained, Reply};
 
 use crate::{
     Options, Problem,
+    admission::{Admission, Held},
     problems::Problems,
-    table::{self, Own, Reading, Table},
+    table::{self, Own, Reading, Row, Table},
 };
 
 /// How often a node writes its row and reads the others', and how much longer it may take over it.
@@ -40,6 +41,9 @@ const LOOKS_AT_START: u32 = 3;
 
 /// How long a node that starts waits for an answer of those in the table.
 const JOIN_WITHIN: Duration = Duration::from_secs(2);
+
+/// The same for nodes that let anybody in. They are not told of this one, and find its row in their next round.
+const FOUND_WITHIN: Duration = ROUND_EVERY.saturating_add(ROUND_JITTER).saturating_add(JOIN_WITHIN);
 
 /// The wait before an actor that was restarted tries again to read the table.
 const ENTER_AGAIN: Duration = Duration::from_secs(1);
@@ -65,6 +69,8 @@ pub(crate) enum Msg {
     /// The table was entered and read.
     Entered(StoreResult<(Member, Reading)>),
     Packet(Bytes),
+    /// The table was read for these packets of unknown nodes.
+    Checked(Vec<Held>, StoreResult<Vec<Row>>),
     Broken(Arc<str>),
     /// A round is over.
     Read(StoreResult<Reading>),
@@ -94,6 +100,7 @@ struct Inside {
     /// The database server, as last read.
     server: Option<String>,
     table: Table,
+    admission: Admission,
     own: Own,
     stage: Stage,
     /// A store call is under way.
@@ -174,8 +181,11 @@ impl MemberActor {
         };
         let now = ctx.now();
         let gossip = Gossip::new(Arc::clone(&self.shared.options.cluster), me.clone(), self.random.next_u64());
-        let others = reading.rows.iter().map(|row| &row.member.address).filter(|address| **address != me.address);
-        let unheard: BTreeSet<_> = others.map(Arc::clone).collect();
+        let others = || reading.rows.iter().filter(|row| row.member.address != me.address);
+        let all_check = others().all(|row| row.checks_peers);
+        let awaited = others().filter(|row| all_check || !row.checks_peers);
+        let unheard: BTreeSet<_> = awaited.map(|row| Arc::clone(&row.member.address)).collect();
+        let until = now + if all_check { JOIN_WITHIN } else { FOUND_WITHIN };
         let round_at = now + self.jittered(ROUND_EVERY, ROUND_JITTER);
         self.inside = Some(Inside {
             me: Arc::new(me),
@@ -183,8 +193,9 @@ impl MemberActor {
             deaths: 0,
             server: reading.server.clone(),
             table: Table::default(),
+            admission: Admission::default(),
             own: Own::Beat(None),
-            stage: Stage::Joining { unheard, until: now + JOIN_WITHIN },
+            stage: Stage::Joining { unheard, until },
             busy: false,
             round_at,
             look_at: None,
@@ -216,7 +227,8 @@ impl MemberActor {
     fn has_joined(&mut self, now: Timestamp) {
         let Some(inside) = &mut self.inside else { return };
         let Stage::Joining { unheard, until } = &inside.stage else { return };
-        if inside.gossip.members().len() > 1 || unheard.is_empty() || *until <= now {
+        let is_answered = inside.gossip.members().iter().any(|member| unheard.contains(&member.address));
+        if is_answered || unheard.is_empty() || *until <= now {
             inside.stage = Stage::Joined;
             self.shared.takes_part.store(true, Ordering::Release);
             self.publish();
@@ -224,6 +236,37 @@ impl MemberActor {
                 waiting.send(Ok(()));
             }
         }
+    }
+
+    /// Passes a packet on to gossip, or holds it if it is of an unknown node.
+    fn receive(&mut self, packet: Bytes, ctx: &mut Ctx<Self>) {
+        let Some(inside) = &mut self.inside else { return };
+        let is_known = |sender: &Member| sender.address == inside.me.address || inside.gossip.knows(sender);
+        match gossip::parties(&self.shared.options.cluster, &packet).filter(|(sender, _)| !is_known(sender)) {
+            // A copy has the sender's row too. What shows that it uses this database is that it knows of this very process.
+            Some((_, receiver)) if receiver.generation != inside.me.generation => {}
+            Some((sender, _)) if !inside.table.has(&sender) => inside.admission.hold(sender, packet),
+            Some(_) | None => self.tell(Input::Packet(packet), ctx.now()),
+        }
+        self.check_senders(ctx);
+    }
+
+    fn check_senders(&mut self, ctx: &mut Ctx<Self>) {
+        let Some(packets) = self.inside.as_mut().and_then(|inside| inside.admission.begin_reading()) else { return };
+        let store = Arc::clone(&self.shared.options.store);
+        ctx.spawn_io(async move { table::read(&store).await }, |rows| Msg::Checked(packets, rows));
+    }
+
+    fn senders_checked(&mut self, packets: Vec<Held>, rows: Option<&[Row]>, ctx: &mut Ctx<Self>) {
+        let Some(inside) = &mut self.inside else { return };
+        let verdicts = inside.admission.end_reading(packets, rows);
+        for address in verdicts.foreign {
+            self.problems.show_for_a_while(Problem::OtherDatabase { address });
+        }
+        for packet in verdicts.admitted {
+            self.tell(Input::Packet(packet), ctx.now());
+        }
+        self.check_senders(ctx);
     }
 
     /// Lets the gossip machine know, and does what it wants.
@@ -449,7 +492,11 @@ impl Actor for MemberActor {
             Msg::Join(reply) => self.join(reply, ctx),
             Msg::Entered(result) => self.entered(result, ctx),
             Msg::Packet(packet) => {
-                self.tell(Input::Packet(packet), now);
+                self.receive(packet, ctx);
+                self.has_joined(now);
+            }
+            Msg::Checked(packets, rows) => {
+                self.senders_checked(packets, rows.as_deref().ok(), ctx);
                 self.has_joined(now);
             }
             Msg::Broken(address) => {

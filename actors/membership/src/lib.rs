@@ -11,6 +11,7 @@
 //! [`Membership::problems`] for as long as it is so.
 
 mod actor;
+mod admission;
 mod problems;
 mod service;
 mod table;

@@ -48,6 +48,11 @@ pub enum Problem {
         /// The id of its cluster.
         cluster: Arc<str>,
     },
+    /// A node wants in that is not in this database's table of members: it runs on a copy, or this node does.
+    OtherDatabase {
+        /// Its internal address.
+        address: Arc<str>,
+    },
     /// A node's clock differs from this node's by more than a second.
     Clock {
         /// Its internal address.
@@ -84,6 +89,7 @@ impl Problem {
             Self::Apart { address }
             | Self::OutOfReach { address }
             | Self::OtherCluster { address, .. }
+            | Self::OtherDatabase { address }
             | Self::Clock { address, .. } => Some(address),
             Self::Missing { service } => Some(service.name()),
             Self::Alone { .. } | Self::AddressTaken { .. } | Self::Database { .. } | Self::DatabaseChanged => None,
@@ -121,6 +127,10 @@ impl fmt::Display for Problem {
             Self::OtherCluster { address, cluster } => {
                 write!(f, "the node at {address} belongs to another cluster, {cluster}, and is not listened to; ")?;
                 f.write_str("do both use one address, or one table of members?")
+            }
+            Self::OtherDatabase { address } => {
+                write!(f, "the node at {address} has this cluster's id but uses another database, and is kept out; ")?;
+                f.write_str("that is expected of a restore drill, otherwise compare the nodes' datastores")
             }
             Self::Clock { address, off, behind } => {
                 let way = if *behind { "behind" } else { "ahead of" };

@@ -75,7 +75,8 @@ impl Membership {
     }
 
     /// Enters the node into the table of members and joins those that are there. Returns when this node knows who owns
-    /// what: at once when nobody else is in the table, else when one of them has answered, or after two seconds. From
+    /// what: at once when nobody else is in the table, else when one of them has answered, or after two seconds (14 beside
+    /// nodes of the first release). From
     /// then on others count on it.
     ///
     /// # Errors

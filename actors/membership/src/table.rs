@@ -28,6 +28,8 @@ pub(crate) struct Row {
     pub(crate) side: Arc<str>,
     /// Grows with every write: the node's pulse.
     pub(crate) version: i64,
+    /// Whether its node keeps out those that use another database: see [`crate::admission`].
+    pub(crate) checks_peers: bool,
 }
 
 impl Row {
@@ -46,7 +48,12 @@ impl Row {
             services: Services::from_bits(u8::try_from(record.services).unwrap_or(0)),
             public: record.public_address.into(),
         };
-        Some(Self { member: Arc::new(member), side: record.side.into(), version: stored.version })
+        Some(Self {
+            member: Arc::new(member),
+            side: record.side.into(),
+            version: stored.version,
+            checks_peers: record.checks_peers,
+        })
     }
 
     fn record(member: &Member, side: &str) -> Vec<u8> {
@@ -55,6 +62,7 @@ impl Row {
             services: member.services.bits().into(),
             public_address: member.public.to_string(),
             side: side.to_owned(),
+            checks_peers: true,
         };
         record.encode_to_vec()
     }
@@ -131,7 +139,7 @@ pub(crate) async fn round(
     Ok(Reading { beat, rows: read(&store).await?, server })
 }
 
-async fn read(store: &Arc<dyn ClusterStore>) -> StoreResult<Vec<Row>> {
+pub(crate) async fn read(store: &Arc<dyn ClusterStore>) -> StoreResult<Vec<Row>> {
     let rows = store.cluster_records(PREFIX).await?;
     Ok(rows.into_iter().filter_map(Row::read).collect())
 }
@@ -165,6 +173,8 @@ struct Watched {
     still: u32,
     /// Its version when it was first read after gossip had lost its node, or had not found it yet.
     lost_at: Option<i64>,
+    /// Whether it was seen to move, which a row in a copy of the database never does.
+    has_moved: bool,
 }
 
 impl Watched {
@@ -190,18 +200,26 @@ impl Table {
                 Some(known) if known.row.version == row.version => known.still + u32::from(regular),
                 Some(_) | None => 0,
             };
+            let has_moved = known.as_ref().is_some_and(|known| known.has_moved || known.row.version != row.version);
             let lost_at = match known {
                 _ if heard(&address) => None,
                 Some(Watched { lost_at: Some(version), .. }) => Some(version),
                 Some(_) | None => Some(row.version),
             };
-            self.rows.insert(address, Watched { row, still, lost_at });
+            self.rows.insert(address, Watched { row, still, lost_at, has_moved });
         }
     }
 
-    /// Nodes that there may be.
+    /// Nodes that there may be, and that may be told of this one. One that lets anybody in must first have shown that it
+    /// writes to this database.
     pub(crate) fn seeds(&self) -> Vec<Arc<Member>> {
-        self.rows.values().filter(|watched| !watched.is_dead()).map(|watched| Arc::clone(&watched.row.member)).collect()
+        let is_seed = |watched: &&Watched| !watched.is_dead() && (watched.row.checks_peers || watched.has_moved);
+        self.rows.values().filter(is_seed).map(|watched| Arc::clone(&watched.row.member)).collect()
+    }
+
+    /// Whether this very process had a row at the last reading.
+    pub(crate) fn has(&self, member: &Member) -> bool {
+        self.rows.get(&member.address).is_some_and(|watched| watched.row.member.generation == member.generation)
     }
 
     /// Rows that nobody has moved for ten minutes, by address, with their versions.
@@ -239,7 +257,7 @@ mod tests {
 
     fn row(address: &str, side: &str, version: i64) -> Row {
         let member = Member { address: address.into(), generation: 1, services: Services::all(), public: "".into() };
-        Row { member: Arc::new(member), side: side.into(), version }
+        Row { member: Arc::new(member), side: side.into(), version, checks_peers: true }
     }
 
     fn apart(table: &Table) -> Vec<&str> {
@@ -259,6 +277,15 @@ mod tests {
             table.read(vec![row("b", "a", 1)], |_| true, true);
         }
         assert_eq!(table.gone(), [("b".into(), 1)]);
+    }
+
+    #[test]
+    fn a_node_that_lets_anybody_in_is_a_seed_once_its_row_has_moved() {
+        let mut table = Table::default();
+        for (version, seeds) in [(1, 0), (1, 0), (2, 1), (2, 1)] {
+            table.read(vec![Row { checks_peers: false, ..row("a", "a", version) }], |_| false, false);
+            assert_eq!(table.seeds().len(), seeds);
+        }
     }
 
     #[test]

@@ -260,3 +260,21 @@ fn a_store_for_one_node_refuses_a_cluster() {
         assert!(refusal.message.contains("one node"), "{refusal}");
     });
 }
+
+/// A restore drill: at a new address, and at that of a member that has just died.
+#[test]
+fn a_node_on_a_copy_of_the_database_stays_out() {
+    for drill in [3, 2] {
+        run(async {
+            let mut cluster = Cluster::started(3).await;
+            cluster.kill(2);
+            cluster.start_on_a_copy(drill).await;
+            for _ in 0..60 {
+                assert_eq!(cluster.view(drill).members().len(), 1);
+                tokio::time::sleep(secs(1)).await;
+            }
+            assert!(cluster.sees(0, &[0, 1]) && cluster.sees(1, &[0, 1]));
+            assert!(cluster.problems(0).contains(&Problem::OtherDatabase { address: address(drill) }));
+        });
+    }
+}

@@ -140,6 +140,11 @@ impl Gossip {
         &self.members
     }
 
+    /// Whether this very process is a member, or was one until a minute ago.
+    pub fn knows(&self, member: &Member) -> bool {
+        self.foca.iter_membership_state().any(|known| *known.id().member == *member)
+    }
+
     /// How many nanoseconds another member's clock is behind this one's, negative when it is ahead; `None` until
     /// it was heard for ten seconds. The time that packets take is part of it.
     pub fn behind(&self, address: &str) -> Option<i64> {

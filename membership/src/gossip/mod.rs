@@ -28,7 +28,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use machine::Gossip;
-pub use packet::PACKET_MAX;
+pub use packet::{PACKET_MAX, parties};
 
 use crate::Member;
 

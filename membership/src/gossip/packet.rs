@@ -132,6 +132,18 @@ impl Packet {
     }
 }
 
+/// The member that a packet of `cluster` could introduce to its receiver, and the member that it is meant for. `None` for any
+/// other packet: a probe, one of another cluster, one that cannot be read.
+pub fn parties(cluster: &str, packet: &Bytes) -> Option<(Arc<Member>, Arc<Member>)> {
+    match Packet::read(packet.clone()).ok().filter(|packet| *packet.cluster == *cluster)?.body {
+        Body::Swim(body) => {
+            let header = foca::Codec::decode_header(&mut Form::default(), body).ok()?;
+            Some((header.src.member, header.dst.member))
+        }
+        Body::Errand(_) => None,
+    }
+}
+
 /// The form of what `foca` says.
 #[derive(Debug, Default)]
 pub(super) struct Form {

@@ -169,6 +169,17 @@ impl Cluster {
         cluster
     }
 
+    /// Starts a node on a copy of the database as it is now, on the same network.
+    pub(crate) async fn start_on_a_copy(&mut self, node: usize) {
+        let copy = MemoryStore::new();
+        for row in self.store.cluster_records("").await.unwrap() {
+            copy.put_cluster_record(&row.name, None, row.record).await.unwrap();
+        }
+        let live = std::mem::replace(&mut self.store, Arc::new(copy));
+        self.start(node).await.unwrap();
+        self.store = live;
+    }
+
     pub(crate) async fn start(&mut self, node: usize) -> ServiceResult<()> {
         self.start_with_clock(node, 0).await
     }
