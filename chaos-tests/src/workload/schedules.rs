@@ -58,7 +58,8 @@ pub(super) async fn session(workload: Workload) {
     planner.has_times().await;
     planner.started(2).await;
     planner.is_listed().await;
-    planner.patch("pause", SchedulePatch { pause: "chaos".to_owned(), ..Default::default() }).await;
+    planner.resumes().await;
+    planner.pause("pause again").await;
     planner.change().await;
     let Some(before) = planner.changed().await else { return };
     let trigger = TriggerImmediatelyRequest { scheduled_time: Some(TRIGGERED_FOR), ..Default::default() };
@@ -183,6 +184,19 @@ impl Planner {
         };
         let answer = self.workload.repeat(self.patiently(), &request, rpc!(patch_schedule)).await;
         self.workload.answered(&self.schedule_id, what, answer, &[]);
+    }
+
+    async fn pause(&self, what: &str) {
+        self.patch(what, SchedulePatch { pause: "chaos".to_owned(), ..Default::default() }).await;
+    }
+
+    /// Pauses it for so long that its timer fires for nothing, and waits until it acts again afterwards.
+    async fn resumes(&self) {
+        self.pause("pause").await;
+        sleep(EVERY + LOOKS_EVERY).await;
+        let Some(paused) = self.described().await else { return };
+        self.patch("unpause", SchedulePatch { unpause: "chaos".to_owned(), ..Default::default() }).await;
+        self.started(paused.info.map_or(0, |info| info.action_count) + 1).await;
     }
 
     /// Has it start workflows rarely, and leaves it paused.

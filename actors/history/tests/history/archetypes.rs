@@ -78,6 +78,24 @@ fn a_run_is_woken_when_it_wants_also_after_a_restart() {
 }
 
 #[test]
+fn a_run_that_was_woken_for_nothing_is_woken_again() {
+    for crashes in [false, true] {
+        run(async move {
+            let (mut world, mut node) = world().await;
+            node.tally("t", Tick(secs(10))).wait().await.unwrap();
+            node.tally("t", Pause).wait().await.unwrap();
+            pass(secs(20)).await;
+            if crashes {
+                node = world.crash(node).await;
+            }
+            assert_eq!(node.tally("t", Tick(secs(10))).wait().await.unwrap(), Some(0));
+            pass(secs(10)).await;
+            assert_eq!(node.tally("t", Read).wait().await.unwrap(), Some(1), "crashes: {crashes}");
+        });
+    }
+}
+
+#[test]
 fn who_waits_is_answered_by_the_change_or_in_time_without_one() {
     run(async {
         let (_world, node) = world().await;

@@ -35,6 +35,8 @@ pub(crate) enum Input {
     Drop(&'static str),
     /// Adds one after that time, and again.
     Tick(Duration),
+    /// Stops the ticks.
+    Pause,
     Read,
     /// Waits for a sum.
     Await(i64),
@@ -77,6 +79,7 @@ impl Machine for Tally {
                 items.push((NUMBER, (*name).to_owned()));
             }
             Input::Tick(after) => next.tick_at = (env.now + *after).as_nanos(),
+            Input::Pause => next.tick_at = 0,
             Input::Read => return Ok(Verdict::Reply(Some(sum(state)))),
             Input::Await(wanted) if sum(state) >= *wanted => return Ok(Verdict::Reply(Some(sum(state)))),
             Input::Await(_) => return Ok(Verdict::Wait { until: env.now + PATIENCE, otherwise: None }),

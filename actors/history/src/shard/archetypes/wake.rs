@@ -32,28 +32,21 @@ impl Shard {
         let verdict = machine.wake(&executions.archetype_runs[index].state, &mut env);
         let after: AfterCommit = Box::new(move |shard, _: ServiceResult<()>, _| shard.ledger.timers.finish(entry));
         let run = &mut executions.archetype_runs[index];
+        // This timer is spent. A run that still named it would count on it, and never be given another.
+        let spent = std::mem::replace(&mut run.wake, (Timestamp::EPOCH, 0));
         match verdict {
-            Verdict::Change(transition, ()) => {
-                run.wake = (Timestamp::EPOCH, 0);
-                self.change_archetype_run(key, executions, index, transition, after);
-            }
-            Verdict::Begin(new, ()) => {
-                run.wake = (Timestamp::EPOCH, 0);
-                self.begin_archetype_run(key, executions, new, after);
-            }
+            Verdict::Change(transition, ()) => self.change_archetype_run(key, executions, index, transition, after),
+            Verdict::Begin(new, ()) => self.begin_archetype_run(key, executions, new, after),
             Verdict::Remove(()) => self.remove_archetype_run(key, executions, index, after),
             Verdict::Reply(()) | Verdict::Wait { .. } => match machine.wake_at(&run.state) {
-                None => self.ledger.timers.finish(entry),
                 Some(at) if at <= now => {
                     let (archetype, id, run_id) = (key.archetype.0, &*key.business_id, &*run.key.run_id);
                     tracing::error!(shard = %self.parts.id, archetype, id, run_id, "an execution sleeps on when it is due");
+                    run.wake = spent;
                     self.ledger.timers.postpone(entry, now + IDLE_WAKE_DELAY, run.key.clone());
                 }
-                // What it waits for lies further ahead: the store must know before the old row goes.
-                Some(_) => {
-                    run.wake = (Timestamp::EPOCH, 0);
-                    self.rest_archetype_run(key, executions, index, after);
-                }
+                // It waits for a later time or for none: the store must know before the old row goes.
+                Some(_) | None => self.rest_archetype_run(key, executions, index, after),
             },
         }
     }
