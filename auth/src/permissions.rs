@@ -53,7 +53,7 @@ impl Permissions {
     pub(crate) fn claims(&self, token: &Value) -> Result<Claims, AuthError> {
         let subject = claim(token, &self.subject_claim).and_then(Value::as_str).filter(|subject| !subject.is_empty());
         let subject = subject.ok_or_else(|| AuthError(format!("the token has no claim {}", self.subject_claim)))?;
-        let groups = entries(claim(token, &self.groups_claim));
+        let groups = names(claim(token, &self.groups_claim));
         let mut claims = Claims { subject: subject.to_owned(), groups, ..Claims::default() };
         let own = entries(claim(token, &self.permissions_claim));
         let of_groups = claims.groups.iter().filter_map(|group| self.of_groups.get(group)).flatten();
@@ -117,14 +117,22 @@ fn claim<'a>(token: &'a Value, path: &str) -> Option<&'a Value> {
         .or_else(|| path.match_indices('.').find_map(|(dot, _)| claim(token.get(&path[..dot])?, &path[dot + 1..])))
 }
 
-/// A list of texts, or one text with spaces or commas between them.
-fn entries(claim: Option<&Value>) -> Vec<String> {
+/// A list of names, or one name. Names of groups have blanks and commas in them, so none is taken apart.
+fn names(claim: Option<&Value>) -> Vec<String> {
     match claim {
         Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+        Some(Value::String(name)) if !name.is_empty() => vec![name.clone()],
+        _ => Vec::new(),
+    }
+}
+
+/// A list of permissions, or one text with spaces or commas between them, as the claim `scope` is.
+fn entries(claim: Option<&Value>) -> Vec<String> {
+    match claim {
         Some(Value::String(text)) => {
             text.split([' ', ',']).filter(|entry| !entry.is_empty()).map(str::to_owned).collect()
         }
-        _ => Vec::new(),
+        list => names(list),
     }
 }
 
@@ -185,6 +193,16 @@ mod tests {
             ),
         ] {
             assert_eq!(shown(keys, token.clone()), expected, "{keys} {token}");
+        }
+    }
+
+    #[test]
+    fn one_text_is_one_group() {
+        let keys = "groupPermissions: {Admins: [b:admin], Former Admins: [b:read]}";
+        for (groups, expected) in
+            [("Admins", "a  {\"b\": admin}"), ("Former Admins", "a  {\"b\": reader}"), ("Guests,Admins", "a  {}")]
+        {
+            assert_eq!(shown(keys, json!({"sub": "a", "groups": groups})), expected, "{groups}");
         }
     }
 

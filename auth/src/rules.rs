@@ -88,11 +88,13 @@ fn allows(rule: &AccessRule, claims: Option<&Claims>, target: &CallTarget<'_>) -
 /// Whether the rule is about this call.
 fn names(rule: &AccessRule, api: &str) -> bool {
     let Some(needed) = needed(api) else { return false };
-    let call = api.rsplit_once('/').map_or(api, |(_service, call)| call);
+    let (service, call) = api.rsplit_once('/').unwrap_or(("", api));
     rule.apis.iter().any(|given| match given.as_str() {
         "read" => needed.access <= Access::Read,
         "write" => needed.access <= Access::Write,
-        "admin" => true,
+        "admin" | "*" => true,
+        // Its calls have names like those of the public API, and show every namespace.
+        _ if service.ends_with(".AdminService") => false,
         pattern => fits(pattern, call),
     })
 }
@@ -102,7 +104,7 @@ fn means(rule: &AccessRule, claims: Option<&Claims>, namespace: &str) -> bool {
     if *rule.anybody {
         return true;
     }
-    let Some(claims) = claims else { return false };
+    let Some(claims) = claims.filter(|_| !rule.names_nobody()) else { return false };
     let role = claims.role_in(namespace);
     let has = |given: &[Item<String>], mut own: Box<dyn Iterator<Item = &str> + '_>| {
         given.is_empty() || own.any(|name| one_fits(given, name))
@@ -132,6 +134,37 @@ rules:
   - {name: everybody, anybody: true, apis: [GetClusterInfo], namespaces: ['*']}
   - {subjects: [root], apis: [admin], namespaces: ['*']}
 ";
+
+    fn allowed(rule: &str, api: &str) -> bool {
+        let (rules, problems) = AccessRules::read(&format!("rules: [{{{rule}}}]"));
+        assert!(problems.is_empty(), "{rule}: {problems:?}");
+        let claims = Claims { subject: "a".to_owned(), groups: vec!["g".to_owned()], ..Claims::default() };
+        allows(&rules.rules[0], Some(&claims), &CallTarget { api, namespace: "", request: &() })
+    }
+
+    #[test]
+    fn an_empty_list_allows_nothing() {
+        for (rule, expected) in [
+            ("subjects: [a], groups: [g], apis: [read], namespaces: ['*']", true),
+            ("subjects: [], groups: [g], apis: [read], namespaces: ['*']", false),
+            ("subjects: null, groups: [g], apis: [read], namespaces: ['*']", false),
+            ("subjects: [a], certificates: [], apis: [read], namespaces: ['*']", false),
+            ("subjects: [], apis: [read], namespaces: ['*']", false),
+            ("subjects: [a], apis: [], namespaces: ['*']", false),
+            ("subjects: [a], apis: [read], namespaces: []", false),
+        ] {
+            assert_eq!(allowed(rule, "/a.v1.WorkflowService/DescribeNamespace"), expected, "{rule}");
+        }
+    }
+
+    #[test]
+    fn names_of_calls_do_not_open_the_admin_service() {
+        for (apis, expected) in [("'Describe*'", false), ("write", false), ("admin", true), ("'*'", true)] {
+            let rule = format!("subjects: [a], apis: [{apis}], namespaces: ['*']");
+            assert!(allowed(&rule, "/a.v1.WorkflowService/DescribeNamespace"), "{apis}");
+            assert_eq!(allowed(&rule, "/perdure.admin.v1.AdminService/DescribeShard"), expected, "{apis}");
+        }
+    }
 
     #[test]
     fn a_call_needs_a_rule() {

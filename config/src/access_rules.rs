@@ -68,10 +68,20 @@ impl AccessRules {
 }
 
 impl AccessRule {
+    /// Whether a list of callers is written and empty, as after its last entry was removed. Nobody is in it, so the rule
+    /// allows nothing.
+    pub fn names_nobody(&self) -> bool {
+        ["subjects", "groups", "roles", "certificates"].into_iter().any(|key| self.is_emptied(key))
+    }
+
+    fn is_emptied(&self, key: &str) -> bool {
+        self.origin.empty.iter().any(|empty| empty == key)
+    }
+
     fn check(&self, problems: &mut Problems) {
         let path = &self.origin.path;
         let who = [&self.subjects, &self.groups, &self.roles, &self.certificates];
-        let named = who.iter().any(|names| !names.is_empty());
+        let named = who.iter().any(|names| !names.is_empty()) || self.names_nobody();
         if !named && !*self.anybody {
             let write = "subjects, groups, roles or certificates; anybody: true lets everybody in";
             problems.missing(self.origin.at, format!("{path}: who is meant"), write);
@@ -86,7 +96,8 @@ impl AccessRule {
             (&self.apis, "apis", "a list such as [read, StartWorkflowExecution]"),
             (&self.namespaces, "namespaces", "a list such as [billing, 'orders-*'], or ['*'] for all"),
         ] {
-            if names.is_empty() {
+            // Refusing a file whose last entry was removed would leave the former, wider one in force.
+            if names.is_empty() && !self.is_emptied(key) {
                 problems.missing(self.origin.at, self.origin.key(key), write);
             }
         }

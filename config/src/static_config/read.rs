@@ -32,6 +32,8 @@ pub struct Origin {
     pub path: String,
     /// Something else than a section stands there: nothing more is to be said about it.
     pub(crate) refused: bool,
+    /// Keys that are written with nothing or an empty list after them.
+    pub(crate) empty: Vec<String>,
 }
 
 /// A map whose keys the operator chooses.
@@ -76,8 +78,11 @@ impl Reader {
 
     pub(crate) fn section<S: Section>(&mut self, section: &mut S, key: Position, node: &Node) {
         let refused = matches!(node.data, Data::Scalar(..) | Data::List(_));
-        *section.origin() = Origin { at: key, path: self.path.clone(), refused };
-        for entry in self.entries(node) {
+        let entries = self.entries(node);
+        let is_empty = |data: &Data| *data == Data::Null || matches!(data, Data::List(items) if items.is_empty());
+        let empty = entries.iter().filter(|entry| is_empty(&entry.node.data)).map(|entry| entry.key.clone()).collect();
+        *section.origin() = Origin { at: key, path: self.path.clone(), refused, empty };
+        for entry in entries {
             self.within(&entry.key, |reader| {
                 if S::KEYS.contains(&entry.key.as_str()) {
                     section.read_key(&entry.key, entry.at, &entry.node, reader);
