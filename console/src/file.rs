@@ -17,6 +17,9 @@ pub(crate) const EVENTS_MAX: usize = crate::history::EVENTS_MAX as usize;
 /// Bytes of an event: more than servers let one have. What is read takes many times its size.
 const EVENT_SIZE_MAX: usize = 8 * 1024 * 1024;
 
+/// Values in all events that are shown at a time.
+const SHOWN_VALUES_MAX: usize = 4 * json::VALUES_MAX;
+
 /// UTF-16 units that are read before others have their turn.
 const UNITS_A_TURN: usize = 256 * 1024;
 
@@ -60,7 +63,7 @@ pub(crate) async fn text(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
 /// Events of a file from one on, counted from 0.
 pub(crate) async fn part(text: &str, from: usize) -> Result<Part, String> {
     let (mut events, mut part, mut last) = (Events::of(text)?, Part::default(), None);
-    let mut turn = Turn::default();
+    let (mut turn, mut values) = (Turn::default(), 0);
     while let Some(event) = events.next()? {
         turn.take(event).await;
         if part.length == 0 {
@@ -68,6 +71,13 @@ pub(crate) async fn part(text: &str, from: usize) -> Result<Part, String> {
         }
         if part.length >= from && part.events.len() < EVENTS_MAX {
             part.events.push(read(event, part.length)?);
+            values += json::values(event);
+            if values > SHOWN_VALUES_MAX {
+                let (first, last) = (from + 1, part.length + 1);
+                return Err(format!(
+                    "Events {first} to {last} have more than {SHOWN_VALUES_MAX} values: too many to show."
+                ));
+            }
         }
         part.length += 1;
         last = Some(event);
@@ -258,6 +268,21 @@ mod tests {
         let large = format!("[{{\"eventId\": \"{}\"}}]", "1".repeat(EVENT_SIZE_MAX));
         assert!(whole(large.as_bytes()).await.unwrap_err().contains("Event 1 is too large"));
         assert_eq!(whole(b"{\"events\": []}").await.unwrap().length, 0);
+    }
+
+    #[tokio::test]
+    async fn a_small_file_that_would_fill_the_memory_is_refused() {
+        let event = |payloads: usize| {
+            let payloads = vec!["{}"; payloads].join(",");
+            format!(r#"{{"workflowExecutionSignaledEventAttributes": {{"input": {{"payloads": [{payloads}]}}}}}}"#)
+        };
+        let file = |events: usize, payloads| format!("[{}]", vec![event(payloads); events].join(","));
+        assert_eq!(whole(file(2, 1_000).as_bytes()).await.unwrap().length, 2);
+        let refusal = whole(file(1, json::VALUES_MAX).as_bytes()).await.unwrap_err();
+        assert_eq!(refusal, "Event 1 cannot be read: it has more than 50000 values.");
+        let refusal = whole(file(20, 20_000).as_bytes()).await.unwrap_err();
+        assert_eq!(refusal, "Events 1 to 5 have more than 200000 values: too many to show.");
+        assert_eq!(json::values(r#"["a,\",[", 1]"#), 3);
     }
 
     #[tokio::test]

@@ -10,6 +10,25 @@ use crate::values::{descriptor, dynamic, prefix};
 
 const EVENT: &str = "temporal.api.history.v1.HistoryEvent";
 
+/// Values in the JSON of one event or one list of payloads. Each takes some hundred bytes once it is read, though three
+/// are enough to write it.
+pub(crate) const VALUES_MAX: usize = 50_000;
+
+/// About how many values JSON has, and never fewer, without reading them.
+pub(crate) fn values(json: &str) -> usize {
+    let (mut count, mut quoted, mut escaped) = (1, false, false);
+    for byte in json.bytes() {
+        match byte {
+            _ if escaped => escaped = false,
+            b'\\' => escaped = quoted,
+            b'"' => quoted = !quoted,
+            b',' | b'[' | b'{' if !quoted => count += 1,
+            _ => {}
+        }
+    }
+    count
+}
+
 /// An event as JSON, in the form that SDKs replay.
 pub(crate) fn event_json(event: &HistoryEvent) -> Option<Vec<u8>> {
     serde_json::to_vec(&dynamic(EVENT, event)?).ok()
@@ -22,6 +41,9 @@ pub(crate) fn payload_json(payload: &Payload) -> Option<String> {
 
 /// Payloads from such JSON; `None` for what is none.
 pub(crate) fn payloads_from_json(json: &str) -> Option<Payloads> {
+    if values(json) > VALUES_MAX {
+        return None;
+    }
     let descriptor = descriptor("temporal.api.common.v1.Payloads")?;
     let value = serde_json::from_str::<serde_json::Value>(json).ok()?;
     DynamicMessage::deserialize(descriptor, value).ok()?.transcode_to().ok()
@@ -34,6 +56,9 @@ pub(crate) fn payloads_from_json(json: &str) -> Option<Payloads> {
 ///
 /// It is no event; says why.
 pub(crate) fn event_from_json(json: &str) -> Result<HistoryEvent, String> {
+    if values(json) > VALUES_MAX {
+        return Err(format!("it has more than {VALUES_MAX} values"));
+    }
     let descriptor = descriptor(EVENT).ok_or("this program does not know what an event is")?;
     let mut value: serde_json::Value = serde_json::from_str(json).map_err(|error| error.to_string())?;
     with_whole_names(&mut value, &descriptor);

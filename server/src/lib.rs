@@ -40,6 +40,7 @@ mod start;
 mod start_dev;
 mod start_flags;
 mod stores;
+mod terminal;
 mod time_zones;
 pub mod traces;
 

@@ -3,13 +3,21 @@
 /// One level of an indented text.
 const INDENT: &str = "  ";
 
+/// How many times its size a text may take when it is indented, beside [`INDENTED_BYTES_FREE`]. Histories take about two.
+const INDENTED_GROWTH_MAX: usize = 8;
+
+/// Bytes that any text may take when it is indented.
+const INDENTED_BYTES_FREE: usize = 64 * 1024;
+
 /// Copies JSON without the blanks between its parts.
 pub(crate) fn compact(json: &str, out: &mut Vec<u8>) {
     parts(json.as_bytes(), |part| out.extend_from_slice(part));
 }
 
-/// JSON with a line for each part, from JSON without blanks between them.
+/// JSON with a line for each part, from JSON without blanks between them. Indentation grows with the square of the depth,
+/// so what is nested too deeply for people to read is returned as it is.
 pub fn indent(json: &[u8]) -> Vec<u8> {
+    let size_max = json.len().saturating_mul(INDENTED_GROWTH_MAX).saturating_add(INDENTED_BYTES_FREE);
     let mut out = Vec::with_capacity(json.len() * 2);
     let (mut depth, mut opened) = (0, false);
     let line = |depth: usize, out: &mut Vec<u8>| {
@@ -17,6 +25,9 @@ pub fn indent(json: &[u8]) -> Vec<u8> {
         (0..depth).for_each(|_| out.extend_from_slice(INDENT.as_bytes()));
     };
     parts(json, |part| {
+        if out.len() > size_max {
+            return;
+        }
         let closes = matches!(part, b"}" | b"]");
         if closes {
             depth -= usize::from(depth > 0);
@@ -34,7 +45,7 @@ pub fn indent(json: &[u8]) -> Vec<u8> {
             _ => {}
         }
     });
-    out
+    if out.len() > size_max { json.to_vec() } else { out }
 }
 
 /// Gives texts, brackets, commas and colons, and whatever is between them, one after the other, without blanks.

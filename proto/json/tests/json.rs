@@ -197,3 +197,9 @@ fn indented_as_people_read_it() {
     assert_eq!(String::from_utf8(indent(json)).unwrap(), expected);
     assert_eq!(indent(b"{}"), b"{}");
 }
+
+#[test]
+fn what_is_nested_very_deeply_is_not_indented() {
+    let deep = ["[".repeat(50_000), "]".repeat(50_000)].concat().into_bytes();
+    assert!(indent(&deep) == deep);
+}

@@ -1,6 +1,7 @@
 //! Logs: `tracing` to stderr, stdout or a file.
 
 mod file;
+mod line;
 mod throttle;
 mod time;
 
@@ -22,6 +23,7 @@ use tracing_subscriber::{
 
 use crate::{LogFormat, LogLevel, LogOptions, StartError};
 use file::Lines;
+use line::{Bounded, Form};
 use throttle::Throttle;
 use time::Time;
 
@@ -96,7 +98,12 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: Ti
     };
     let chatty = CHATTY.map(|target| (target, level.min(LevelFilter::WARN)));
     let filter = Targets::new().with_default(level).with_targets(chatty);
-    let lines = fmt::layer().with_writer(writer).with_timer(time);
+    let form = match options.format {
+        LogFormat::Json => Form::Json,
+        LogFormat::Pretty if terminal => Form::Coloured,
+        LogFormat::Pretty | LogFormat::Text => Form::Text,
+    };
+    let lines = fmt::layer().with_writer(Bounded(writer, form)).with_timer(time);
     let lines = match options.format {
         LogFormat::Text => lines.with_ansi(false).boxed(),
         LogFormat::Pretty => lines.with_ansi(terminal).boxed(),

@@ -5,6 +5,8 @@ use std::fmt::Write;
 use perdure_proto::{Duration, Timestamp};
 use serde_json::{Map, Value};
 
+use crate::terminal::printable;
+
 /// Labels with what stands beside them, in order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Facts(Vec<(&'static str, Fact)>);
@@ -65,7 +67,7 @@ impl Fact {
     pub(super) fn text(&self) -> String {
         match self {
             Self::Nothing => String::new(),
-            Self::Text(text) => text.clone(),
+            Self::Text(text) => printable(text, &[]).into_owned(),
             Self::Count(count) => count.to_string(),
             Self::Rate(rate) => format!("{rate:.1}/s"),
             Self::Share(share) => format!("{:.1} %", share * 100.0),
@@ -161,6 +163,13 @@ Rows
 Others
   none";
         assert_eq!(facts().text(), expected);
+    }
+
+    #[test]
+    fn text_of_users_stays_on_its_line() {
+        let facts = Facts::default().with("Id", "a\x1b[2J\nStatus  Completed");
+        assert_eq!(facts.text(), r"Id  a\u001b[2J\u000aStatus  Completed");
+        assert_eq!(facts.json()["id"], "a\x1b[2J\nStatus  Completed");
     }
 
     #[test]

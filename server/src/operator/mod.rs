@@ -45,5 +45,5 @@ pub fn operate(command: Operate) -> Result<(), StartError> {
 /// Writes a line to stdout. A reader that has gone (`perdure describe node | head -1`) is no failure.
 fn print(text: &str) {
     use std::io::Write;
-    let _ = writeln!(std::io::stdout(), "{text}");
+    let _ = writeln!(std::io::stdout(), "{}", crate::terminal::printable(text, &['\n']));
 }

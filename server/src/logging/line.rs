@@ -1,0 +1,98 @@
+//! What callers send ends up in log lines. Whatever it is, a line stays short and stays text.
+
+use std::{
+    borrow::Cow,
+    io::{self, Write},
+};
+
+use serde_json::{Map, Value};
+use tracing_subscriber::fmt::MakeWriter;
+
+use crate::terminal::printable;
+
+/// Bytes of a line that is left as it is: what container runtimes pass on in one piece.
+const LINE_MAX: usize = 16 * 1024;
+
+/// Bytes that are kept of each field of a longer line of JSON.
+const FIELD_MAX: usize = 2 * 1024;
+
+/// Stands where something was left out.
+const CUT: &str = "... (cut)";
+
+/// What a line is made of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Form {
+    Json,
+    Text,
+    /// Text with escape sequences of our own.
+    Coloured,
+}
+
+/// Passes bounded lines on to a writer.
+pub(super) struct Bounded<W>(pub(super) W, pub(super) Form);
+
+impl<'w, W: MakeWriter<'w>> MakeWriter<'w> for Bounded<W> {
+    type Writer = Bounded<W::Writer>;
+
+    fn make_writer(&'w self) -> Self::Writer {
+        Bounded(self.0.make_writer(), self.1)
+    }
+}
+
+impl<W: Write> Write for Bounded<W> {
+    /// A line comes as a whole.
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let text = String::from_utf8_lossy(line);
+        let kept: &[char] = if self.1 == Form::Coloured { &['\n', '\t', '\x1b'] } else { &['\n', '\t'] };
+        self.0.write_all(printable(&shortened(&text, self.1), kept).as_bytes())?;
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+fn shortened(line: &str, form: Form) -> Cow<'_, str> {
+    if line.len() <= LINE_MAX {
+        return line.into();
+    }
+    let cut = |text: &str, max: usize| format!("{}{CUT}", &text[..text.floor_char_boundary(max)]);
+    let fields = (form == Form::Json).then(|| serde_json::from_str::<Map<String, Value>>(line).ok()).flatten();
+    let Some(mut fields) = fields else { return format!("{}\n", cut(line, LINE_MAX)).into() };
+    for value in fields.values_mut() {
+        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        if text.len() > FIELD_MAX {
+            *value = cut(&text, FIELD_MAX).into();
+        }
+    }
+    format!("{}\n", Value::Object(fields)).into()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use serde_json::json;
+
+    use super::*;
+
+    fn written(line: &str, form: Form) -> String {
+        let mut writer = Bounded(Vec::new(), form);
+        writer.write_all(line.as_bytes()).unwrap();
+        String::from_utf8(writer.0).unwrap()
+    }
+
+    #[test]
+    fn a_long_line_is_cut_and_json_stays_json() {
+        let long = "ö".repeat(1_000_000);
+        let line = written(&format!("{}\n", json!({"cause": long, "message": "refused"})), Form::Json);
+        let expected = json!({"cause": format!("{}{CUT}", "ö".repeat(FIELD_MAX / 2)), "message": "refused"});
+        assert_eq!(line, format!("{expected}\n"));
+        assert_eq!(written(&long, Form::Text), format!("{}{CUT}\n", "ö".repeat(LINE_MAX / 2)));
+    }
+
+    #[test]
+    fn escape_sequences_are_shown() {
+        assert_eq!(written("id=\x1b[2J\r\n", Form::Text), "id=\\u001b[2J\\u000d\n");
+    }
+}
