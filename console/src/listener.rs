@@ -4,7 +4,7 @@ use std::{io, net::TcpListener, sync::Arc, time::Duration};
 
 use perdure_auth::Visitor;
 use perdure_runtime::{ActorSystem, Permits, Placement};
-use perdure_tls::{ServerSide, Stream};
+use perdure_tls::{ServerSide, Speaks, Stream};
 use tokio::{net::TcpStream, time::sleep};
 
 use crate::{Console, connection};
@@ -71,7 +71,7 @@ impl Console {
             let Some(tls) = tls else {
                 return connection::serve(io, &console, visitor(None), door, stopping).await;
             };
-            match tls.accept(io).await {
+            match tls.accept_as(io, Speaks::Http1).await {
                 Ok(secured) => {
                     let within = visitor(secured.certificate);
                     match secured.io {

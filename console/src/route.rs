@@ -80,7 +80,7 @@ async fn page_at(console: &Console, visit: &Visit, door: Door) -> Result<Answer,
             "history" | "timeline" | "workers" | "pending-activities",
         ] => execution::page(visit, namespace, workflow, run).await?,
         ["namespaces", namespace, "workflows", workflow, run, "history.json"] => {
-            return Ok(Answer::Other(execution::download(visit, namespace, workflow, run)));
+            return Ok(Answer::Other(execution::download(visit, namespace, workflow, run).await?));
         }
         ["namespaces", namespace, "workflows", workflow, run, "events", event] => {
             execution::event(visit, (namespace, workflow, run), event).await?

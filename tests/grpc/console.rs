@@ -127,6 +127,7 @@ async fn every_page_says_what_there_is() {
     let json = browser.get(&format!("{}/history.json", address(&busy, &run))).await.body;
     assert_eq!(json.matches("\"eventId\"").count(), busy.events().await.len());
     assert!(json.starts_with("{\"events\":[") && json.ends_with("]}\n"), "{json}");
+    assert_eq!(browser.get(&format!("{list}/nobody/{run}/history.json")).await.status, 404);
 
     browser.page("/namespaces", &[">default</a>"]).await;
     browser.page("/namespaces/default", &["Amount", "Int"]).await;

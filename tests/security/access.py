@@ -196,6 +196,8 @@ class Clients:
     def page(self, caller: Caller) -> str:
         """What the console shows of the same workflows."""
         context = ssl.create_default_context(cafile=self.authority)
+        # As browsers do, which then speak what was chosen.
+        context.set_alpn_protocols(["h2", "http/1.1"])
         if pair := self.pair(caller):
             context.load_cert_chain(*pair)
         connection = http.client.HTTPConnection("localhost", self.console)
@@ -203,6 +205,7 @@ class Clients:
         try:
             plain = socket.create_connection(("127.0.0.1", self.console), timeout=10)
             connection.sock = context.wrap_socket(plain, server_hostname=caller.name)
+            assert connection.sock.selected_alpn_protocol() == "http/1.1"
             connection.request("GET", "/namespaces/default/workflows", headers=shown)
             return {200: LET_IN, 403: REFUSED}[connection.getresponse().status]
         except OSError:

@@ -26,6 +26,8 @@ pub enum Speaks {
     Grpc,
     /// HTTP/2 or HTTP/1.1, as the client likes.
     Http,
+    /// HTTP/1.1 alone.
+    Http1,
 }
 
 /// TLS of a listener, as `server`, `hostOverrides` and `allowPlaintext` of a part of `global.tls` say it.
@@ -191,19 +193,19 @@ fn config(server: &ServerTls, material: &mut Material) -> Result<Option<Arc<Serv
 
 impl Speaks {
     fn protocols(self) -> Vec<Vec<u8>> {
-        let both: [&[u8]; 2] = [b"h2", b"http/1.1"];
-        let count = match self {
-            Self::Grpc => 1,
-            Self::Http => 2,
+        let names: &[&str] = match self {
+            Self::Grpc => &["h2"],
+            Self::Http => &["h2", "http/1.1"],
+            Self::Http1 => &["http/1.1"],
         };
-        both[..count].iter().map(|protocol| protocol.to_vec()).collect()
+        names.iter().map(|name| name.as_bytes().to_vec()).collect()
     }
 
     /// A configuration for gRPC, with these protocols. All else is shared with it.
     fn within(self, config: &Arc<ServerConfig>) -> Arc<ServerConfig> {
         match self {
             Self::Grpc => Arc::clone(config),
-            Self::Http => {
+            Self::Http | Self::Http1 => {
                 let mut config = (**config).clone();
                 config.alpn_protocols = self.protocols();
                 Arc::new(config)

@@ -1,5 +1,6 @@
 //! One execution: what it waits for, what went on in it, and what can be done to it.
 
+use futures::{StreamExt, TryStreamExt, stream};
 use maud::{Markup, html};
 use perdure_kernel::Timestamp;
 use perdure_proto::api::{
@@ -66,10 +67,11 @@ pub(crate) async fn latest(visit: &Visit, namespace: &str, workflow: &str) -> Re
     Ok(Reply::see(&Address::execution(namespace, workflow, &execution.run_id).to_string()).into())
 }
 
-/// The history as a file.
-pub(crate) fn download(visit: &Visit, namespace: &str, workflow: &str, run_id: &str) -> Reply {
-    let name = format!("{workflow}.json");
-    Reply::download(&name, history::json(visit.caller.clone(), run(namespace, workflow, run_id)))
+/// The history as a file. Its first part is read before the answer begins, so that a refusal gets a page.
+pub(crate) async fn download(visit: &Visit, namespace: &str, workflow: &str, run_id: &str) -> Result<Reply, Problem> {
+    let mut parts = Box::pin(history::json(visit.caller.clone(), run(namespace, workflow, run_id)));
+    let first = parts.try_next().await?;
+    Ok(Reply::download(&format!("{workflow}.json"), stream::iter(first.map(Ok)).chain(parts)))
 }
 
 /// The page of a run.
