@@ -84,6 +84,44 @@ mod tests {
     }
 
     #[test]
+    fn an_image_on_cassandra_with_tls() {
+        let (config, problems) = read(&[
+            ("CASSANDRA_SEEDS", "c1,c2"),
+            ("CASSANDRA_ALLOWED_AUTHENTICATORS", "a.A, b.B"),
+            ("CASSANDRA_MAX_CONNS", "5"),
+            ("CASSANDRA_TLS_ENABLED", "true"),
+            ("CASSANDRA_CA", "/ca"),
+            ("CASSANDRA_CERT", "/c"),
+            ("CASSANDRA_CERT_KEY", "/k"),
+            ("CASSANDRA_HOST_VERIFICATION", "true"),
+            ("CASSANDRA_HOST_NAME", "db"),
+            ("CASSANDRA_ADDRESS_TRANSLATOR", "fixed-address-translator"),
+            ("CASSANDRA_ADDRESS_TRANSLATOR_OPTIONS", "proxy"),
+            ("ENABLE_ES", "true"),
+            ("ES_SEEDS", "es"),
+        ]);
+        assert_eq!(problems, Vec::<String>::new());
+        let cassandra = config.persistence.datastores["default"].cassandra.as_ref().unwrap();
+        let tls = cassandra.tls.as_ref().unwrap();
+        assert!(*tls.enabled && *tls.enable_host_verification);
+        let texts = [&tls.ca_file, &tls.cert_file, &tls.key_file, &tls.server_name].map(|text| text.as_str());
+        assert_eq!(texts, ["/ca", "/c", "/k", "db"]);
+        let authenticators: Vec<&str> = cassandra.allowed_authenticators.iter().map(|name| name.as_str()).collect();
+        assert_eq!((authenticators, *cassandra.max_conns), (vec!["a.A", "b.B"], 5));
+        assert_eq!(cassandra.address_translator.as_ref().unwrap().options["advertised-hostname"].as_str(), "proxy");
+    }
+
+    #[test]
+    fn http_and_archives_are_there_as_in_the_image() {
+        let http_port = |variables: &[(&str, &str)]| *read(variables).0.services["frontend"].rpc.http_port;
+        assert_eq!(http_port(&[]), 7243);
+        assert_eq!(http_port(&[("FRONTEND_GRPC_PORT", "8233")]), 0);
+        assert_eq!(http_port(&[("FRONTEND_GRPC_PORT", "8233"), ("FRONTEND_HTTP_PORT", "8243")]), 8243);
+        let (config, _) = read(&[]);
+        assert!(*config.archival.history.enable_read && *config.archival.visibility.enable_read);
+    }
+
+    #[test]
     fn security_is_read() {
         let (config, problems) = read(&[
             ("DB", "mysql8"),

@@ -6,6 +6,9 @@
 {{- $ip := env "BIND_ON_IP" | default "127.0.0.1" }}
 {{- $announced := env "TEMPORAL_BROADCAST_ADDRESS" | default $ip }}
 {{- $port := env "FRONTEND_GRPC_PORT" | default "7233" }}
+{{- /* Nodes that share a host have moved their gRPC ports, and must not meet at an HTTP port that they never named. */}}
+{{- $alone := eq $port "7233" }}
+{{- $httpPort := env "FRONTEND_HTTP_PORT" | default (ternary "7243" "0" $alone) }}
 log:
   stdout: true
   level: {{ env "LOG_LEVEL" | quote }}
@@ -22,6 +25,28 @@ persistence:
         keyspace: {{ env "KEYSPACE" | default "temporal" | quote }}
         user: {{ env "CASSANDRA_USER" | quote }}
         password: {{ env "CASSANDRA_PASSWORD" | quote }}
+        allowedAuthenticators:
+{{- if env "CASSANDRA_ALLOWED_AUTHENTICATORS" }}
+{{- range $name := splitList "," (env "CASSANDRA_ALLOWED_AUTHENTICATORS") }}
+          - {{ trim $name | quote }} {{/* env "CASSANDRA_ALLOWED_AUTHENTICATORS" */}}
+{{- end }}
+{{- end }}
+        maxConns: {{ env "CASSANDRA_MAX_CONNS" | default "0" }}
+        tls:
+          enabled: {{ env "CASSANDRA_TLS_ENABLED" | default "false" }}
+          caFile: {{ env "CASSANDRA_CA" | quote }}
+          certFile: {{ env "CASSANDRA_CERT" | quote }}
+          keyFile: {{ env "CASSANDRA_CERT_KEY" | quote }}
+          caData: {{ env "CASSANDRA_CA_DATA" | quote }}
+          certData: {{ env "CASSANDRA_CERT_DATA" | quote }}
+          keyData: {{ env "CASSANDRA_CERT_KEY_DATA" | quote }}
+          enableHostVerification: {{ env "CASSANDRA_HOST_VERIFICATION" | default "false" }}
+          serverName: {{ env "CASSANDRA_HOST_NAME" | quote }}
+{{- if env "CASSANDRA_ADDRESS_TRANSLATOR" }}
+        addressTranslator:
+          translator: {{ env "CASSANDRA_ADDRESS_TRANSLATOR" | quote }}
+          options: {advertised-hostname: {{ env "CASSANDRA_ADDRESS_TRANSLATOR_OPTIONS" | quote }} }
+{{- end }}
 {{- else if eq $db "sqlite" }}
 {{- range $store := splitList " " "default visibility" }}
 {{- if not (and $es (eq $store "visibility")) }}
@@ -179,14 +204,14 @@ services:
     rpc:
       grpcPort: {{ $port }} {{/* env "FRONTEND_GRPC_PORT" */}}
       membershipPort: {{ env "FRONTEND_MEMBERSHIP_PORT" | default "6933" }}
-      httpPort: {{ env "FRONTEND_HTTP_PORT" | default "0" }}
+      httpPort: {{ $httpPort }} {{/* env "FRONTEND_HTTP_PORT" */}}
       bindOnIP: {{ $ip | quote }} {{/* env "BIND_ON_IP" */}}
 {{- if env "USE_INTERNAL_FRONTEND" }}
   internal-frontend:
     rpc:
       grpcPort: {{ env "INTERNAL_FRONTEND_GRPC_PORT" | default "7236" }}
       membershipPort: {{ env "INTERNAL_FRONTEND_MEMBERSHIP_PORT" | default "6936" }}
-      httpPort: {{ env "INTERNAL_FRONTEND_HTTP_PORT" | default "0" }}
+      httpPort: {{ env "INTERNAL_FRONTEND_HTTP_PORT" | default (ternary "7246" "0" $alone) }}
       bindOnIP: {{ $ip | quote }} {{/* env "BIND_ON_IP" */}}
 {{- end }}
   history:
@@ -213,7 +238,19 @@ clusterMetadata:
       enabled: true
       initialFailoverVersion: 1
       rpcAddress: {{ env "CLUSTER_RPC_ADDRESS" | default (print $announced ":" $port) | quote }}
-      httpAddress: {{ env "CLUSTER_HTTP_ADDRESS" | quote }}
+      httpAddress: {{ env "CLUSTER_HTTP_ADDRESS" | default (ternary "" (print $announced ":" $httpPort) (eq $httpPort "0")) | quote }}
+archival:
+{{- range $subject := splitList " " "history visibility" }}
+  {{ $subject }}:
+    state: enabled
+    enableRead: true
+    provider:
+      filestore: {fileMode: "0666", dirMode: "0766"}
+{{- end }}
+namespaceDefaults:
+  archival:
+    history: {state: disabled, URI: "file:///tmp/temporal_archival/development"}
+    visibility: {state: disabled, URI: "file:///tmp/temporal_vis_archival/development"}
 {{- if and (env "PUBLIC_FRONTEND_ADDRESS") (not (env "USE_INTERNAL_FRONTEND")) }}
 publicClient:
   hostPort: {{ env "PUBLIC_FRONTEND_ADDRESS" | quote }}

@@ -6,6 +6,7 @@ use std::{
     path::PathBuf,
     sync::Arc,
     thread,
+    time::Duration,
 };
 
 use perdure_auth::{Authorizer, ClaimMapper, Own};
@@ -45,7 +46,7 @@ pub struct ConfiguredNode {
     stores: OwnStores,
     archetypes: Registry,
     services: Services,
-    namespaces: Vec<String>,
+    namespaces: Vec<(String, Option<Duration>)>,
     own: Own,
 }
 
@@ -105,7 +106,14 @@ impl ConfiguredNode {
     /// Makes a namespace if there is none of that name.
     #[must_use]
     pub fn namespace(mut self, name: impl Into<String>) -> Self {
-        self.namespaces.push(name.into());
+        self.namespaces.push((name.into(), None));
+        self
+    }
+
+    /// The same with a retention of its own, which holds even if the name was given before.
+    #[must_use]
+    pub(crate) fn namespace_with_retention(mut self, asked: Option<(String, Duration)>) -> Self {
+        self.namespaces.splice(..0, asked.map(|(name, retention)| (name, Some(retention))));
         self
     }
 
@@ -190,7 +198,7 @@ fn checked(config: StaticConfig, own: &OwnStores) -> Result<StaticConfig, StartE
     Ok(config)
 }
 
-type Following = Option<(Follower, std::time::Duration)>;
+type Following = Option<(Follower, Duration)>;
 
 fn dynamic_config(config: &StaticConfig) -> Result<(DynamicConfig, Following), StartError> {
     let client = config.dynamic_config_client.as_ref();

@@ -18,6 +18,7 @@ mod config_flags;
 mod config_source;
 mod configured;
 pub mod database;
+mod default_namespace;
 pub mod dynamic;
 mod error;
 mod files;

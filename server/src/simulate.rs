@@ -217,7 +217,7 @@ async fn start(seat: Seat) -> Result<Node, StartError> {
         archives: Arc::new(perdure_archive::Archives::none()),
         cluster: ClusterParts::alone(shards),
         config: served::config()?,
-        namespaces: vec![NAMESPACE.to_owned()],
+        namespaces: vec![(NAMESPACE.to_owned(), None)],
         search_attributes: Vec::new(),
         machine: Machine::Simulated(system.clone()),
         archetypes: Registry::default(),

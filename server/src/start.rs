@@ -11,7 +11,7 @@ use crate::{
     ConfigSource, LogFormat, LogLevel, StartError, VERSION,
     config_source::LoadedConfig,
     configured::ConfiguredNode,
-    logging,
+    default_namespace, logging,
     metrics::{self, MetricsOptions},
     notify::{self, State},
     signals, traces,
@@ -72,10 +72,12 @@ async fn run(options: &StartOptions, loaded: LoadedConfig) -> Result<(), StartEr
         signals::stop_requested()
             .map_err(|error| StartError::Failed(format!("signals cannot be listened to: {error}")))?,
     );
+    let default_namespace = default_namespace::asked(&|name| std::env::var(name).ok())?;
     serve_metrics(&loaded).await?;
     let traces = traces::start(&loaded.config.otel, &|name| std::env::var(name).ok())?;
     let node = ConfiguredNode::new(loaded.config).services(options.services);
     let node = options.namespaces.iter().fold(node, ConfiguredNode::namespace);
+    let node = node.namespace_with_retention(default_namespace);
     let node = tokio::select! {
         biased;
         node = node.start() => node?,

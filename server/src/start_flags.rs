@@ -54,7 +54,6 @@ impl StartFlags {
         log: (Option<LogLevel>, Option<LogFormat>),
         environment: Environment<'_>,
     ) -> Result<StartOptions, StartError> {
-        let is_true = |value: String| matches!(value.as_str(), "1" | "t" | "true" | "TRUE" | "True");
         let flags = [self.service, self.services].concat();
         let variables = [TEMPORAL_SERVICES, SERVICES].into_iter();
         let variable = variables.filter_map(|name| Some((vec![environment(name)?], name)));
@@ -68,7 +67,7 @@ impl StartFlags {
             return Err(StartError::Usage("--namespace takes a name that is not empty".to_owned()));
         }
         Ok(StartOptions {
-            allow_no_auth: self.allow_no_auth || allowed || environment(ALLOW_NO_AUTH).is_some_and(is_true),
+            allow_no_auth: self.allow_no_auth || allowed || environment(ALLOW_NO_AUTH).as_deref().is_some_and(is_true),
             source: self.config.or(before).source(environment)?,
             services,
             namespaces: self.namespace,
@@ -76,6 +75,11 @@ impl StartFlags {
             log_format: log.1,
         })
     }
+}
+
+/// Whether a variable says yes.
+pub(crate) fn is_true(value: &str) -> bool {
+    matches!(value, "1" | "t" | "true" | "TRUE" | "True")
 }
 
 #[cfg(test)]

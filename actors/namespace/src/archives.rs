@@ -25,12 +25,20 @@ pub(crate) fn of(record: &records::Namespace, subject: Subject) -> NamespaceArch
     NamespaceArchive { uri: uri.clone(), enabled: state == i32::from(ArchivalState::Enabled) && !uri.is_empty() }
 }
 
-/// Puts what is asked into a record. Where the cluster has no archive, requests for one are passed over, as Temporal does.
+/// Puts what is asked into a record. Where the cluster has no archive, turning one on is refused: Temporal answers that it
+/// succeeded, and its user finds out when the first histories are gone.
 pub(crate) fn put(record: &mut records::Namespace, asked: Asked<'_>, archives: &Archives) -> ServiceResult<Edit> {
-    if !archives.writes(asked.subject) {
-        return Ok(Edit::Same);
-    }
     let before = of(record, asked.subject);
+    if !archives.writes(asked.subject) {
+        if asked.state != ArchivalState::Enabled || before.enabled {
+            return Ok(Edit::Same);
+        }
+        let subject = match asked.subject {
+            Subject::Histories => "history",
+            Subject::Records => "visibility",
+        };
+        return Err(ServiceError::invalid_argument(format!("Cluster is not configured for {subject} archival.")));
+    }
     let after = next(&before, asked, archives.namespace_default(asked.subject))?;
     if after == before {
         return Ok(Edit::Same);
@@ -55,7 +63,9 @@ impl Asked<'_> {
     /// The same, of a namespace that is made: where it does not say whether, the configuration does.
     pub(crate) fn for_new(self, archives: &Archives) -> Self {
         match self.state {
-            ArchivalState::Unspecified if archives.namespace_default(self.subject).enabled => {
+            ArchivalState::Unspecified
+                if archives.writes(self.subject) && archives.namespace_default(self.subject).enabled =>
+            {
                 Self { state: ArchivalState::Enabled, ..self }
             }
             ArchivalState::Unspecified | ArchivalState::Disabled | ArchivalState::Enabled => self,

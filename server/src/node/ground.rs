@@ -148,9 +148,9 @@ async fn namespaces(
     };
     let namespaces =
         Namespaces::start(system, options).await.map_err(|error| failed("namespaces cannot be read", &error))?;
-    let retention = parts.time_skipping.map_or(FIRST_RETENTION, |_| TEST_RETENTION);
-    for name in &parts.namespaces {
-        namespaces.ensure(name, retention).await.map_err(|error| refused(name, &error))?;
+    let usual = parts.time_skipping.map_or(FIRST_RETENTION, |_| TEST_RETENTION);
+    for (name, retention) in &parts.namespaces {
+        namespaces.ensure(name, retention.unwrap_or(usual)).await.map_err(|error| refused(name, &error))?;
         if !parts.search_attributes.is_empty() {
             let attributes = &parts.search_attributes;
             namespaces.add_search_attributes(name, attributes).await.map_err(|error| refused(name, &error))?;

@@ -34,8 +34,8 @@ pub(crate) struct Parts {
     pub(crate) cluster: ClusterParts,
     /// Dynamic configuration, followed live.
     pub(crate) config: DynamicConfig,
-    /// Namespaces that exist once the node is up.
-    pub(crate) namespaces: Vec<String>,
+    /// Namespaces that exist once the node is up, with their retention if it is not the usual one.
+    pub(crate) namespaces: Vec<(String, Option<std::time::Duration>)>,
     /// Search attributes registered in each of them.
     pub(crate) search_attributes: Vec<(String, IndexedValueType)>,
     /// Where actors and connections live.
@@ -148,7 +148,7 @@ impl From<NodeOptions> for Parts {
             archives: Arc::new(Archives::none()),
             cluster: ClusterParts::alone(shards),
             config,
-            namespaces,
+            namespaces: namespaces.into_iter().map(|name| (name, None)).collect(),
             search_attributes,
             machine: Machine::Threads(threads),
             archetypes,
