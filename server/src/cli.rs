@@ -28,6 +28,7 @@ use crate::{
         tls::TlsCommand,
     },
     options::{CONSOLE_PORT_DISTANCE, DEFAULT_NAMESPACE, DEFAULT_PORT},
+    services::Frontends,
     simulate::{self, SimulateOptions},
     start_flags::{START_EXAMPLES, StartFlags},
 };
@@ -35,7 +36,7 @@ use crate::{
 /// What the command line asks for.
 #[derive(Debug, PartialEq)]
 pub enum Command {
-    /// `start`
+    /// `start`. Which frontends it runs: [`frontends`].
     Start(StartOptions),
     /// `server start-dev`. What it serves beside gRPC: [`dev_ports`].
     StartDev(Box<StartDevOptions>),
@@ -126,6 +127,18 @@ where
         // Test servers are for programs alone.
         Ok(_) | Err(_) => DevPorts::default(),
     }
+}
+
+/// The frontends that a command line of `start` asks for, which [`parse`] has accepted.
+pub fn frontends<I, T>(arguments: I) -> Frontends
+where
+    I: IntoIterator<Item = T>,
+    T: Into<OsString> + Clone,
+{
+    let Ok(Cli { command: TopCommand::Start(flags), .. }) = Cli::try_parse_from(arguments) else {
+        return Frontends::default();
+    };
+    flags.services(&|name| std::env::var(name).ok()).map(|(_, frontends)| frontends).unwrap_or_default()
 }
 
 const ABOUT: &str = "Perdure runs durable workflows. Every Temporal SDK and the temporal command line \

@@ -28,11 +28,15 @@ use crate::{
     neighbours,
     node::{ClusterParts, Entry, Machine, Parts, Security},
     probes::Probe,
+    services::{Frontends, INTERNAL_FRONTEND},
     stores::{self, Opened, OwnStores},
 };
 
 /// The key of the port that clients connect to.
 const PORT: &str = "services.frontend.rpc.grpcPort";
+
+/// The same for the cluster's own.
+const INTERNAL_PORT: &str = "services.internal-frontend.rpc.grpcPort";
 
 /// The file of dynamic configuration that Temporal's container image brings along. Elsewhere it need not exist.
 const IMAGE_DYNAMIC_CONFIG: &str = "/etc/temporal/config/dynamicconfig/docker.yaml";
@@ -46,6 +50,7 @@ pub struct ConfiguredNode {
     stores: OwnStores,
     archetypes: Registry,
     services: Services,
+    frontends: Frontends,
     namespaces: Vec<(String, Option<Duration>)>,
     own: Own,
 }
@@ -58,6 +63,7 @@ impl ConfiguredNode {
             stores: OwnStores::default(),
             archetypes: Registry::default(),
             services: Services::all(),
+            frontends: Frontends::Both,
             namespaces: Vec::new(),
             own: Own::default(),
         }
@@ -103,6 +109,13 @@ impl ConfiguredNode {
         self
     }
 
+    /// Which ports its frontend opens; without this, all that the configuration names.
+    #[must_use]
+    pub fn frontends(mut self, frontends: Frontends) -> Self {
+        self.frontends = frontends;
+        self
+    }
+
     /// Makes a namespace if there is none of that name.
     #[must_use]
     pub fn namespace(mut self, name: impl Into<String>) -> Self {
@@ -138,16 +151,26 @@ impl ConfiguredNode {
     /// The configuration contradicts itself or asks for what is not served; a port is taken; the database cannot be
     /// used.
     pub async fn start(self) -> Result<Node, StartError> {
-        let Self { config, stores: own, archetypes, services, namespaces, own: brought } = self;
+        let Self { config, stores: own, archetypes, services, frontends, namespaces, own: brought } = self;
         let config = checked(config, &own)?;
         let security = Security::new(&config, brought)?;
         let (dynamic, follower) = dynamic_config(&config)?;
         // The ports first: two servers must not meet at the database.
-        let listener = services.contains(Service::Frontend).then(|| frontend(&config)).transpose()?;
-        let internal = if listener.is_some() { internal_frontend(&config)? } else { None };
-        let console = if listener.is_some() { console(&config)? } else { None };
-        let http = if listener.is_some() { HttpPort::listen(&config)? } else { Vec::new() };
-        let peers = neighbours::listen(&config, services, listener.as_ref())?;
+        let opens = |section| services.contains(Service::Frontend) && frontends.opens(section);
+        let listener = opens("frontend").then(|| frontend(&config)).transpose()?;
+        let internal = if opens(INTERNAL_FRONTEND) { internal_frontend(&config)? } else { None };
+        let console = if opens(CONSOLE) { console(&config)? } else { None };
+        let http = HttpPort::listen(&config, opens)?;
+        let peers = neighbours::listen(&config, (services, frontends), listener.as_ref())?;
+        let entry = match listener {
+            Some(listener) => Entry::Socket(listener),
+            None if internal.is_some() => Entry::Within,
+            None if services == Services::from_iter([Service::Frontend]) => {
+                return Err(StartError::Usage(format!("{INTERNAL_PORT} is missing, so there is nothing to serve")));
+            }
+            None if services.contains(Service::Frontend) => Entry::Within,
+            None => Entry::None,
+        };
         let probes = Probe::listen(&config, services)?;
         let Opened { stores, name, remarks } = stores::open(&config.persistence, &own, &dynamic).await?;
         remarks.iter().for_each(|line| warn!("{line}"));
@@ -157,7 +180,7 @@ impl ConfiguredNode {
         info!(database = name, "database opened");
         let mut node = Node::assemble(Parts {
             stores,
-            entry: listener.map_or(Entry::None, Entry::Socket),
+            entry,
             internal,
             security,
             peers,
@@ -217,11 +240,11 @@ fn frontend(config: &StaticConfig) -> Result<TcpListener, StartError> {
 
 /// The port of `services.internal-frontend`, if there is one.
 fn internal_frontend(config: &StaticConfig) -> Result<Option<TcpListener>, StartError> {
-    let Some(service) = config.services.get("internal-frontend").filter(|service| *service.rpc.grpc_port != 0) else {
+    let Some(service) = config.services.get(INTERNAL_FRONTEND).filter(|service| *service.rpc.grpc_port != 0) else {
         return Ok(None);
     };
     let address = SocketAddr::new(bind::address(&service.rpc)?, *service.rpc.grpc_port);
-    listen("internal gRPC", "services.internal-frontend.rpc.grpcPort", address).map(Some)
+    listen("internal gRPC", INTERNAL_PORT, address).map(Some)
 }
 
 /// The port of `services.console`, if there is one.

@@ -21,10 +21,10 @@ pub(crate) struct HttpPort {
 }
 
 impl HttpPort {
-    /// Takes the ports that a configuration names.
-    pub(crate) fn listen(config: &StaticConfig) -> Result<Vec<Self>, StartError> {
+    /// Takes the ports that a configuration names, of the sections that this node `opens`.
+    pub(crate) fn listen(config: &StaticConfig, opens: impl Fn(&'static str) -> bool) -> Result<Vec<Self>, StartError> {
         let mut ports = Vec::new();
-        for (name, key, trusted) in FRONTENDS {
+        for (name, key, trusted) in FRONTENDS.into_iter().filter(|(name, ..)| opens(name)) {
             let Some(service) = config.services.get(name).filter(|service| *service.rpc.http_port != 0) else {
                 continue;
             };

@@ -57,7 +57,8 @@ pub use perdure_execution::{
 };
 pub use perdure_kernel::{ServiceError, ServiceResult, Timestamp};
 pub use perdure_membership::{Service, Services};
-pub use start::{StartOptions, start};
+pub use services::Frontends;
+pub use start::{StartOptions, start, start_with};
 
 /// This release, and the release of Temporal whose API it serves.
 pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (Temporal API 1.32)");

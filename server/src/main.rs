@@ -7,7 +7,7 @@ use perdure_server::{
     cli::{self, Command},
     config_check, limits, logging,
     operator::operate,
-    simulate, start, start_dev_on, start_skipping,
+    simulate, start_dev_on, start_skipping, start_with,
 };
 
 /// Made for many small allocations on several threads.
@@ -45,7 +45,7 @@ fn run() -> Result<(), StartError> {
         }
         Command::Start(options) => {
             limits::raise_open_files();
-            start(&options)
+            start_with(&options, cli::frontends(std::env::args_os()))
         }
         Command::StartDev(options) => {
             log(Some(options.log), logging::start)?;

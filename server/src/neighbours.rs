@@ -9,7 +9,7 @@ use crate::{
     StartError, bind,
     listen::listen as take,
     node::{Between, PeerParts},
-    services::missing,
+    services::{Frontends, INTERNAL_FRONTEND, missing},
 };
 
 /// The keys of the services' membership ports.
@@ -27,13 +27,20 @@ fn key(service: Service) -> &'static str {
 /// database. Clients connect to `public`.
 pub(crate) fn listen(
     config: &StaticConfig,
-    services: Services,
+    (services, frontends): (Services, Frontends),
     public: Option<&TcpListener>,
 ) -> Result<Option<PeerParts>, StartError> {
-    let section = |service: Service| Some((&config.services.get(service.name())?.rpc, key(service)));
+    let section = |service: Service| match service {
+        Service::Frontend if frontends == Frontends::Internal => {
+            Some((&config.services.get(INTERNAL_FRONTEND)?.rpc, "services.internal-frontend.rpc.membershipPort"))
+        }
+        _ => Some((&config.services.get(service.name())?.rpc, key(service))),
+    };
     let Some((rpc, key)) = services.iter().find_map(section) else {
-        let name = services.iter().next().unwrap_or(Service::Frontend);
-        return Err(StartError::Usage(format!("services.{name} is missing; write it with {}", key(name))));
+        let first = services.iter().next().unwrap_or(Service::Frontend);
+        let name = if frontends == Frontends::Internal { INTERNAL_FRONTEND } else { first.name() };
+        let text = format!("services.{name} is missing; write it with services.{name}.rpc.membershipPort");
+        return Err(StartError::Usage(text));
     };
     if !is_shared(config, *rpc.membership_port) {
         return if services == Services::all() { Ok(None) } else { Err(not_shared(services)) };

@@ -4,28 +4,50 @@ use perdure_membership::{Service, Services};
 
 use crate::StartError;
 
-/// A frontend for Temporal's own workers. Those here call none.
-const INTERNAL_FRONTEND: &str = "internal-frontend";
+/// The frontend for the cluster's own tools and workers, which asks nobody who he is.
+pub(crate) const INTERNAL_FRONTEND: &str = "internal-frontend";
+
+/// Which ports a node opens that runs the frontend.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Frontends {
+    /// Those of `services.frontend`, and of `services.internal-frontend` if there is one.
+    #[default]
+    Both,
+    /// Those of `services.frontend` and `services.console`.
+    Public,
+    /// Those of `services.internal-frontend`.
+    Internal,
+}
+
+impl Frontends {
+    /// Whether the ports of a section of `services` are opened.
+    pub(crate) fn opens(self, section: &str) -> bool {
+        self == Self::Both || (self == Self::Internal) == (section == INTERNAL_FRONTEND)
+    }
+}
 
 /// The services that names stand for; all of them without a name. `source` says where the names are from.
-pub(crate) fn named(names: &[String], source: &str) -> Result<Services, StartError> {
+pub(crate) fn named(names: &[String], source: &str) -> Result<(Services, Frontends), StartError> {
     // Temporal's container image separates them by colons, commas or blanks.
     let names = names.iter().flat_map(|list| list.split([',', ':', ' '])).filter(|name| !name.is_empty());
     let names: Vec<&str> = names.collect();
-    let service = |name: &str| Service::ALL.into_iter().find(|service| service.name() == name);
-    if let Some(unknown) = names.iter().find(|name| service(name).is_none() && **name != INTERNAL_FRONTEND) {
+    let service = |name: &str| match name {
+        INTERNAL_FRONTEND => Some(Service::Frontend),
+        _ => Service::ALL.into_iter().find(|service| service.name() == name),
+    };
+    if let Some(unknown) = names.iter().find(|name| service(name).is_none()) {
         let known = Service::ALL.map(Service::name).join(", ");
-        return Err(StartError::Usage(format!("{source}: there is no service {unknown:?}; the services are {known}")));
+        return Err(StartError::Usage(format!(
+            "{source}: there is no service {unknown:?}; the services are {known}, {INTERNAL_FRONTEND}"
+        )));
     }
-    let services: Services = names.iter().filter_map(|name| service(name)).collect();
-    match (names.is_empty(), services == Services::default()) {
-        (true, _) => Ok(Services::all()),
-        (false, true) => Err(StartError::Usage(format!(
-            "{source}: {INTERNAL_FRONTEND} alone is nothing to run: only Temporal's own workers need it; leave this \
-             process out"
-        ))),
-        (false, false) => Ok(services),
-    }
+    let frontends = match (names.contains(&Service::Frontend.name()), names.contains(&INTERNAL_FRONTEND)) {
+        (true, false) => Frontends::Public,
+        (false, true) => Frontends::Internal,
+        (true, true) | (false, false) => Frontends::Both,
+    };
+    let services = if names.is_empty() { Services::all() } else { names.into_iter().filter_map(service).collect() };
+    Ok((services, frontends))
 }
 
 /// Those that are not among `services`, for messages.
@@ -41,17 +63,21 @@ mod tests {
 
     fn read(names: &[&str]) -> Result<String, String> {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
-        named(&names, "--service").map(|services| services.to_string()).map_err(|error| error.to_string())
+        named(&names, "--service")
+            .map(|(services, frontends)| format!("{services} {frontends:?}"))
+            .map_err(|error| error.to_string())
     }
 
     #[test]
     fn any_mix_can_be_named() {
         for (names, expected) in [
-            (&[][..], "frontend,history,matching,worker"),
-            (&["", " "], "frontend,history,matching,worker"),
-            (&["worker", "matching"], "matching,worker"),
-            (&["history:matching"], "history,matching"),
-            (&["history, history", "internal-frontend"], "history"),
+            (&[][..], "frontend,history,matching,worker Both"),
+            (&["", " "], "frontend,history,matching,worker Both"),
+            (&["worker", "matching"], "matching,worker Both"),
+            (&["history:matching"], "history,matching Both"),
+            (&["frontend"], "frontend Public"),
+            (&["history, history", "internal-frontend"], "frontend,history Internal"),
+            (&["frontend:internal-frontend"], "frontend Both"),
         ] {
             assert_eq!(read(names).unwrap(), expected, "{names:?}");
         }
@@ -61,6 +87,5 @@ mod tests {
     #[test]
     fn what_is_no_service_is_refused() {
         assert!(read(&["fronted"]).unwrap_err().starts_with("--service: there is no service \"fronted\""));
-        assert!(read(&["internal-frontend"]).unwrap_err().contains("leave this process out"));
     }
 }

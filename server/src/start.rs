@@ -8,7 +8,7 @@ use perdure_runtime::SystemClock;
 use tracing::{info, warn};
 
 use crate::{
-    ConfigSource, LogFormat, LogLevel, StartError, VERSION,
+    ConfigSource, Frontends, LogFormat, LogLevel, StartError, VERSION,
     config_source::LoadedConfig,
     configured::ConfiguredNode,
     default_namespace, logging,
@@ -46,6 +46,15 @@ pub struct StartOptions {
 ///
 /// The node does not start; the error says what to change.
 pub fn start(options: &StartOptions) -> Result<(), StartError> {
+    start_with(options, Frontends::Both)
+}
+
+/// The same with the ports of one frontend only.
+///
+/// # Errors
+///
+/// As for [`start`].
+pub fn start_with(options: &StartOptions, frontends: Frontends) -> Result<(), StartError> {
     let loaded = options.source.load(&|name| std::env::var(name).ok())?;
     let without_effect = loaded.served(&[])?;
     let doubts = loaded.credentials(SystemClock::new().time_of_day())?;
@@ -64,10 +73,10 @@ pub fn start(options: &StartOptions) -> Result<(), StartError> {
         .enable_all()
         .build()
         .map_err(|error| StartError::Failed(format!("the runtime cannot be started: {error}")))?;
-    runtime.block_on(run(options, loaded))
+    runtime.block_on(run(options, frontends, loaded))
 }
 
-async fn run(options: &StartOptions, loaded: LoadedConfig) -> Result<(), StartError> {
+async fn run(options: &StartOptions, frontends: Frontends, loaded: LoadedConfig) -> Result<(), StartError> {
     let mut stop = Box::pin(
         signals::stop_requested()
             .map_err(|error| StartError::Failed(format!("signals cannot be listened to: {error}")))?,
@@ -75,7 +84,7 @@ async fn run(options: &StartOptions, loaded: LoadedConfig) -> Result<(), StartEr
     let default_namespace = default_namespace::asked(&|name| std::env::var(name).ok())?;
     serve_metrics(&loaded).await?;
     let traces = traces::start(&loaded.config.otel, &|name| std::env::var(name).ok())?;
-    let node = ConfiguredNode::new(loaded.config).services(options.services);
+    let node = ConfiguredNode::new(loaded.config).services(options.services).frontends(frontends);
     let node = options.namespaces.iter().fold(node, ConfiguredNode::namespace);
     let node = node.namespace_with_retention(default_namespace);
     let node = tokio::select! {

@@ -3,7 +3,9 @@
 use clap::Args;
 use perdure_config::Environment;
 
-use crate::{LogFormat, LogLevel, StartError, config_flags::ConfigFlags, services, start::StartOptions};
+use crate::{
+    Frontends, LogFormat, LogLevel, Services, StartError, config_flags::ConfigFlags, services, start::StartOptions,
+};
 
 /// Variables of the flags.
 const ALLOW_NO_AUTH: &str = "TEMPORAL_ALLOW_NO_AUTH";
@@ -33,7 +35,7 @@ pub(crate) struct StartFlags {
     /// Say nothing of everybody being let in.
     #[arg(long)]
     allow_no_auth: bool,
-    /// Service to run: frontend, history, matching or worker; may be given again, or as a list with commas.
+    /// Service to run: frontend, internal-frontend, history, matching or worker; may be given again, or as a list with commas.
     /// [default: all]
     #[arg(long, alias = "svc", value_name = "NAME", value_delimiter = ',')]
     service: Vec<String>,
@@ -46,6 +48,19 @@ pub(crate) struct StartFlags {
 }
 
 impl StartFlags {
+    /// What is to be run, by the flags or else by the variables.
+    pub(crate) fn services(&self, environment: Environment<'_>) -> Result<(Services, Frontends), StartError> {
+        let flags = [&self.service[..], &self.services].concat();
+        let variables = [TEMPORAL_SERVICES, SERVICES].into_iter();
+        let variable = variables.filter_map(|name| Some((vec![environment(name)?], name)));
+        let (names, source) = [(flags, "--service")]
+            .into_iter()
+            .chain(variable)
+            .find(|(names, _)| names.iter().any(|name| !name.is_empty()))
+            .unwrap_or_default();
+        services::named(&names, source)
+    }
+
     /// `before` stood before the command, and so did `--allow-no-auth` if it is `allowed`.
     pub(crate) fn into_options(
         self,
@@ -54,15 +69,7 @@ impl StartFlags {
         log: (Option<LogLevel>, Option<LogFormat>),
         environment: Environment<'_>,
     ) -> Result<StartOptions, StartError> {
-        let flags = [self.service, self.services].concat();
-        let variables = [TEMPORAL_SERVICES, SERVICES].into_iter();
-        let variable = variables.filter_map(|name| Some((vec![environment(name)?], name)));
-        let (names, source) = [(flags, "--service")]
-            .into_iter()
-            .chain(variable)
-            .find(|(names, _)| names.iter().any(|name| !name.is_empty()))
-            .unwrap_or_default();
-        let services = services::named(&names, source)?;
+        let (services, _) = self.services(environment)?;
         if self.namespace.iter().any(String::is_empty) {
             return Err(StartError::Usage("--namespace takes a name that is not empty".to_owned()));
         }

@@ -144,7 +144,10 @@ impl StaticConfig {
         self.log.check(problems);
         self.persistence.check(&self.visibility, problems);
         self.global.check(problems);
-        services::check(&self.services, &self.global, problems);
+        let main = self.persistence.datastores.get(self.persistence.default_store.as_str());
+        let is_file =
+            main.and_then(|store| store.sql.as_ref()).is_some_and(|sql| *sql.plugin_name == Some(SqlPlugin::Sqlite));
+        services::check(&self.services, &self.global, !is_file, problems);
         match &self.cluster_metadata {
             Some(metadata) => metadata.check(problems),
             None => problems.missing(

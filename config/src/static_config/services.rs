@@ -136,7 +136,7 @@ enum Address {
 }
 
 /// Looks at all services together: two listeners on one port cannot be.
-pub(super) fn check(services: &Entries<Service>, global: &Global, problems: &mut Problems) {
+pub(super) fn check(services: &Entries<Service>, global: &Global, has_peers: bool, problems: &mut Problems) {
     if services.is_empty() {
         problems.missing(
             Position::default(),
@@ -149,9 +149,7 @@ pub(super) fn check(services: &Entries<Service>, global: &Global, problems: &mut
         service.check(name, problems);
         service.listeners(name, &mut listeners);
     }
-    if let Some(service) = services.get("internal-frontend") {
-        service.check_trust(global, problems);
-    }
+    check_trust(services, global, has_peers, problems);
     others(global, &mut listeners);
     // In the order of the files, so that the later one is told.
     listeners.sort_by_key(|listener| listener.at);
@@ -165,6 +163,34 @@ pub(super) fn check(services: &Entries<Service>, global: &Global, problems: &mut
                 ),
             );
         }
+    }
+}
+
+/// Who reaches an internal frontend or a membership port is not asked for a token: where clients are checked, these are a
+/// way round the check.
+fn check_trust(services: &Entries<Service>, global: &Global, has_peers: bool, problems: &mut Problems) {
+    let checks_clients = global.authorization.authorizer.is_some() || *global.tls.frontend.server.require_client_auth;
+    if !checks_clients || *global.tls.internode.server.require_client_auth {
+        return;
+    }
+    let is_reached = |rpc: &&Rpc| !*rpc.bind_on_localhost && !rpc.bind_on_ip.is_some_and(|ip| ip.is_loopback());
+    let mut open = Vec::new();
+    if let Some(rpc) = services.get("internal-frontend").map(|service| &service.rpc).filter(is_reached) {
+        let ports = [(rpc, &rpc.grpc_port, "grpcPort"), (rpc, &rpc.http_port, "httpPort")];
+        open.extend(ports.into_iter().filter(|(_, port, _)| ***port != 0));
+    }
+    // One line stands for the membership ports of all services.
+    let nodes = services.iter().filter(|(name, _)| has_peers && *name != CONSOLE).map(|(_, service)| &service.rpc);
+    open.extend(nodes.filter(is_reached).take(1).map(|rpc| (rpc, &rpc.membership_port, "membershipPort")));
+    for (rpc, port, key) in open {
+        problems.doubt(
+            port.place(&rpc.origin),
+            format!(
+                "{} lets everybody who reaches it do everything; keep others off that port, or write \
+                 requireClientAuth: true and clientCaFiles into global.tls.internode.server",
+                rpc.origin.key(key)
+            ),
+        );
     }
 }
 
@@ -234,22 +260,6 @@ impl Service {
             problems.contradiction(
                 self.origin.at,
                 format!("{} has no port; write rpc.httpPort, such as 8233, or remove it", self.origin.path),
-            );
-        }
-    }
-
-    /// Who reaches an internal frontend is not asked for a token.
-    fn check_trust(&self, global: &Global, problems: &mut Problems) {
-        let (rpc, nodes) = (&self.rpc, &global.tls.internode.server);
-        let alone = *rpc.bind_on_localhost || rpc.bind_on_ip.is_some_and(|ip| ip.is_loopback());
-        if *rpc.grpc_port != 0 && !alone && global.authorization.authorizer.is_some() && !*nodes.require_client_auth {
-            problems.doubt(
-                rpc.grpc_port.place(&rpc.origin),
-                format!(
-                    "{} lets everybody who reaches it do everything; keep others off that port, or write \
-                     requireClientAuth: true and clientCaFiles into global.tls.internode.server",
-                    rpc.origin.key("grpcPort")
-                ),
             );
         }
     }

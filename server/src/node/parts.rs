@@ -51,6 +51,9 @@ pub(crate) struct Parts {
 impl Parts {
     /// Where the node is reached: by clients, else by other nodes.
     pub(super) fn address(&self) -> io::Result<SocketAddr> {
+        if let (Entry::Within, Some(internal)) = (&self.entry, &self.internal) {
+            return internal.local_addr();
+        }
         match (&self.entry, &self.peers) {
             (Entry::Socket(listener), _) => listener.local_addr(),
             (Entry::None | Entry::Within, Some(peers)) => {

@@ -110,8 +110,8 @@ fn check_cluster(identity: &Identity, cluster_id: &str, from: &str) -> Result<()
     if cluster_id == identity.cluster_id {
         return Ok(());
     }
-    let (here, ours) = (&identity.address, &identity.cluster_id);
-    Err(Status::failed_precondition(format!("{from} is of the cluster {cluster_id}, {here} of the cluster {ours}")))
+    // Without mutual TLS the id is all that keeps strangers out, so they are not told it.
+    Err(Status::failed_precondition(format!("{from} is of the cluster {cluster_id}, {} of another", identity.address)))
 }
 
 /// Deals connections out to the threads in turn.
