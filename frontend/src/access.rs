@@ -1,12 +1,14 @@
 //! Who may make which call: what the guard says becomes an answer, a count and a line in the log.
 
-use std::{any::Any, net::IpAddr, sync::Arc};
+use std::{any::Any, net::IpAddr, panic::AssertUnwindSafe, sync::Arc};
 
+use futures::FutureExt;
 use http::{Extensions, HeaderMap};
 use metrics::{counter, histogram};
 use perdure_auth::{Access as Kind, CallTarget, Claims, Guard, Refusal, Visitor, needed};
 use perdure_kernel::{Clock, ErrorKind, ServiceError, ServiceResult};
 use perdure_proto::api::command::{Command, command::Attributes};
+use perdure_runtime::panic_text;
 use tonic::{Status, metadata::MetadataMap};
 
 use crate::{refusals::Refusals, status};
@@ -19,6 +21,9 @@ const DESCRIBE_NAMESPACE: &str = "/temporal.api.workflowservice.v1.WorkflowServi
 
 /// Services whose calls are looked at once they are read, since their namespace counts.
 const READ_FIRST: &str = "/temporal.api.";
+
+/// What a caller is told whose call made a plugin panic.
+const PLUGIN_FAILED: &str = "Authorization failed with an internal error.";
 
 /// Whoever is at the other end of a connection.
 #[derive(Debug, Default)]
@@ -82,7 +87,7 @@ impl Access {
                 decision => decision.map(|()| claims),
             }
         };
-        let decided = decided.await;
+        let decided = contained(api, decided).await.ok_or_else(|| Status::internal(PLUGIN_FAILED))?;
         histogram!("service_authorization_latency", "service_name" => "frontend")
             .record(self.clock.now().since(started).as_secs_f64());
         decided.map(Pass::Claims).map_err(|refusal| self.refuse(refusal, peer.address))
@@ -102,7 +107,8 @@ impl Access {
             let claims = guard.claims(&peer.visitor, header, self.clock.now()).await?;
             guard.decide(claims.as_deref(), &CallTarget { api: path, namespace: "", request: &() }).await
         };
-        decided.await.map_err(|refusal| self.refuse(refusal, peer.address))
+        let decided = contained(path, decided).await.ok_or_else(|| Status::internal(PLUGIN_FAILED))?;
+        decided.map_err(|refusal| self.refuse(refusal, peer.address))
     }
 
     /// Whether a namespace is shown to the caller.
@@ -125,7 +131,9 @@ impl Access {
 
     async fn may(&self, pass: &Pass, api: &str, namespace: &str) -> ServiceResult<bool> {
         let (Some(guard), Pass::Claims(claims)) = (&self.guard, pass) else { return Ok(true) };
-        match guard.decide(claims.as_deref(), &CallTarget { api, namespace, request: &() }).await {
+        let target = CallTarget { api, namespace, request: &() };
+        let decided = contained(api, guard.decide(claims.as_deref(), &target)).await;
+        match decided.ok_or_else(|| ServiceError::internal(PLUGIN_FAILED))? {
             Ok(()) => Ok(true),
             Err(refusal) if refusal.failed => Err(unauthorized()),
             Err(_) => Ok(false),
@@ -147,6 +155,14 @@ impl Access {
         }
         status::unauthorized(reason)
     }
+}
+
+/// Runs code of an embedder's plugins. `None` if it panics: that fails this call, and not the connection with all others.
+async fn contained<T>(api: &str, asked: impl Future<Output = T>) -> Option<T> {
+    let told = |panic: Box<dyn Any + Send>| {
+        tracing::error!(api, panic = panic_text(panic.as_ref()), "a claim mapper or an authorizer panicked");
+    };
+    AssertUnwindSafe(asked).catch_unwind().await.map_err(told).ok()
 }
 
 /// What a caller is told who may not do something.

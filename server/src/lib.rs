@@ -9,6 +9,7 @@
 
 mod actors;
 mod archives;
+pub mod auth;
 mod bind;
 pub mod chaos;
 pub mod cli;

@@ -1,7 +1,7 @@
 //! Code in the document is the code that is tested here.
 
 const DOCUMENT: &str = include_str!("../../docs/extending.md");
-const FILES: [&str; 2] = [include_str!("countdown.rs"), include_str!("main.rs")];
+const FILES: [&str; 3] = [include_str!("countdown.rs"), include_str!("main.rs"), include_str!("plugins.rs")];
 
 /// The lines between `// [name]` and `// [/name]`, without the indent of the first.
 fn section(name: &str) -> String {
@@ -19,9 +19,9 @@ fn code_in_the_document_is_tested_code() {
     let mut blocks = 0;
     for part in DOCUMENT.split("```rust\n").skip(1) {
         let code = part.split("```").next().unwrap();
-        let known = ["state", "messages", "changes", "actor", "timer", "ways", "node", "use"];
+        let known = ["state", "messages", "changes", "actor", "timer", "ways", "node", "use", "plugins"];
         assert!(known.iter().any(|name| section(name) == code), "not in tests/extending:\n{code}");
         blocks += 1;
     }
-    assert_eq!(blocks, 7);
+    assert_eq!(blocks, 8);
 }

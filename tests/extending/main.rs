@@ -4,6 +4,7 @@
 
 mod countdown;
 mod document;
+mod plugins;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
