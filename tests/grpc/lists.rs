@@ -407,3 +407,21 @@ pub(crate) async fn search_attributes_are_added_and_removed() {
     assert_eq!(keys.len(), 61);
     server.stop().await;
 }
+
+/// Go's `NewSearchAttributeKeyString` labels a keyword as `Text`, and SDKs find an attribute by the label that they gave it.
+#[tokio::test]
+async fn an_attribute_is_found_by_its_registered_type_whatever_its_label() {
+    let server = Server::start().await;
+    let flow = Flow::new(&server);
+    let mut attributes = amount(7_654_321).unwrap();
+    attributes.indexed_fields.get_mut(ATTRIBUTE.0).unwrap().metadata.insert("type".to_owned(), "Double".into());
+    let start = ws::StartWorkflowExecutionRequest { search_attributes: Some(attributes), ..flow.start_request() };
+    server.rpc().start_workflow_execution(start).await.unwrap();
+
+    let label = |info: &WorkflowExecutionInfo| {
+        info.search_attributes.as_ref().unwrap().indexed_fields[ATTRIBUTE.0].metadata["type"].clone()
+    };
+    let query = format!("{} = 7654321 AND WorkflowId = '{}'", ATTRIBUTE.0, flow.id);
+    assert_eq!(label(&list_until(&server, &query, |listed| listed.len() == 1).await[0]), "Int");
+    assert_eq!(label(&flow.describe().await.workflow_execution_info.unwrap()), "Double");
+}

@@ -108,7 +108,7 @@ impl Rebuild {
             let Some(run) = run else { continue };
             rebuilt.runs += 1;
             let version = run.version;
-            match expected(&self.archetypes, &key, run) {
+            match expected(&self.store, &self.archetypes, &key, run).await? {
                 Ok(expected) => changes
                     .extend(expected.shown.map(|record| VisibilityChange::Put { record: Box::new(record), version })),
                 Err(problem) => {

@@ -2,6 +2,8 @@
 
 mod values;
 
+use std::sync::Arc;
+
 use perdure_api::{
     common::{Payload, SearchAttributes},
     enums::IndexedValueType::{self, Bool, Datetime, Int, Keyword, KeywordList},
@@ -205,6 +207,23 @@ pub fn add_types(attributes: &mut SearchAttributes, namespace: &Namespace) {
     for (name, payload) in &mut attributes.indexed_fields {
         if let Ok(Known::Settable(value_type)) = lookup(name, namespace) {
             payload.metadata.entry("type".to_owned()).or_insert_with(|| type_name(value_type).as_bytes().into());
+        }
+    }
+}
+
+/// Labels attributes with the types that they are `registered` with, which visibility stores index them by. Clients label
+/// them as they see fit, and read their own labels back from histories: this is for visibility records alone.
+pub fn retype(attributes: &mut Arc<SearchAttributes>, registered: impl Fn(&str) -> Option<IndexedValueType>) {
+    let mislabelled = |(name, payload): (&String, &Payload)| {
+        let value_type = registered(name).or_else(|| predefined_type(name))?;
+        let is_right = payload.metadata.get("type").is_some_and(|label| label == type_name(value_type).as_bytes());
+        // A value from before the name was registered anew may be of no such type.
+        (!is_right && values::is_of_type(payload, value_type)).then(|| (name.clone(), value_type))
+    };
+    let wrong: Vec<(String, IndexedValueType)> = attributes.indexed_fields.iter().filter_map(mislabelled).collect();
+    for (name, value_type) in wrong {
+        if let Some(payload) = Arc::make_mut(attributes).indexed_fields.get_mut(&name) {
+            payload.metadata.insert("type".to_owned(), type_name(value_type).as_bytes().into());
         }
     }
 }

@@ -15,6 +15,7 @@ use prost::Message;
 
 use super::{
     Shard,
+    listed::listed,
     memory::job::Job,
     message::{Archived, ShardMsg},
 };
@@ -56,7 +57,7 @@ impl Shard {
             store: self.parts.store.clone(),
             shard: self.parts.id,
             namespace,
-            listed: visibility_record(state),
+            listed: *listed(visibility_record(state), &*self.parts.namespaces),
             last: state.next_event_id() - 1,
         };
         let stopping = self.deliveries.stopping();

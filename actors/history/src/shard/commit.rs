@@ -107,7 +107,7 @@ impl Shard {
         let metrics = &self.parts.metrics;
         metrics.transitions.record(run.state.volatile.run.state_transitions as f64);
         staged.ends = run.unsaved.events.last().and_then(|last| metrics.end(last, &run.state, &*self.parts.namespaces));
-        self.ledger.push(run.write(current), staged);
+        self.ledger.push(run.write(current, &*self.parts.namespaces), staged);
         executions.uncommitted = true;
     }
 

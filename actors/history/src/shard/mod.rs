@@ -4,7 +4,7 @@
 //!
 //! | what | where |
 //! |---|---|
-//! | executions in memory, and the work that waits for them | `memory` |
+//! | executions in memory, and the work that waits for them; their visibility records | `memory`, `listed` |
 //! | what is to be written, and which rows are still needed | `ledger` |
 //! | what the actor is told | `message` |
 //! | work in its order; reading and writing; the lease, its hand-over, and a store that gives none; skipped time | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `without_writes`, `refusals`, `time_skipping` |
@@ -23,6 +23,7 @@ mod handover;
 mod immediate;
 mod lease;
 mod ledger;
+mod listed;
 mod load;
 mod memory;
 mod message;

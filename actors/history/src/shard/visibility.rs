@@ -17,6 +17,7 @@ use super::{
     Shard,
     immediate::AtWork,
     ledger::{immediate::execution_key, visibility::Due},
+    listed::listed,
     memory::job::Job,
     message::ShardMsg,
 };
@@ -92,7 +93,7 @@ impl Shard {
                 self.ledger.visibility.no_answer(at.id);
                 return self.ledger.immediate.retry_at(at.id, now + self.parts.settings.lazy_flush);
             }
-            let record = Box::new(visibility_record(&run.state));
+            let record = listed(visibility_record(&run.state), &*self.parts.namespaces);
             Some(VisibilityChange::Put { record, version: run.version })
         } else {
             self.shown_of_archetype_run(at.key, at.executions, at.index)

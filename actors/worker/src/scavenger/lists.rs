@@ -156,7 +156,8 @@ impl ListsCheck {
         let version = Some(run.version);
         let found = Found { current: None, history: None, shown, wake_is_there: true };
         // What cannot be read is a finding about the main database.
-        let problems = expected(&self.archetypes, key, run)
+        let problems = expected(&self.store, &self.archetypes, key, run)
+            .await?
             .map_or_else(|_| Vec::new(), |expected| expected.compare(&found, &key.run_id, Timestamp::EPOCH));
         let of_lists = problems.into_iter().find(|problem| match problem {
             Problem::NotShown | Problem::ShownWrongly { .. } | Problem::ShownInVain => true,

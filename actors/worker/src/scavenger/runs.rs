@@ -106,7 +106,7 @@ impl Check {
     }
 
     async fn compare(&self, shard: ShardId, key: &ExecutionKey, stored: StoredExecution) -> StoreResult<Vec<Problem>> {
-        let mut expected = match expected(&self.archetypes, key, stored) {
+        let mut expected = match expected(&self.store, &self.archetypes, key, stored).await? {
             Ok(expected) => expected,
             Err(problem) => return Ok(vec![problem]),
         };

@@ -15,6 +15,7 @@ use crate::shard::{
     Shard,
     commit::AfterCommit,
     ledger::Staged,
+    listed::listed,
     memory::{
         archetype_run::ArchetypeRun,
         executions::{Current, Executions},
@@ -151,7 +152,10 @@ impl Shard {
         if self.ledger.visibility.is_separate() && shown.take().is_some() {
             self.ledger.add_visibility(&run.key, &mut staged);
         }
-        let shown = shown.map(|record| VisibilityWrite { record: Box::new(record), attributes_changed: true });
+        let shown = shown.map(|record| VisibilityWrite {
+            record: listed(record, &*self.parts.namespaces),
+            attributes_changed: true,
+        });
         let record = machine.record(&run.state);
         let record = records::Actor { wake_at: run.wake.0.as_nanos(), wake_id: run.wake.1, record };
         let expected_version = (run.version > 0).then_some(run.version);

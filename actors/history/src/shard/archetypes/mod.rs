@@ -24,6 +24,7 @@ use super::{
     calls::reads::LONG_POLL_TAIL,
     commit::AfterCommit,
     dispatch::Place,
+    listed::listed,
     memory::{executions::Executions, job::ActAsk},
 };
 
@@ -79,7 +80,7 @@ impl Shard {
         index: usize,
     ) -> Option<VisibilityChange> {
         let run = executions.archetype_runs.get(index)?;
-        let record = Box::new(self.machine(key)?.visibility(&run.state)?);
+        let record = listed(self.machine(key)?.visibility(&run.state)?, &*self.parts.namespaces);
         Some(VisibilityChange::Put { record, version: run.version })
     }
 

@@ -12,9 +12,11 @@ use perdure_persistence::shard::{
     CurrentRunWrite, ExecutionOp, ExecutionWrite, HistoryBatch, ItemKey, VisibilityWrite,
 };
 use perdure_proto::api::history::HistoryEvent;
+use perdure_rpc::NamespaceSnapshots;
 use prost::{Message, length_delimiter_len};
 
 use super::run::Run;
+use crate::shard::listed::listed;
 
 /// Events of a history batch: readers decode whole batches.
 const BATCH_EVENTS_MAX: usize = 256;
@@ -32,7 +34,11 @@ impl Run {
     }
 
     /// The write that brings the store up to date with the run, and its id's pointer with it.
-    pub(in crate::shard) fn write(&mut self, current: Option<CurrentRunWrite>) -> ExecutionWrite {
+    pub(in crate::shard) fn write(
+        &mut self,
+        current: Option<CurrentRunWrite>,
+        namespaces: &dyn NamespaceSnapshots,
+    ) -> ExecutionWrite {
         let unsaved = std::mem::take(&mut self.unsaved);
         let mut items_put = Vec::new();
         let mut items_deleted = Vec::new();
@@ -63,7 +69,7 @@ impl Run {
             items_deleted,
             history,
             visibility: unsaved.shown.map(|attributes_changed| VisibilityWrite {
-                record: Box::new(visibility_record(&self.state)),
+                record: listed(visibility_record(&self.state), namespaces),
                 attributes_changed,
             }),
         };
