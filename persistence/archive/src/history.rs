@@ -12,7 +12,7 @@ use crate::{
     address::{Address, Keeper},
     json::{self, Kind},
     names::{HistoryNames, Part},
-    objects::Objects,
+    objects::{Cloud, Objects},
 };
 
 /// Bytes of events after which a part is full, as the API encodes them. Temporal's parts have about 2 MiB of JSON.
@@ -165,6 +165,9 @@ pub(crate) async fn page(
         let name = names.of(*part);
         let content = objects.get(&name).await?;
         let batches = Batches::new(address.keeper, &name, &content)?;
+        if batches.has_sequel() && parts.last() == Some(part) {
+            return Err(missing(&names, (part.0, part.1 + 1)));
+        }
         for batch in skip..batches.len() {
             if page.events.len() >= size {
                 page.next = Some(HistoryPlace { part: part.1, batch, event_id: next_event(&page.events) });
@@ -197,35 +200,48 @@ async fn parts(objects: &Objects, names: &HistoryNames) -> Result<Vec<Part>, Arc
             files.each("", Vec::new(), take).await?
         }
         Objects::Cloud(cloud) => {
-            let found = cloud.list(&names.prefix, None, PARTS_MAX).await?;
-            found.iter().filter_map(|name| names.part(name)).collect()
+            let mut keys = names.clone();
+            keys.prefix = Cloud::key_prefix(&names.prefix);
+            cloud.list(&keys.prefix, None, PARTS_MAX).await?.iter().filter_map(|key| keys.part(key)).collect()
         }
     };
     let highest = parts.iter().map(|part| part.0).max().ok_or_else(not_there)?;
     parts.retain(|part| part.0 == highest);
     parts.sort_unstable();
-    Ok(parts)
+    match (0..).zip(&parts).find(|(number, part)| part.1 != *number) {
+        Some((number, _)) => Err(missing(names, (highest, number))),
+        None => Ok(parts),
+    }
+}
+
+fn missing(names: &HistoryNames, part: Part) -> ArchiveError {
+    ArchiveError::damaged(&names.of(part), "this part of the history is missing")
 }
 
 /// The batches of a part, read one by one.
 enum Batches<'j> {
     Text(Vec<&'j serde_json::value::RawValue>),
-    Read(Vec<History>),
+    Read(Box<HistoryBlob>),
 }
 
 impl<'j> Batches<'j> {
     fn new(keeper: Keeper, name: &str, content: &'j Bytes) -> Result<Self, ArchiveError> {
         match keeper {
             Keeper::Files | Keeper::Google => json::elements(name, content).map(Self::Text),
-            Keeper::S3 => json::read::<HistoryBlob>(Kind::Part, name, content).map(|part| Self::Read(part.body)),
+            Keeper::S3 => json::read::<HistoryBlob>(Kind::Part, name, content).map(|part| Self::Read(Box::new(part))),
         }
     }
 
     fn len(&self) -> usize {
         match self {
             Self::Text(batches) => batches.len(),
-            Self::Read(batches) => batches.len(),
+            Self::Read(part) => part.body.len(),
         }
+    }
+
+    /// Whether the part says that another follows.
+    fn has_sequel(&self) -> bool {
+        matches!(self, Self::Read(part) if part.header.as_ref().is_some_and(|header| !header.is_last))
     }
 
     fn read(&self, name: &str, batch: usize) -> Result<History, ArchiveError> {
@@ -234,7 +250,7 @@ impl<'j> Batches<'j> {
                 Some(text) => json::read(Kind::Batch, name, text.get().as_bytes()),
                 None => Ok(History::default()),
             },
-            Self::Read(batches) => Ok(batches.get(batch).cloned().unwrap_or_default()),
+            Self::Read(part) => Ok(part.body.get(batch).cloned().unwrap_or_default()),
         }
     }
 }

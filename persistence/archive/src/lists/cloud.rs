@@ -27,7 +27,7 @@ pub(super) async fn list(
     asked: &RecordQuery<'_>,
     wanted: &Wanted,
 ) -> Result<RecordPage, ArchiveError> {
-    let prefix = prefix(address, asked.namespace_id, wanted);
+    let prefix = Cloud::key_prefix(&prefix(address, asked.namespace_id, wanted));
     let mut after = asked.after.map(str::to_owned);
     if after.as_ref().is_some_and(|after| !after.starts_with(&prefix)) {
         return Err(ArchiveError::request("next page token is corrupted"));
@@ -43,8 +43,12 @@ pub(super) async fn list(
         // What is not wanted behind the last one is passed over next time.
         let last = if full { fits.last().copied() } else { names.last() }.cloned();
         let reads: Vec<_> = fits.into_iter().map(|name| read(objects, name)).collect();
-        let mut records = stream::iter(reads).buffered(READS).try_collect().await?;
-        page.records.append(&mut records);
+        let records: Vec<_> = stream::iter(reads).buffered(READS).try_collect().await?;
+        // Keys do not tell `a/b` from `a//b`.
+        let is = |wanted: &Option<String>, found: &str| wanted.as_ref().is_none_or(|wanted| wanted == found);
+        page.records.extend(records.into_iter().filter(|record| {
+            is(&wanted.workflow_id, &record.workflow_id) && is(&wanted.workflow_type, &record.workflow_type_name)
+        }));
         page.next = last.clone().filter(|last| more || full && names.last() != Some(last));
         if page.next.is_none() || full {
             return Ok(page);

@@ -12,6 +12,9 @@ use object_store::{
 use super::{absent, fits, http::reason};
 use crate::{ArchiveError, ArchiveErrorKind};
 
+/// Most pages of one listing.
+const LIST_PAGES_MAX: usize = 1000;
+
 /// A bucket.
 #[derive(Clone)]
 pub(crate) struct Cloud {
@@ -51,24 +54,44 @@ impl Cloud {
         found.bytes().await.map_err(|error| self.failed(&error))
     }
 
-    /// Names that begin with `prefix`, in their order, at most `limit`: those behind `after`.
+    /// What the keys begin with of objects whose names begin with `prefix`.
+    pub(crate) fn key_prefix(prefix: &str) -> String {
+        // A path cannot end in a slash.
+        let mut key = String::from(key(&format!("{prefix}0")));
+        key.pop();
+        key
+    }
+
+    /// Keys that begin with a [`Self::key_prefix`], in their order: those behind `after`. Fewer than `limit` are all that
+    /// there are. Each is a name of its object.
     pub(crate) async fn list(
         &self,
         prefix: &str,
         after: Option<&str>,
         limit: usize,
     ) -> Result<Vec<String>, ArchiveError> {
-        let options = PaginatedListOptions {
-            offset: after.map(str::to_owned),
-            max_keys: Some(limit),
-            ..PaginatedListOptions::default()
-        };
-        let found = self.lists.list_paginated(Some(prefix).filter(|prefix| !prefix.is_empty()), options).await;
-        let found = match found {
-            Err(Error::NotFound { .. }) => return Err(self.refuses("it is not there")),
-            found => found.map_err(|error| self.failed(&error))?,
-        };
-        Ok(found.result.objects.into_iter().map(|object| object.location.into()).collect())
+        let (mut keys, mut page_token) = (Vec::new(), None);
+        // A page may be short, or empty, though more follow.
+        for _ in 0..LIST_PAGES_MAX {
+            let options = PaginatedListOptions {
+                offset: after.filter(|_| page_token.is_none()).map(str::to_owned),
+                max_keys: Some(limit - keys.len()),
+                page_token,
+                ..PaginatedListOptions::default()
+            };
+            let page = match self.lists.list_paginated(Some(prefix).filter(|it| !it.is_empty()), options).await {
+                Err(Error::NotFound { .. }) => return Err(self.refuses("it is not there")),
+                page => page.map_err(|error| self.failed(&error))?,
+            };
+            keys.extend(page.result.objects.into_iter().map(|object| String::from(object.location)));
+            page_token = page.page_token;
+            if page_token.is_none() || keys.len() >= limit {
+                keys.truncate(limit);
+                return Ok(keys);
+            }
+        }
+        let text = format!("a listing of the bucket {} has not ended after {LIST_PAGES_MAX} pages", self.name);
+        Err(ArchiveError::new(ArchiveErrorKind::Away, text))
     }
 
     fn refuses(&self, why: &str) -> ArchiveError {

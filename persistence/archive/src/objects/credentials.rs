@@ -6,7 +6,7 @@
 use std::{net::IpAddr, sync::Arc};
 
 use object_store::{
-    aws::{AmazonS3Builder, AmazonS3ConfigKey},
+    aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum},
     gcp::GoogleCloudStorageBuilder,
 };
 use perdure_config::static_config::{Gstorage, S3Store};
@@ -49,6 +49,12 @@ impl Cloud {
             if let Some(value) = environment(variable) {
                 builder = builder.with_config(key, value);
             }
+        }
+        // Buckets with Object Lock take nothing without a checksum. The variable is that of AWS's own SDKs.
+        if environment("AWS_REQUEST_CHECKSUM_CALCULATION")
+            .is_none_or(|when| !when.eq_ignore_ascii_case("when_required"))
+        {
+            builder = builder.with_checksum_algorithm(Checksum::SHA256);
         }
         let in_path = *config.s3_force_path_style || !config.endpoint.is_empty() && is_number(&config.endpoint);
         builder = builder.with_virtual_hosted_style_request(!in_path);

@@ -15,6 +15,9 @@ use tokio::{
 /// Objects by their path, with the bucket: `/bucket/key`.
 pub(crate) type Objects = Arc<Mutex<BTreeMap<String, Vec<u8>>>>;
 
+/// Most keys of a page. S3 may answer with fewer than were asked for, and say that more follow.
+const PAGE_MAX: usize = 1;
+
 /// Serves one bucket, `archive`, at the address that is given. Another one, `closed`, refuses everybody.
 pub(crate) async fn serve() -> (SocketAddr, Objects) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -32,7 +35,7 @@ pub(crate) async fn serve() -> (SocketAddr, Objects) {
 async fn connection(stream: TcpStream, objects: Objects) {
     let mut stream = BufReader::new(stream);
     loop {
-        let (mut first, mut length) = (String::new(), 0);
+        let (mut first, mut length, mut signed, mut summed) = (String::new(), 0, false, false);
         if stream.read_line(&mut first).await.unwrap_or(0) == 0 {
             return;
         }
@@ -43,6 +46,8 @@ async fn connection(stream: TcpStream, objects: Objects) {
             if line.is_empty() {
                 break;
             }
+            signed |= line.starts_with("authorization: aws4");
+            summed |= line.starts_with("x-amz-checksum-sha256:");
             if let Some(given) = line.strip_prefix("content-length:") {
                 length = given.trim().parse().unwrap();
             }
@@ -51,7 +56,12 @@ async fn connection(stream: TcpStream, objects: Objects) {
         stream.read_exact(&mut body).await.unwrap();
         let mut words = first.split(' ');
         let (method, target) = (words.next().unwrap(), words.next().unwrap());
-        let (status, content) = answer(method, target, body, &objects);
+        let (status, content) = if method == "PUT" && signed && !summed {
+            // As a bucket with Object Lock does.
+            ("400 Bad Request", b"<Error><Code>InvalidRequest</Code></Error>".to_vec())
+        } else {
+            answer(method, target, body, &objects)
+        };
         let head = format!(
             "HTTP/1.1 {status}\r\nContent-Length: {}\r\nETag: \"1\"\r\nLast-Modified: Tue, 22 Dec 2026 21:30:58 GMT\r\n\r\n",
             content.len()
@@ -85,12 +95,16 @@ fn list(objects: &BTreeMap<String, Vec<u8>>, query: &str) -> String {
         let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
         pairs.find(|(key, _)| *key == name).map(|(_, value)| unescape(&value.replace('+', " "))).unwrap_or_default()
     };
-    let (prefix, after) = (parameter("prefix"), parameter("start-after"));
-    let limit = parameter("max-keys").parse().unwrap();
+    let (prefix, after) = (parameter("prefix"), parameter("start-after").max(parameter("continuation-token")));
+    let limit = PAGE_MAX.min(parameter("max-keys").parse().unwrap());
     let keys = objects.keys().filter_map(|path| path.strip_prefix("/archive/"));
-    let found = keys.filter(|key| key.starts_with(&prefix) && **key > *after).take(limit);
+    let found: Vec<&str> = keys.filter(|key| key.starts_with(&prefix) && **key > *after).collect();
     let mut xml = "<ListBucketResult>".to_owned();
-    for key in found {
+    if found.len() > limit {
+        let last = found[limit - 1];
+        write!(xml, "<IsTruncated>true</IsTruncated><NextContinuationToken>{last}</NextContinuationToken>").unwrap();
+    }
+    for key in found.into_iter().take(limit) {
         write!(
             xml,
             "<Contents><Key>{key}</Key><Size>1</Size><LastModified>2026-12-22T21:30:58Z</LastModified></Contents>"

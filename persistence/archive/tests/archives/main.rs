@@ -142,6 +142,44 @@ async fn histories_come_back_from_every_keeper() {
 }
 
 #[tokio::test]
+async fn any_id_comes_back_from_s3() {
+    let ((address, _), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
+    let archives = archives(&address.to_string(), folder.path());
+    let ids = ["https://shop.example/order/1", "orders/1/", "orders/1", "/orders//1", "../ü%/.", "a\tb"];
+    for (number, id) in (1..).zip(ids) {
+        let run = ArchivedRun { workflow_id: id.into(), run_id: format!("run-{number}"), ..run() };
+        let mut writer = archives.history_writer("s3://archive", "name", &run).unwrap();
+        writer.push(History { events: vec![event(number, 1)] }).await.unwrap();
+        writer.finish().await.unwrap();
+        let page = archives.history("s3://archive", "name", &run, HistoryPlace::default(), 10).await;
+        assert_eq!(page.unwrap().events, [event(number, 1)], "{id}");
+        let record = VisibilityRecord { workflow_id: id.into(), ..record(number, "Order") };
+        archives.put_record("s3://archive", &record).await.unwrap();
+    }
+    for (number, id) in (1..).zip(ids) {
+        let query = format!("WorkflowId = '{id}'");
+        assert_eq!(found(&archives, "s3://archive", &query, 10).await, [format!("run-{number}")], "{id}");
+    }
+}
+
+#[tokio::test]
+async fn a_history_that_lacks_a_part_is_damaged() {
+    for lost in ["/0", "/1", "/2"] {
+        let ((address, objects), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
+        let archives = archives(&address.to_string(), folder.path());
+        let mut writer = archives.history_writer("s3://archive", "name", &run()).unwrap();
+        for id in 1..=3 {
+            writer.push(History { events: vec![event(id, 1024 * 1024)] }).await.unwrap();
+        }
+        writer.finish().await.unwrap();
+        objects.lock().unwrap().retain(|key, _| !key.ends_with(lost));
+        let read = archives.history("s3://archive", "name", &run(), HistoryPlace::default(), 10).await;
+        let error = read.map(|page| page.events.len()).unwrap_err();
+        assert!(error.kind == ArchiveErrorKind::Damaged && error.text.contains(lost), "{lost}: {error:?}");
+    }
+}
+
+#[tokio::test]
 async fn records_are_found_in_the_language_of_their_keeper() {
     let ((address, _), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
     let archives = archives(&address.to_string(), folder.path());
