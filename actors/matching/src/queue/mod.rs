@@ -11,6 +11,7 @@ mod limits;
 mod shutdown;
 mod starts;
 mod store;
+mod survey;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

@@ -11,11 +11,11 @@ use perdure_persistence::{
 use perdure_proto::records::{QueuedTask, TaskQueueSettings};
 use perdure_rpc::{Caller, MatchingClient, QueueName, matching::FetchConfig};
 use perdure_runtime::Ctx;
-use perdure_task_queue::{BacklogSurvey, Input, LevelSurvey, Position, StoredTask, fairness::KEYS_MAX};
+use perdure_task_queue::{BacklogSurvey, Input, LevelSurvey, Position, StoredTask};
 use prost::Message;
 use tokio::time::Instant;
 
-use super::{Msg, TaskQueue};
+use super::{Msg, TaskQueue, survey::survey};
 
 type Store = Arc<dyn TaskQueueStore>;
 
@@ -55,10 +55,6 @@ async fn acquire(store: Store, key: QueueKey, root: Option<Root>) -> ServiceResu
         None => TaskQueueSettings::decode(lease.record).map_err(|error| failed(&error))?,
     };
     Ok(Taken { range_id: lease.range_id, settings })
-}
-
-async fn survey(store: Store, key: QueueKey) -> StoreResult<BacklogSummary> {
-    store.summarize_backlog(&key, KEYS_MAX).await
 }
 
 async fn append(
@@ -171,6 +167,7 @@ impl TaskQueue {
                 self.feed(Input::Surveyed(BacklogSurvey { levels: levels.collect() }), ctx);
             }
             Err(error) => {
+                tracing::warn!(queue = %self.name, %error, "the task queue serves nothing until its backlog can be read");
                 self.feed(Input::ReadFailed, ctx);
                 self.store_failed(&error, ctx);
             }

@@ -3,7 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use perdure_kernel::ErrorKind;
-use perdure_persistence::{memory::MemoryStore, task_queue::QueueKey};
+use perdure_persistence::{
+    Operation, StoreResult,
+    decorator::{Decorated, Interceptor},
+    memory::MemoryStore,
+    task_queue::QueueKey,
+};
 use perdure_proto::api::workflowservice::DescribeTaskQueueRequest;
 use perdure_rpc::TaskType;
 
@@ -117,6 +122,45 @@ async fn stopping_ends_polls_and_refuses_tasks() {
         assert!(node.system.shutdown(Duration::from_secs(5)).await.complete);
         assert!(poll.await.unwrap().unwrap().task_token.is_empty());
         assert_eq!(node.add(&queue, "run-1").await.unwrap_err().kind, ErrorKind::Unavailable);
+    })
+    .await;
+}
+
+/// A store whose backlog is too long to be counted.
+struct NeverCounts;
+
+impl Interceptor for NeverCounts {
+    async fn around<T: Send>(
+        &self,
+        operation: Operation,
+        call: impl Future<Output = StoreResult<T>> + Send,
+    ) -> StoreResult<T> {
+        if operation == Operation::SummarizeBacklog { std::future::pending().await } else { call.await }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_that_cannot_be_counted_is_served_in_order() {
+    local(async {
+        let store: Arc<MemoryStore> = MemoryStore::new().into();
+        let queue = queue(TaskType::Workflow);
+        let node = Node::start(settings(1), store.clone());
+        let runs: Vec<String> = (0..1_000).map(|number| format!("run-{number}")).collect();
+        let (inherited, later) = runs.split_at(990);
+        for run in inherited {
+            node.add(&queue, run).await.unwrap();
+        }
+        assert!(node.system.shutdown(Duration::from_secs(5)).await.complete);
+
+        let node = Node::start_with(settings(1), Arc::new(Decorated::with(store, NeverCounts)), |_| None);
+        for run in later {
+            node.add(&queue, run).await.unwrap();
+        }
+        let request = DescribeTaskQueueRequest { report_stats: true, ..Default::default() };
+        assert_eq!(node.describe(&queue, request).await.stats.unwrap().approximate_backlog_count, 1_000);
+        for run in &runs {
+            assert_eq!(&*node.poll(&queue, "worker", LONG).await.unwrap().task_token, run.as_bytes());
+        }
     })
     .await;
 }

@@ -54,6 +54,8 @@ impl QueueMachine {
         for found in survey.levels {
             let index = found.level.min(LEVELS_MAX - 1);
             self.fairness[index].recover(found.first_pass, found.last_passes);
+            // The counts may be estimates: only a page that is not full shows the end.
+            self.backlog.levels[index].unknown = !found.ages.is_empty();
             for (oldest, count) in found.ages {
                 self.backlog.levels[index].unread.add(oldest, count);
             }
