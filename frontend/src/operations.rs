@@ -70,6 +70,7 @@ operations! {
     GetWorkflowExecutionHistoryReverse = "GetWorkflowExecutionHistoryReverse",
     PollWorkflowTaskQueue = "PollWorkflowTaskQueue" (Waits),
     PollActivityTaskQueue = "PollActivityTaskQueue" (Waits),
+    PollNexusTaskQueue = "PollNexusTaskQueue" (Waits),
     RespondWorkflowTaskCompleted = "RespondWorkflowTaskCompleted",
     RespondWorkflowTaskFailed = "RespondWorkflowTaskFailed",
     RespondActivityTaskCompleted = "RespondActivityTaskCompleted",
@@ -163,6 +164,7 @@ impl Operation {
             self,
             Self::PollWorkflowTaskQueue
                 | Self::PollActivityTaskQueue
+                | Self::PollNexusTaskQueue
                 | Self::RespondWorkflowTaskCompleted
                 | Self::RespondWorkflowTaskFailed
                 | Self::RespondActivityTaskCompleted

@@ -12,7 +12,7 @@ use crate::{
 type Test = fn();
 
 /// Each served RPC of WorkflowService and the test that begins with it.
-const WORKFLOW: [(&str, Test); 89] = [
+const WORKFLOW: [(&str, Test); 90] = [
     ("RegisterNamespace", namespaces::a_namespace_is_registered_and_described),
     ("DescribeNamespace", namespaces::a_namespace_is_registered_and_described),
     ("ListNamespaces", namespaces::namespaces_are_listed_in_pages),
@@ -25,6 +25,7 @@ const WORKFLOW: [(&str, Test); 89] = [
     ("RespondWorkflowTaskCompleted", workflow_tasks::a_worker_takes_a_task_and_decides),
     ("RespondWorkflowTaskFailed", workflow_tasks::a_worker_that_cannot_decide_says_so),
     ("PollActivityTaskQueue", activities::an_activity_completes),
+    ("PollNexusTaskQueue", task_queues::a_poll_for_nexus_tasks_comes_back_empty),
     ("RecordActivityTaskHeartbeat", activities::heartbeats_keep_progress_and_tell_of_cancellation),
     ("RecordActivityTaskHeartbeatById", activities_by_id::an_activity_is_kept_alive_and_cancelled_by_its_id),
     ("RespondActivityTaskCompleted", activities::an_activity_completes),

@@ -1,9 +1,10 @@
 //! DescribeTaskQueue, and many pollers.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use perdure_proto::api::{
-    enums::{DescribeTaskQueueMode, RateLimitSource, TaskQueueType},
+    deployment::WorkerDeploymentOptions,
+    enums::{DescribeTaskQueueMode, RateLimitSource, TaskQueueType, WorkerVersioningMode},
     taskqueue::{RateLimit, TaskQueue, TaskQueueVersionSelection},
     workflowservice::{self as ws, update_task_queue_config_request::RateLimitUpdate},
 };
@@ -270,4 +271,35 @@ pub(crate) async fn a_queue_is_configured() {
         refused(update(request).await, Code::InvalidArgument, "", text);
     }
     server.stop().await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_poll_for_nexus_tasks_comes_back_empty() {
+    let server = Server::start().await;
+    let poll = ws::PollNexusTaskQueueRequest {
+        namespace: NAMESPACE.to_owned(),
+        task_queue: normal("q"),
+        ..Default::default()
+    };
+    let answer = server.rpc().poll_nexus_task_queue(within(Duration::from_secs(3), poll)).await.unwrap();
+    assert_eq!(answer.into_inner(), ws::PollNexusTaskQueueResponse::default());
+}
+
+#[tokio::test]
+async fn a_versioned_worker_gets_no_tasks_of_other_builds() {
+    let server = Server::with(&[]).await;
+    let flow = Flow::new(&server);
+    flow.start().await;
+    let deployment_options = Some(WorkerDeploymentOptions {
+        deployment_name: "orders".to_owned(),
+        build_id: "1".to_owned(),
+        worker_versioning_mode: WorkerVersioningMode::Versioned.into(),
+    });
+    let text = "Worker versioning is not supported by this server. Turn it off in the worker's deployment options.";
+    let wait = Duration::from_secs(5);
+    let poll =
+        ws::PollWorkflowTaskQueueRequest { deployment_options: deployment_options.clone(), ..flow.poll_request() };
+    refused(server.rpc().poll_workflow_task_queue(within(wait, poll)).await, Code::FailedPrecondition, "", text);
+    let poll = ws::PollActivityTaskQueueRequest { deployment_options, ..flow.activity_poll_request() };
+    refused(server.rpc().poll_activity_task_queue(within(wait, poll)).await, Code::FailedPrecondition, "", text);
 }

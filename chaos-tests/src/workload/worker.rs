@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc, time::Duration};
 
-use perdure_kernel::{Random, random::SplitMix};
+use perdure_kernel::{Random, invariants::Invariant, random::SplitMix};
 use perdure_proto::api::{
     common::WorkflowExecution,
     enums::QueryResultType,
@@ -11,9 +11,9 @@ use perdure_proto::api::{
     taskqueue::{StickyExecutionAttributes, TaskQueue},
     workflowservice::{
         GetWorkflowExecutionHistoryRequest, PollActivityTaskQueueRequest, PollActivityTaskQueueResponse,
-        PollWorkflowTaskQueueRequest, PollWorkflowTaskQueueResponse, ResetStickyTaskQueueRequest,
-        RespondQueryTaskCompletedRequest, RespondWorkflowTaskCompletedRequest, RespondWorkflowTaskFailedRequest,
-        TerminateWorkflowExecutionRequest,
+        PollNexusTaskQueueRequest, PollWorkflowTaskQueueRequest, PollWorkflowTaskQueueResponse,
+        ResetStickyTaskQueueRequest, RespondQueryTaskCompletedRequest, RespondWorkflowTaskCompletedRequest,
+        RespondWorkflowTaskFailedRequest, TerminateWorkflowExecutionRequest,
     },
 };
 use tokio::{
@@ -78,6 +78,7 @@ pub(super) async fn keep(workload: Workload, slot: u32) {
             polls.spawn_local(Rc::clone(&worker).activity_tasks(first));
         }
         polls.spawn_local(Rc::clone(&worker).workflow_tasks(slot as usize, true));
+        polls.spawn_local(Rc::clone(&worker).nexus_tasks(slot as usize));
         // Its polls and what it was at end with it.
         let _ = timeout(stays, async { while polls.join_next().await.is_some() {} }).await;
         drop(polls);
@@ -126,6 +127,16 @@ impl Worker {
                 }
                 Err(_) => sleep(RETRY_PAUSE).await,
             }
+        }
+    }
+
+    /// There are none. A refusal for good would make an SDK shut the whole worker down.
+    async fn nexus_tasks(self: Rc<Self>, turn: usize) {
+        let (namespace, task_queue) = (self.workload.0.namespace.clone(), Some(self.normal_queue()));
+        let request = PollNexusTaskQueueRequest { namespace, task_queue, ..Default::default() };
+        let answer = self.workload.node(turn).poll_nexus_task_queue(with_deadline(request, POLL)).await;
+        if let Some(status) = answer.err().filter(|status| status.code() == tonic::Code::Unimplemented) {
+            self.workload.broken(Invariant::RefusalsAreFair, &self.name, format!("a poll for Nexus tasks: {status}"));
         }
     }
 

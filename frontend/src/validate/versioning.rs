@@ -43,6 +43,17 @@ pub(crate) fn check(
     check_field("BuildID", &deployment.build_id, limits)
 }
 
+/// Refuses a poll that asks for the tasks of its own version alone. Tasks are not routed by version, so a workflow that is
+/// pinned to one build would be given to another.
+pub(crate) fn unversioned(deployment: Option<&WorkerDeploymentOptions>) -> ServiceResult<()> {
+    if deployment.is_some_and(|it| it.worker_versioning_mode() == WorkerVersioningMode::Versioned) {
+        return Err(ServiceError::failed_precondition(
+            "Worker versioning is not supported by this server. Turn it off in the worker's deployment options.",
+        ));
+    }
+    Ok(())
+}
+
 fn check_field(field: &str, value: &str, limits: &Limits) -> ServiceResult<()> {
     if value.len() > limits.id_length_max.saturating_sub(VERSION_ID_OVERHEAD) / 2 {
         return Err(invalid(format!("size of {field} larger than the maximum allowed")));

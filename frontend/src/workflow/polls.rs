@@ -1,6 +1,6 @@
 //! Long polls of task queues.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use perdure_kernel::{NamespaceId, ServiceResult};
 use perdure_proto::api::{taskqueue::TaskQueue, workflowservice as ws};
@@ -15,6 +15,10 @@ use crate::{
     },
     waits::Task,
 };
+
+/// How long a poll for Nexus tasks is held, and how long before its deadline it is answered.
+const NEXUS_POLL: Duration = Duration::from_secs(60);
+const NEXUS_POLL_MARGIN: Duration = Duration::from_secs(1);
 
 pub(super) async fn poll_workflow_task_queue(
     shared: &Shared,
@@ -32,6 +36,7 @@ pub(super) async fn poll_workflow_task_queue(
         request.task_queue.as_ref(),
         call.limits(),
     )?;
+    versioning::unversioned(request.deployment_options.as_ref())?;
     let queue = task_queues::normalize(request.task_queue.as_mut(), Names::Queues, call.limits())?;
     let queue = workflow_queue(call.namespace_id(), queue);
     polls::binary(checksum, &call.caller.namespace)?;
@@ -64,8 +69,27 @@ pub(super) async fn poll_activity_task_queue(
         request.task_queue.as_ref(),
         call.limits(),
     )?;
+    versioning::unversioned(request.deployment_options.as_ref())?;
     let poll = Poll { queue: queue.clone(), request: Arc::new(request) };
     shared.wait_for_task(&queue, call, poll).await
+}
+
+/// No Nexus operation can be started, so no task comes. An error would shut down the worker, with its workflows and
+/// activities.
+pub(super) async fn poll_nexus_task_queue(
+    shared: &Shared,
+    call: Call<()>,
+    mut request: ws::PollNexusTaskQueueRequest,
+) -> ServiceResult<ws::PollNexusTaskQueueResponse> {
+    polls::deadline(call.caller.deadline, call.now)?;
+    task_queues::normalize(request.task_queue.as_mut(), Names::Queues, call.limits())?;
+    ids::identity(&request.identity, call.limits())?;
+    let left = call.caller.deadline.map_or(NEXUS_POLL, |at| at.since(call.now).saturating_sub(NEXUS_POLL_MARGIN));
+    let held = async {
+        tokio::time::sleep(left.min(NEXUS_POLL)).await;
+        Ok(ws::PollNexusTaskQueueResponse::default())
+    };
+    shared.or_leave(held, ws::PollNexusTaskQueueResponse::default).await
 }
 
 fn workflow_queue(namespace_id: &NamespaceId, queue: &TaskQueue) -> QueueName {

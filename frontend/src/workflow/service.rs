@@ -32,6 +32,7 @@ service! {
             RespondWorkflowTaskCompleted: respond_workflow_task_completed(ws::RespondWorkflowTaskCompletedRequest) -> ws::RespondWorkflowTaskCompletedResponse = workflow_tasks::respond_workflow_task_completed;
             RespondWorkflowTaskFailed: respond_workflow_task_failed(ws::RespondWorkflowTaskFailedRequest) -> ws::RespondWorkflowTaskFailedResponse = workflow_tasks::respond_workflow_task_failed;
             PollActivityTaskQueue: poll_activity_task_queue(ws::PollActivityTaskQueueRequest) -> ws::PollActivityTaskQueueResponse = polls::poll_activity_task_queue;
+            PollNexusTaskQueue: poll_nexus_task_queue(ws::PollNexusTaskQueueRequest) -> ws::PollNexusTaskQueueResponse = polls::poll_nexus_task_queue;
             RecordActivityTaskHeartbeat: record_activity_task_heartbeat(ws::RecordActivityTaskHeartbeatRequest) -> ws::RecordActivityTaskHeartbeatResponse = activities::record_activity_task_heartbeat;
             RecordActivityTaskHeartbeatById: record_activity_task_heartbeat_by_id(ws::RecordActivityTaskHeartbeatByIdRequest) -> ws::RecordActivityTaskHeartbeatByIdResponse = activities::record_activity_task_heartbeat_by_id;
             RespondActivityTaskCompleted: respond_activity_task_completed(ws::RespondActivityTaskCompletedRequest) -> ws::RespondActivityTaskCompletedResponse = activities::respond_activity_task_completed;
@@ -134,7 +135,6 @@ service! {
             ValidateWorkerDeploymentVersionComputeConfig: validate_worker_deployment_version_compute_config(ws::ValidateWorkerDeploymentVersionComputeConfigRequest) -> ws::ValidateWorkerDeploymentVersionComputeConfigResponse;
             UpdateWorkerDeploymentVersionMetadata: update_worker_deployment_version_metadata(ws::UpdateWorkerDeploymentVersionMetadataRequest) -> ws::UpdateWorkerDeploymentVersionMetadataResponse;
             SetWorkerDeploymentManager: set_worker_deployment_manager(ws::SetWorkerDeploymentManagerRequest) -> ws::SetWorkerDeploymentManagerResponse;
-            PollNexusTaskQueue: poll_nexus_task_queue(ws::PollNexusTaskQueueRequest) -> ws::PollNexusTaskQueueResponse;
             RespondNexusTaskCompleted: respond_nexus_task_completed(ws::RespondNexusTaskCompletedRequest) -> ws::RespondNexusTaskCompletedResponse;
             RespondNexusTaskFailed: respond_nexus_task_failed(ws::RespondNexusTaskFailedRequest) -> ws::RespondNexusTaskFailedResponse;
             StartNexusOperationExecution: start_nexus_operation_execution(ws::StartNexusOperationExecutionRequest) -> ws::StartNexusOperationExecutionResponse;
