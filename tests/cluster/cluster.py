@@ -66,7 +66,7 @@ async def restarts(nodes: list[Node], _client: Client, _rounds: int) -> None:
 
 async def rolling(nodes: list[Node], client: Client, rounds: int) -> None:
     """Workflows and calls that nobody makes again, while all nodes are restarted one after the other."""
-    async with load(client) as orders, calls(ADDRESS) as asked:
+    async with load(client) as orders, calls(ADDRESS, workers=12) as asked:
         for node in nodes * rounds:
             await asyncio.sleep(CALM_SECONDS)
             await node.end()

@@ -26,7 +26,7 @@ fn simulate(arguments: &[&str]) -> String {
 #[ignore = "needs a built server"]
 fn simulated_clusters_keep_their_promises_and_repeat_themselves() {
     let events = |text: String| text.lines().filter(|line| !line.contains(" simulated in ")).collect::<String>();
-    for faults in ["calm", "clocks"] {
+    for faults in ["calm", "clocks", "restarts"] {
         let text = simulate(&["--faults", faults, "--seed", "100", "--seeds", "12"]);
         assert!(!text.contains("called by no seed"), "{text}");
     }

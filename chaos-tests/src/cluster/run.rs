@@ -24,7 +24,7 @@ use super::{
     faults,
     hosts::Hosts,
     nodes::{Common, Node, STARTS_WITHIN},
-    plan::{self, Kept, ToDatabase, What},
+    plan::{self, Kept, ToDatabase, ToNode, What},
     story::Story,
 };
 use crate::{
@@ -212,6 +212,9 @@ impl<'a> Course<'a> {
         let fresh = if own.is_some() { 0 } else { SystemClock::new().time_of_day().as_nanos().cast_unsigned() };
         let seed = random.next_u64() ^ fresh;
         let workload = Workload::with(counts, channels.clone(), &options.namespace, load, seed);
+        if options.plan.faults.iter().all(|fault| matches!(fault.what, What::Node(ToNode::Restart, _))) {
+            workload.expect_planned_moves();
+        }
         Ok(Self { story, own, channels, workload })
     }
 

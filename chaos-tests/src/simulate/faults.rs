@@ -39,6 +39,8 @@ pub enum Profile {
     Store,
     /// Clocks are set.
     Clocks,
+    /// Nodes are stopped in good order and started again.
+    Restarts,
 }
 
 /// A kind of fault.
@@ -88,6 +90,7 @@ impl Profile {
             Self::Partitions => partitions.into(),
             Self::Store => store.into(),
             Self::Clocks => vec![F::SetClock],
+            Self::Restarts => vec![F::Stop],
         }
     }
 }

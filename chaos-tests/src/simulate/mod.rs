@@ -213,6 +213,9 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
     let load = Load { calm: options.profile == Profile::Calm, ..options.load };
     let channels: Vec<Channel> = world.hosts.iter().map(|host| world.channel(&host.public)).collect();
     let workload = Workload::new(channels.clone(), NAMESPACE, load, random.next_u64());
+    if matches!(options.profile, Profile::Calm | Profile::Restarts) {
+        workload.expect_planned_moves();
+    }
     let mut broken = Vec::new();
     let working = spawn_local({
         let workload = workload.clone();

@@ -2,8 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use perdure_kernel::invariants::{Broken, Invariant};
+use perdure_kernel::{
+    Timestamp,
+    invariants::{Broken, Invariant},
+};
 use perdure_proto::api::enums::EventType;
+use perdure_proto::api::workflowservice::PollWorkflowTaskQueueResponse;
 
 /// Promises that are written down as broken; more would tell nothing new.
 const BROKEN_MAX: usize = 100;
@@ -21,6 +25,8 @@ pub struct Ledger {
     given: BTreeSet<(String, String, i32)>,
     /// Activities, by run and id, that were made to begin anew, so that their tries have the same numbers again.
     anew: BTreeSet<(String, String)>,
+    /// Workflow tasks that workers have had, where none may come twice: run, started event, attempt, when it was scheduled.
+    pub(super) workflow_tasks: Option<BTreeSet<(String, i64, i32, Timestamp)>>,
     /// What has turned out already.
     pub broken: Vec<Broken>,
 }
@@ -138,6 +144,18 @@ impl Ledger {
         if !self.given.insert((run_id.to_owned(), activity_id.to_owned(), attempt)) && once {
             let found = format!("activity {activity_id} of run {run_id}: try {attempt} was given out twice");
             self.break_promise(Invariant::TasksAreGivenOnce, activity_id, found);
+        }
+    }
+
+    /// A worker has a workflow task. Of two that have the same, one is told `NOT_FOUND` when it is done.
+    pub(super) fn given_workflow_task(&mut self, task: &PollWorkflowTaskQueueResponse) {
+        let (Some(given), Some(run), None) = (&mut self.workflow_tasks, &task.workflow_execution, &task.query) else {
+            return;
+        };
+        let scheduled = task.scheduled_time.as_ref().map_or(Timestamp::EPOCH, Timestamp::from_proto);
+        if !given.insert((run.run_id.clone(), task.started_event_id, task.attempt, scheduled)) {
+            let found = format!("run {}: workflow task {} was given out twice", run.run_id, task.started_event_id);
+            self.break_promise(Invariant::TasksAreGivenOnce, &run.workflow_id, found);
         }
     }
 

@@ -172,6 +172,12 @@ impl Workload {
         join_all(clients.into_iter().chain(alone).chain([founder, planner, operator])).await;
     }
 
+    /// Says that shards and queues move only because nodes are stopped in good order, or join. No worker's call may fail for
+    /// that: no workflow task may be given out twice.
+    pub fn expect_planned_moves(&self) {
+        self.0.ledger.borrow_mut().workflow_tasks.get_or_insert_default();
+    }
+
     /// Has the audit look for timers that were late. It is for whoever knows when the faults ended.
     pub fn hold_timers_to(&self, punctuality: Punctuality) {
         self.0.punctuality.set(Some(punctuality));

@@ -148,6 +148,7 @@ impl Worker {
     ) -> Option<PollWorkflowTaskQueueResponse> {
         let execution = task.workflow_execution.clone().unwrap_or_default();
         let run_id = execution.run_id.clone();
+        self.workload.0.ledger.borrow_mut().given_workflow_task(&task);
         let progress = self.progress(turn, &task).await?;
         let signals = progress.signals().to_string();
         if task.query.is_some() {

@@ -135,7 +135,10 @@ impl Shard {
             let Some(mut executions) = self.memory.remove(&key) else { continue };
             match executions.runs.iter().position(|run| run.unsaved.since.is_some()) {
                 Some(_) if executions.is_busy() => busy.push(key.clone()),
-                Some(index) => self.stage(&key, &mut executions, index, Vec::new(), None, Box::new(|_, _, _| {})),
+                Some(index) => {
+                    self.stage(&key, &mut executions, index, Vec::new(), None, Box::new(|_, _, _| {}));
+                    busy.extend(executions.runs.iter().any(|run| run.unsaved.since.is_some()).then(|| key.clone()));
+                }
                 None => {}
             }
             self.memory.insert(key, executions);

@@ -4,13 +4,17 @@
 //! lease) is asked anew of the new owner, whom its callers never hear of. What has a row in the store the new
 //! owner finds there.
 
+use perdure_execution::{Env, workflow::calls::hand_over};
 use perdure_kernel::{BusinessKey, ServiceResult, Timestamp};
 use perdure_rpc::{Address, Ask, Caller, HistoryCall, Place, routes::shard_place};
 use perdure_runtime::{Ctx, Permit, Reply};
 
 use super::{
     Shard, WAITING_FOR_LEASE_MAX,
-    memory::job::{Job, Selector},
+    memory::{
+        executions::Executions,
+        job::{Job, Selector},
+    },
 };
 
 /// Whether a shard goes on where it is.
@@ -59,9 +63,9 @@ impl Shard {
     /// Lets go once everything decided is stored. Says whether the actor can stop.
     pub(super) fn hand_over(&mut self, ctx: &mut Ctx<Self>) -> bool {
         if self.stay == Stay::Moves {
-            self.flush_lazy(Timestamp::MAX, ctx);
+            let stored = self.store_started_tasks(ctx);
             // A lease that comes late would take the shard from its new owner.
-            if self.claim.is_taking() || !self.ledger.is_settled() || self.write_acks(ctx) {
+            if !stored || self.claim.is_taking() || !self.ledger.is_settled() || self.write_acks(ctx) {
                 return false;
             }
             self.stay = Stay::Moved;
@@ -76,9 +80,36 @@ impl Shard {
             }
             self.cache = self.cache.anew();
             self.ledger = self.ledger.anew();
-            self.parts.history.pass_on(self.parts.id);
+            // A node that only thought for a moment that the shard was its own cannot speak for the one that has it.
+            if !self.claim.awaits_predecessor() {
+                self.parts.history.pass_on(self.parts.id);
+            }
         }
         ctx.io_in_flight() == 0
+    }
+
+    /// Writes the starts of workflow tasks that are in memory only: their workers will answer to the next owner. Says whether
+    /// none is left. Those of ids that are busy are left until the store has answered.
+    pub(super) fn store_started_tasks(&mut self, ctx: &mut Ctx<Self>) -> bool {
+        if self.ledger.is_open() && self.ledger.is_settled() {
+            self.store_speculative_tasks(ctx);
+        }
+        self.flush_lazy(Timestamp::MAX, ctx);
+        !self.ledger.is_open() || self.cache.flush_due().is_none()
+    }
+
+    fn store_speculative_tasks(&mut self, ctx: &Ctx<Self>) {
+        let needed = |executions: &Executions| executions.runs.iter().position(|run| hand_over::is_needed(&run.state));
+        let idle = self.memory.iter().filter(|(_, executions)| !executions.is_busy());
+        let found: Vec<_> = idle.filter_map(|(key, executions)| Some((key.clone(), needed(executions)?))).collect();
+        for (key, index) in found {
+            let Some(namespace) = self.parts.namespaces.by_id(&key.namespace_id) else { continue };
+            let Some(mut executions) = self.memory.remove(&key) else { continue };
+            let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
+            let transition = hand_over::decide(&executions.runs[index].state, &mut env);
+            self.commit(&key, &mut executions, index, transition, Box::new(|_, _, _| {}), ctx);
+            self.memory.insert(key, executions);
+        }
     }
 
     /// Takes back all that was asked of executions and waits: for its turn, for events, for an update. Nothing of them

@@ -53,6 +53,7 @@ pub(super) struct Claim {
     restarted: bool,
     /// Not before this; `None`: at once.
     at: Option<Timestamp>,
+    predecessor: Predecessor,
     taking: bool,
     /// Whether another node may have taken it since the store was asked.
     doubted: bool,
@@ -62,12 +63,24 @@ pub(super) struct Claim {
     last_loss: Timestamp,
 }
 
+/// What is known of the node that had the shard before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Predecessor {
+    /// It may still be writing what it has decided.
+    Awaited,
+    /// It has said that everything is stored.
+    Finished,
+    /// It was not waited for, or not any longer.
+    Unknown,
+}
+
 impl Claim {
     pub(super) fn new(shared: bool, restarted: bool) -> Self {
         Self {
             shared,
             restarted,
             at: None,
+            predecessor: Predecessor::Unknown,
             taking: false,
             doubted: false,
             lost: false,
@@ -79,11 +92,32 @@ impl Claim {
     /// Gives the last owner time to let go.
     pub(super) fn wait_for_predecessor(&mut self, now: Timestamp) {
         self.at = (self.shared && !self.restarted).then(|| now + PATIENCE);
+        if self.at.is_some() {
+            self.predecessor = Predecessor::Awaited;
+        }
     }
 
     /// The last owner has let go.
     pub(super) fn hurry(&mut self) {
         self.at = None;
+        if self.predecessor == Predecessor::Awaited {
+            self.predecessor = Predecessor::Finished;
+        }
+    }
+
+    /// Whether the last owner may still be at work, and this one has never asked for the lease.
+    pub(super) fn awaits_predecessor(&self) -> bool {
+        self.predecessor == Predecessor::Awaited
+    }
+
+    /// Whether the last owner has answered everybody whose change it stored.
+    pub(super) fn was_handed_over(&self) -> bool {
+        self.predecessor == Predecessor::Finished
+    }
+
+    /// The shard starts anew: it is its own predecessor, and answers may have been lost.
+    pub(super) fn forget_predecessor(&mut self) {
+        self.predecessor = Predecessor::Unknown;
     }
 
     /// It is not to be taken before this.
@@ -143,6 +177,9 @@ impl Claim {
             self.at = None;
             self.taking = true;
             self.doubted = false;
+            if self.awaits_predecessor() {
+                self.forget_predecessor();
+            }
         }
         begins
     }
@@ -329,10 +366,12 @@ mod tests {
         claim.wait_for_predecessor(NOW);
         assert_eq!((claim.due(), claim.begin(NOW)), (Some(NOW + PATIENCE), false));
         claim.hurry();
-        assert!(claim.begin(NOW));
+        assert!(claim.begin(NOW) && claim.was_handed_over());
         let mut patient = Claim::new(true, false);
         patient.wait_for_predecessor(NOW);
-        assert!(patient.begin(NOW + PATIENCE));
+        assert!(patient.awaits_predecessor() && patient.begin(NOW + PATIENCE));
+        patient.hurry();
+        assert!(!patient.awaits_predecessor() && !patient.was_handed_over(), "its lease may have fenced a write");
         let mut restarted = Claim::new(true, true);
         restarted.wait_for_predecessor(NOW);
         assert!(restarted.begin(NOW), "it had the shard itself");

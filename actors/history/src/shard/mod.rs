@@ -202,6 +202,7 @@ impl Shard {
     fn start_anew(&mut self, reason: &str, ctx: &mut Ctx<Self>) {
         tracing::debug!(shard = %self.parts.id, reason, "shard starts anew");
         self.epoch += 1;
+        self.claim.forget_predecessor();
         self.serving = None;
         self.cache = self.cache.anew();
         self.ledger = self.ledger.anew();
@@ -226,8 +227,7 @@ impl Shard {
 
     /// Lets go of those who wait, once nothing is under way any more. Says whether the actor can stop.
     fn let_go(&mut self, ctx: &mut Ctx<Self>) -> bool {
-        self.flush_lazy(Timestamp::MAX, ctx);
-        if !self.is_idle(ctx) || self.write_acks(ctx) {
+        if !self.store_started_tasks(ctx) || !self.is_idle(ctx) || self.write_acks(ctx) {
             return false;
         }
         for (_, job) in std::mem::take(&mut self.waiting) {

@@ -42,7 +42,11 @@ impl Shard {
 
     /// Offers a task that an earlier owner left, or whose namespace was not known here, unless its work is done.
     pub(super) fn offer_if_awaited(&mut self, at: &AtWork<'_>, task: &NewTask, ctx: &mut Ctx<Self>) {
-        if !self.awaits_worker(at.key, at.executions, at.index, task) {
+        // After a crash a start may have been stored and never answered. After a hand-over its worker has the task.
+        let is_with_worker = matches!(task, NewTask::Workflow(_))
+            && self.claim.was_handed_over()
+            && at.executions.runs.get(at.index).is_some_and(|run| run.state.started_task().is_some());
+        if is_with_worker || !self.awaits_worker(at.key, at.executions, at.index, task) {
             self.ledger.immediate.finish(at.id);
         } else if self.task_caller(at.id, &at.key.namespace_id, ctx).is_some() {
             self.offer(at.id, ctx);

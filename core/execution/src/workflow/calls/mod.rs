@@ -15,6 +15,7 @@ pub mod delete;
 pub mod external_cancel;
 pub mod external_signal;
 pub mod first_task;
+pub mod hand_over;
 pub mod heartbeat;
 pub mod pause;
 pub mod pause_activity;
