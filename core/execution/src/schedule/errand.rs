@@ -65,7 +65,8 @@ impl ScheduleState {
         let runs = action.phase() == ScheduledActionPhase::Running;
         match task.kind() {
             ScheduleTaskKind::Start if action.phase() == ScheduledActionPhase::Starting => {
-                let is_late = !action.manual && at(action.due_at) + self.catchup_window() < now;
+                // Time that it has waited behind another run does not count: its turn came at `checked_at`.
+                let is_late = !action.manual && at(action.due_at.max(action.checked_at)) + self.catchup_window() < now;
                 Some(if is_late { Errand::Late } else { Errand::Start(Box::new(self.start(action, namespace)?)) })
             }
             ScheduleTaskKind::Cancel if runs => Some(Errand::Cancel(Box::new(RequestCancelWorkflowExecutionRequest {

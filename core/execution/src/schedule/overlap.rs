@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use perdure_proto::{
     api::enums::ScheduleOverlapPolicy as Policy,
-    records::{ScheduleTaskKind, ScheduledActionPhase},
+    records::{ScheduleTaskKind, ScheduledAction, ScheduledActionPhase},
 };
 
 use super::{state::at, step::Step};
@@ -53,7 +53,7 @@ impl Step<'_, '_> {
         }
     }
 
-    /// Starts by the spec are given up while it is paused, and when no actions are left.
+    /// Starts by the spec are given up if their turn comes while it is paused, and when no actions are left.
     fn drop_without_leave(&mut self) {
         let switches = self.state.switches();
         let (paused, limited) = (switches.paused, switches.limited_actions);
@@ -61,7 +61,11 @@ impl Step<'_, '_> {
         if !paused && !limited {
             return;
         }
-        let by_spec: Vec<i64> = self.state.waiting().filter(|action| !action.manual).map(|action| action.id).collect();
+        // The pause may be over before the run is.
+        let held_back = paused && self.state.running().is_some();
+        let waits_on = |action: &ScheduledAction| held_back && self.state.overlap_policy(action) != Policy::AllowAll;
+        let by_spec = self.state.waiting().filter(|action| !action.manual && !waits_on(action));
+        let by_spec: Vec<i64> = by_spec.map(|action| action.id).collect();
         for id in by_spec {
             if paused {
                 self.state.record.skipped += 1;

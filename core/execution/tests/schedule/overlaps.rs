@@ -1,6 +1,9 @@
 //! The overlap policies: while something runs, and when several starts are due at once.
 
-use perdure_proto::api::enums::{ScheduleOverlapPolicy as Policy, WorkflowExecutionStatus as Status};
+use perdure_proto::api::{
+    enums::{ScheduleOverlapPolicy as Policy, WorkflowExecutionStatus as Status},
+    schedule::SchedulePatch,
+};
 
 use crate::kit::*;
 
@@ -54,6 +57,30 @@ fn buffer_all() {
         assert_eq!(kit.started()[..3], ["00:01:00Z", "00:02:00Z", "00:03:00Z"]);
         assert_eq!(kit.record().skipped, 0);
     }
+}
+
+#[test]
+fn buffered_starts_outlast_a_pause_unless_their_turn_comes_in_it() {
+    let pause = || SchedulePatch { pause: "wait".into(), ..Default::default() };
+    let mut kit = busy(Policy::BufferAll);
+    kit.patch(pause());
+    kit.patch(SchedulePatch { unpause: "go on".into(), ..Default::default() });
+    kit.complete(0);
+    assert_eq!((kit.started(), kit.record().skipped), (vec!["00:01:00Z", "00:02:00Z"], 0));
+    kit.patch(pause());
+    kit.complete(1);
+    assert_eq!((kit.runs.len(), kit.record().skipped), (2, 1));
+}
+
+#[test]
+fn waiting_behind_a_run_is_not_being_late() {
+    let mut kit = Kit::new();
+    let mut strict = schedule(every(60), Policy::BufferOne);
+    strict.policies.as_mut().unwrap().catchup_window = Some(perdure_proto::Duration { seconds: 10, nanos: 0 });
+    kit.create(strict).unwrap();
+    kit.pass(4 * MINUTE);
+    kit.complete(0);
+    assert_eq!((kit.started(), kit.record().missed), (vec!["00:01:00Z", "00:02:00Z"], 0));
 }
 
 #[test]
