@@ -4,7 +4,8 @@ use std::{collections::HashMap, fmt, sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
 use async_trait::async_trait;
-use jsonwebtoken::{DecodingKey, jwk::Jwk};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use jsonwebtoken::{AlgorithmFamily, DecodingKey, jwk::Jwk};
 use perdure_kernel::Timestamp;
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -26,7 +27,8 @@ pub trait Fetch: Send + Sync + 'static {
     async fn fetch(&self, uri: &str) -> Result<Vec<u8>, String>;
 }
 
-type KeySet = HashMap<String, Arc<DecodingKey>>;
+/// By their ids. Keys of different families may share one.
+type KeySet = HashMap<String, Vec<Arc<DecodingKey>>>;
 
 /// The keys of all sources. Each source's last good keys hold until it gives others.
 pub struct Keys {
@@ -57,18 +59,24 @@ impl Keys {
 
     /// The key of this id. An unknown one is looked for at the sources, as long as that is not done too often: providers
     /// sign with a new key before everybody has it.
-    pub(crate) async fn find(&self, id: &str, now: Timestamp) -> Option<Arc<DecodingKey>> {
-        if let Some(key) = self.all.load().get(id) {
-            return Some(Arc::clone(key));
+    pub(crate) async fn find(&self, id: &str, family: AlgorithmFamily, now: Timestamp) -> Option<Arc<DecodingKey>> {
+        let known = || {
+            let all = self.all.load();
+            let keys = all.get(id)?;
+            // One of another family says best what is wrong with the token.
+            keys.iter().rfind(|key| key.family() == family).or(keys.last()).map(Arc::clone)
+        };
+        if let Some(key) = known() {
+            return Some(key);
         }
         let mut read = self.read.lock().await;
         // Somebody else may have looked meanwhile.
-        if !self.all.load().contains_key(id) && read.at.is_none_or(|at| now.since(at) >= LOOK_AGAIN) {
+        if known().is_none() && read.at.is_none_or(|at| now.since(at) >= LOOK_AGAIN) {
             for failure in self.read_again(&mut read, now).await {
                 tracing::warn!(failure, "keys of tokens cannot be read; those known before hold");
             }
         }
-        self.all.load().get(id).map(Arc::clone)
+        known()
     }
 
     async fn read_again(&self, read: &mut Read, now: Timestamp) -> Vec<String> {
@@ -80,8 +88,11 @@ impl Keys {
                 Err(why) => failures.push(format!("{source}: {why}")),
             }
         }
-        self.all
-            .store(Arc::new(read.of_sources.iter().flatten().map(|(id, key)| (id.clone(), Arc::clone(key))).collect()));
+        let mut all = KeySet::new();
+        for (id, keys) in read.of_sources.iter().flatten() {
+            all.entry(id.clone()).or_default().extend(keys.iter().cloned());
+        }
+        self.all.store(Arc::new(all));
         failures
     }
 }
@@ -97,12 +108,24 @@ fn key_set(document: &[u8]) -> Result<KeySet, String> {
     let document: Value = serde_json::from_slice(document).map_err(|error| format!("it is no JSON: {error}"))?;
     let listed = document.get("keys").and_then(Value::as_array);
     let listed = listed.ok_or("it has no list of keys; name the address of the keys themselves (jwks_uri)")?;
-    let keys: KeySet = listed.iter().take(KEYS_MAX).filter_map(key).collect();
+    let mut keys = KeySet::new();
+    for (id, key) in listed.iter().take(KEYS_MAX).filter_map(key) {
+        keys.entry(id).or_default().push(key);
+    }
     if keys.is_empty() { Err("it has no key that can be used".to_owned()) } else { Ok(keys) }
 }
 
 fn key(listed: &Value) -> Option<(String, Arc<DecodingKey>)> {
-    let key: Jwk = serde_json::from_value(listed.clone()).ok()?;
+    if listed.get("use").is_some_and(|purpose| purpose == "enc") {
+        return None;
+    }
+    let mut listed = listed.clone();
+    // Java writes a sign byte before the modulus, which RFC 7518 forbids and Go passes over.
+    if let Some(Value::String(modulus)) = listed.get_mut("n") {
+        let bytes = URL_SAFE_NO_PAD.decode(modulus.trim_end_matches('=')).ok()?;
+        *modulus = URL_SAFE_NO_PAD.encode(&bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]);
+    }
+    let key: Jwk = serde_json::from_value(listed).ok()?;
     let decoding = DecodingKey::from_jwk(&key).ok()?;
     Some((key.common.key_id?, Arc::new(decoding)))
 }

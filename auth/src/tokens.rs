@@ -38,7 +38,7 @@ impl Tokens {
         let wrong = |error: jsonwebtoken::errors::Error| AuthError(format!("the token cannot be used: {error}"));
         let head = jsonwebtoken::decode_header(token).map_err(wrong)?;
         let Some(id) = head.kid else { return refused("the token does not name its key (kid)") };
-        let Some(key) = self.keys.find(&id, now).await else {
+        let Some(key) = self.keys.find(&id, head.alg.family(), now).await else {
             return Err(AuthError(format!("the token is signed with the key {id:?}, which no source has")));
         };
         // A shared secret cannot be published, so nobody signs with one.

@@ -7,6 +7,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use jsonwebtoken::{Algorithm, EncodingKey, Header, jwk::Jwk};
 use perdure_auth::{CallTarget, Fetch, Guard, Own, Visitor};
 use perdure_config::static_config::StaticConfig;
@@ -37,6 +38,9 @@ impl Fetch for Provider {
         provider.0.get(uri).cloned().map(Into::into).ok_or_else(|| "it is away".to_owned())
     }
 }
+
+/// Bytes before the RSA key itself in PKCS #8.
+const PKCS8_HEAD: usize = 26;
 
 /// A key that signs tokens.
 struct Signer(&'static str, EncodingKey);
@@ -134,6 +138,28 @@ async fn a_token_is_believed_if_everything_about_it_is_right() {
         let said = world.refusal(&token).await.unwrap_or_default();
         assert!(said.contains(expected), "{expected}: {said}");
     }
+}
+
+#[tokio::test]
+async fn keys_are_read_as_providers_publish_them() {
+    let private = rcgen::KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap();
+    let rsa = EncodingKey::from_rsa_der(&private.serialized_der()[PKCS8_HEAD..]);
+    let mut signed_modulus = serde_json::to_value(Jwk::from_encoding_key(&rsa, Algorithm::RS256).unwrap()).unwrap();
+    let modulus = URL_SAFE_NO_PAD.decode(signed_modulus["n"].as_str().unwrap()).unwrap();
+    signed_modulus["n"] = URL_SAFE_NO_PAD.encode([&[0], &modulus[..]].concat()).into();
+    signed_modulus["kid"] = "shared".into();
+    let (signer, encrypter) = (Signer::new("shared"), Signer::new("other"));
+    let mut for_encryption = encrypter.published();
+    for_encryption["use"] = "enc".into();
+    let world = World::new("");
+    world.provider.publish("https://a", json!({"keys": [signed_modulus, signer.published(), for_encryption]}));
+
+    let claims = json!({"sub": "worker", "permissions": ["billing:write"]});
+    let header = Header { kid: Some("shared".to_owned()), ..Header::new(Algorithm::RS256) };
+    let by_rsa = format!("Bearer {}", jsonwebtoken::encode(&header, &claims, &rsa).unwrap());
+    assert_eq!(world.refusal(&by_rsa).await, None);
+    assert_eq!(world.refusal(&signer.sign(claims.clone())).await, None);
+    assert!(world.refusal(&encrypter.sign(claims)).await.unwrap().contains("which no source has"));
 }
 
 #[tokio::test]

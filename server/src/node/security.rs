@@ -223,7 +223,10 @@ impl Sources {
 impl Fetch for Sources {
     async fn fetch(&self, uri: &str) -> Result<Vec<u8>, String> {
         match uri.strip_prefix("file://") {
-            Some(path) => std::fs::read(Path::new(path)).map_err(|error| error.to_string()),
+            Some(rest) => {
+                let path = rest.strip_prefix("localhost").filter(|path| path.starts_with('/')).unwrap_or(rest);
+                std::fs::read(Path::new(path)).map_err(|error| error.to_string())
+            }
             None => self.0.get(uri).await.map(Into::into),
         }
     }
