@@ -124,11 +124,16 @@ impl QueueMachine {
 
     /// The next task that may be dispatched now; expired ones on the way are dropped.
     fn take_next_task(&mut self, now: Timestamp, out: &mut Vec<Output>) -> Option<Entry> {
-        let place = self.next_task(now, out)?;
-        let key = self.tasks.get(place)?.key;
-        if !self.limiter.is_ready(now) || !self.key_limits.is_ready(key, now) {
+        let first = self.next_task(now, out)?;
+        if !self.limiter.is_ready(now) {
             return None;
         }
+        let may_go = |(place, key): &(Place, u64)| {
+            self.key_limits.is_ready(*key, now) && self.tasks.get(*place).is_some_and(|entry| !entry.is_expired(now))
+        };
+        // A key at its limit holds back nobody else, whatever its priority.
+        let first = Some((first, self.tasks.get(first)?.key));
+        let (place, key) = first.filter(may_go).or_else(|| self.candidates().find(may_go))?;
         let entry = self.tasks.take(place)?;
         self.limiter.take(now);
         if self.key_limits.any() {

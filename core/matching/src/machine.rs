@@ -205,9 +205,19 @@ impl QueueMachine {
 
     /// When the next task may be dispatched, when that is not yet.
     fn limited_until(&self, now: Timestamp) -> Option<Timestamp> {
-        let key = self.first_task().and_then(|place| self.tasks.get(place)).map_or(0, |entry| entry.key);
-        let at = self.limiter.ready_at()?.max(self.key_limits.ready_at(key)?);
+        let key_ready_at = if self.key_limits.any() {
+            self.candidates().filter_map(|(_, key)| self.key_limits.ready_at(key)).min()?
+        } else {
+            Timestamp::EPOCH
+        };
+        let at = self.limiter.ready_at()?.max(key_ready_at);
         (at > now).then_some(at)
+    }
+
+    /// Tasks that may go next where keys are limited, the best first, with their keys.
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = (Place, u64)> {
+        let heads = self.tasks.heads(|level| self.backlog.gate(level), crate::settings::LIMITED_TASKS_PASSED_MAX);
+        heads.into_iter().filter_map(|place| Some((place, self.tasks.get(place)?.key)))
     }
 
     /// Where the next task is, whatever the limits say.

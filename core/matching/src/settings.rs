@@ -54,3 +54,6 @@ pub const LEVELS_MAX: usize = 10;
 pub(crate) fn doubling(first: Duration, max: Duration, failures: u32) -> Duration {
     first.saturating_mul(1_u32.checked_shl(failures.saturating_sub(1)).unwrap_or(u32::MAX)).min(max)
 }
+
+/// Tasks of each level that are looked through for one whose fairness key is not at its rate limit.
+pub(crate) const LIMITED_TASKS_PASSED_MAX: usize = 32;

@@ -171,6 +171,24 @@ impl Tasks {
         None
     }
 
+    /// The first `depth` tasks of each level that may be offered, in their order: where to look when the very first is held
+    /// back by the rate limit of its key.
+    pub(crate) fn heads(&self, gate: impl Fn(usize) -> Gate, depth: usize) -> Vec<Place> {
+        let mut heads = Vec::new();
+        for (index, level) in self.levels.iter().enumerate() {
+            let backlog = level.backlog.keys().take(depth).map(|(pass, id)| (*pass, Place::Backlog(index, *pass, *id)));
+            let fresh = level.fresh.keys().take(depth).map(|(pass, order)| (*pass, Place::Fresh(index, *pass, *order)));
+            let gate = gate(index);
+            let mut open: Vec<_> = backlog.chain(fresh).filter(|(pass, _)| *pass <= gate.pass_max).collect();
+            if open.is_empty() && gate.pass_max < i64::MAX && gate.holds_others {
+                break;
+            }
+            open.sort_by_key(|(pass, _)| *pass);
+            heads.extend(open.into_iter().take(depth).map(|(_, place)| place));
+        }
+        heads
+    }
+
     pub(crate) fn get(&self, place: Place) -> Option<&Entry> {
         match place {
             Place::Backlog(level, pass, id) => self.levels[level].backlog.get(&(pass, id)),

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 use perdure_kernel::Timestamp;
 use perdure_proto::{api::common::Priority, records::QueuedTask};
 use perdure_task_queue::{
-    AskId, BacklogSurvey, Input, LevelSurvey, Output, PollId, Position, QueueMachine, Role, Settings, StartOutcome,
-    StoredTask, Work,
+    AskId, BacklogSurvey, Input, LevelSurvey, Output, PollId, Position, QueueConfig, QueueMachine, Role, Settings,
+    StartOutcome, StoredTask, Work,
 };
 use proptest::prelude::*;
 
@@ -255,4 +255,18 @@ fn a_newcomer_is_served_next_from_a_long_backlog() {
     assert!(bench.reads <= 6, "{} pages were read for a dozen tasks", bench.reads);
     let oldest = bench.machine.describe(bench.now).stats[&3].approximate_backlog_age.unwrap();
     assert_eq!(oldest.seconds, 2);
+}
+
+#[test]
+fn a_key_at_its_rate_limit_holds_back_no_other() {
+    let mut bench = Bench::new();
+    bench.input(Input::Configured(Box::new(QueueConfig { key_rate: Some(0.1), ..QueueConfig::default() })));
+    (0..20).for_each(|_| bench.add(1, 0));
+    bench.add(5, 4);
+    bench.wait(Duration::from_secs(1));
+    (0..3).for_each(|_| bench.poll());
+    let served = |bench: &Bench| bench.served.iter().map(|(priority, key, _)| (*priority, *key)).collect::<Vec<_>>();
+    assert_eq!(served(&bench), [(1, 0), (5, 4)]);
+    bench.wait(Duration::from_secs(10));
+    assert_eq!(served(&bench), [(1, 0), (5, 4), (1, 0)]);
 }
