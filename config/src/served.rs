@@ -9,7 +9,7 @@ use perdure_kernel::{
     limits::RequestSettings,
     settings::{
         ArchiveSettings, ConnectionSettings, DeletionRules, FrontendSettings, Group, JobSettings, ListSettings,
-        ListWrites, MemorySettings, Partitions, QueueSettings, RegistrySettings,
+        ListWrites, MemorySettings, Partitions, QueueSettings, RegistrySettings, RetrySettings,
     },
 };
 
@@ -30,6 +30,7 @@ pub static SERVED: LazyLock<Vec<Served>> = LazyLock::new(|| {
         MemorySettings::keys(),
         ListSettings::keys(),
         ArchiveSettings::keys(),
+        RetrySettings::keys(),
     ]
     .concat()
 });
@@ -72,6 +73,7 @@ pub(crate) fn read(served: &Served, value: &Value) -> Result<Setting, &'static s
         .map(Setting::ListWrites)
         .ok_or("off, on or dual"),
         Setting::Text(_) => value.as_text().map(Setting::Text).ok_or("a text"),
+        Setting::Retries(_) => value.as_retries().map(Setting::Retries),
     }?;
     match served.range {
         Range::Positive | Range::UpTo(_) if setting.is_zero() => Err("a value above 0"),
@@ -97,6 +99,13 @@ pub(crate) fn written(setting: &Setting) -> String {
         Setting::Names(names) => format!("{names:?}"),
         Setting::ListWrites(writes) => format!("{:?}", writes.name()),
         Setting::Text(text) => format!("{text:?}"),
+        Setting::Retries(it) => format!(
+            "{{InitialInterval: {}, BackoffCoefficient: {:?}, MaximumIntervalCoefficient: {:?}, MaximumAttempts: {}}}",
+            format_duration(it.initial_interval),
+            it.backoff_coefficient,
+            it.maximum_interval_coefficient,
+            it.maximum_attempts
+        ),
     }
 }
 
@@ -129,7 +138,7 @@ mod tests {
                 Setting::Ratio(_) => "float",
                 Setting::Switch(_) => "bool",
                 Setting::Time(_) => "duration",
-                Setting::Addresses(_) => "struct",
+                Setting::Addresses(_) | Setting::Retries(_) => "struct",
                 Setting::Names(_) => "list<string",
                 Setting::ListWrites(_) | Setting::Text(_) => "string",
             };

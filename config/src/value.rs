@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
-use perdure_kernel::AddressRule;
+use perdure_kernel::{AddressRule, retry_policy::RetryDefaults};
 
 use crate::parse_duration;
 
@@ -84,6 +84,30 @@ impl Value {
             }
         }
         Ok(rules)
+    }
+
+    /// Defaults of retry policies: a map of those that differ from Temporal's own, with names in any case.
+    pub(crate) fn as_retries(&self) -> Result<RetryDefaults, &'static str> {
+        const FORM: &str = "a map with InitialInterval or InitialIntervalInSeconds (above 0), BackoffCoefficient and \
+                            MaximumIntervalCoefficient (1 or more), MaximumAttempts (0 or more)";
+        let Self::Map(fields) = self else { return Err(FORM) };
+        let mut defaults = RetryDefaults::default();
+        for (name, value) in fields {
+            let factor = || value.as_float().filter(|factor| factor.is_finite() && *factor >= 1.0).ok_or(FORM);
+            match name.to_ascii_lowercase().as_str() {
+                "initialinterval" | "initialintervalinseconds" => {
+                    defaults.initial_interval = value.as_duration().ok().filter(|it| !it.is_zero()).ok_or(FORM)?;
+                }
+                "backoffcoefficient" => defaults.backoff_coefficient = factor()?,
+                "maximumintervalcoefficient" => defaults.maximum_interval_coefficient = factor()?,
+                "maximumattempts" => {
+                    let attempts = value.as_int().and_then(|attempts| i32::try_from(attempts).ok());
+                    defaults.maximum_attempts = attempts.filter(|attempts| *attempts >= 0).ok_or(FORM)?;
+                }
+                _ => return Err(FORM),
+            }
+        }
+        Ok(defaults)
     }
 
     /// A list of texts.

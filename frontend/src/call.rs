@@ -13,7 +13,7 @@ use http::{Extensions, HeaderName};
 use perdure_archive::Archives;
 use perdure_kernel::{
     Clock, ErrorKind, Limits, Namespace, NamespaceId, Random, ServiceError, ServiceResult, Timestamp, random::SplitMix,
-    time::span_to_proto,
+    settings::RetrySettings, time::span_to_proto,
 };
 use perdure_persistence::VisibilityStore;
 use perdure_proto::api::{
@@ -72,6 +72,13 @@ pub(crate) struct Shared {
     pub(crate) access: Arc<Access>,
     /// Stands in for the namespace of calls that have none.
     pub(crate) no_namespace: Arc<Namespace>,
+}
+
+impl Shared {
+    /// The defaults of retry policies in a call's namespace.
+    pub(crate) fn retries<T>(&self, call: &Call<T>) -> RetrySettings {
+        self.namespaces.retries(&call.caller.namespace.name)
+    }
 }
 
 /// A request that was let in.

@@ -34,6 +34,7 @@ mod options;
 mod pauses;
 mod queries;
 mod resets;
+mod retry_defaults;
 mod schedules;
 mod separate_lists;
 mod served;

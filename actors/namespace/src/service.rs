@@ -9,7 +9,9 @@ use std::{
 
 use async_trait::async_trait;
 use perdure_archive::Archives;
-use perdure_kernel::{ErrorKind, Namespace, NamespaceId, ServiceError, ServiceResult, settings::DeletionRules};
+use perdure_kernel::{
+    ErrorKind, Namespace, NamespaceId, ServiceError, ServiceResult, settings::DeletionRules, settings::RetrySettings,
+};
 use perdure_persistence::{SharedStore, namespace::NamespaceRow};
 use perdure_proto::{
     api::{
@@ -102,6 +104,7 @@ pub struct Namespaces {
     reader: ActorRef<Msg>,
     /// Held by whoever reads a namespace for a call from another node.
     refreshing: Mutex<()>,
+    retries: Box<dyn Fn(&str) -> RetrySettings + Send + Sync>,
 }
 
 impl fmt::Debug for Namespaces {
@@ -111,6 +114,12 @@ impl fmt::Debug for Namespaces {
 }
 
 impl Namespaces {
+    /// Takes the defaults of retry policies from `source`, by the name of a namespace.
+    #[must_use]
+    pub fn with_retries(self, source: impl Fn(&str) -> RetrySettings + Send + Sync + 'static) -> Self {
+        Self { retries: Box::new(source), ..self }
+    }
+
     /// Reads every namespace into the cache, makes sure of [`SYSTEM_NAMESPACE`], and spawns the actor.
     ///
     /// # Errors
@@ -134,7 +143,15 @@ impl Namespaces {
             Arc::new(Changes { shared: Arc::clone(&shared), settings, new_id, deletions, archives, courier, clock });
         let owners = Arc::new(Owners::new(system.clone(), stage, Arc::clone(&changes)));
         let client = NamespaceClient::new(Arc::clone(&owners) as _);
-        let namespaces = Self { shared, changes, owners, client, reader, refreshing: Mutex::default() };
+        let namespaces = Self {
+            shared,
+            changes,
+            owners,
+            client,
+            reader,
+            refreshing: Mutex::default(),
+            retries: Box::new(|_| RetrySettings::default()),
+        };
         namespaces.ensure_system().await?;
         Ok(namespaces)
     }
@@ -249,6 +266,10 @@ impl NamespaceSnapshots for Namespaces {
 
     fn by_id(&self, id: &NamespaceId) -> Option<Arc<Namespace>> {
         self.shared.snapshots.by_id(id)
+    }
+
+    fn retries(&self, name: &str) -> RetrySettings {
+        (self.retries)(name)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
-use perdure_kernel::{Namespace, NamespaceId, ServiceResult, Timestamp};
+use perdure_kernel::{Namespace, NamespaceId, ServiceResult, Timestamp, settings::RetrySettings};
 use perdure_proto::api::{enums::IndexedValueType, operatorservice as os, rules::WorkflowRule, workflowservice as ws};
 
 /// A namespace that is being deleted.
@@ -28,6 +28,11 @@ pub trait NamespaceSnapshots: Send + Sync + 'static {
 
     /// The cached snapshot of an id; `None` when it is not cached. Never waits.
     fn by_id(&self, id: &NamespaceId) -> Option<Arc<Namespace>>;
+
+    /// The defaults of retry policies in the namespace of this name.
+    fn retries(&self, _name: &str) -> RetrySettings {
+        RetrySettings::default()
+    }
 }
 
 /// Namespaces as calls from other nodes need them.

@@ -93,6 +93,7 @@ fn prepare_start(
 ) -> ServiceResult<()> {
     same_namespace(namespace, &request.namespace)?;
     let fresh_id = || shared.ids.uuid();
+    shared.retries(call).fill_workflow(&mut request.retry_policy);
     start::start(request, &rules(call, &fresh_id))?;
     if !request.cron_schedule.is_empty() {
         return Err(invalid("CronSchedule is not allowed."));

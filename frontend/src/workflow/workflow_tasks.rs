@@ -18,7 +18,7 @@ use crate::{
 pub(super) async fn respond_workflow_task_completed(
     shared: &Shared,
     call: Call<tokens::WorkflowTask>,
-    request: ws::RespondWorkflowTaskCompletedRequest,
+    mut request: ws::RespondWorkflowTaskCompletedRequest,
 ) -> ServiceResult<ws::RespondWorkflowTaskCompletedResponse> {
     ids::identity(&request.identity, call.limits())?;
     #[expect(deprecated, reason = "older workers still send it")]
@@ -33,8 +33,28 @@ pub(super) async fn respond_workflow_task_completed(
     let to = address_of(&call)?;
     shared.access.of_commands(&call.pass, &call.caller.namespace.name, &request.commands).await?;
     find_namespaces(shared, &call, &request.commands).await;
+    fill_retry_policies(shared, &call, &mut request.commands);
     let request = Box::new(WithToken { token: call.token, request });
     shared.history.ask(to, call.caller, request, call.permit).await
+}
+
+fn fill_retry_policies(shared: &Shared, call: &Call<tokens::WorkflowTask>, commands: &mut [Command]) {
+    for attributes in commands.iter_mut().filter_map(|command| command.attributes.as_mut()) {
+        match attributes {
+            Attributes::ScheduleActivityTaskCommandAttributes(activity) => {
+                shared.retries(call).fill_activity(&mut activity.retry_policy);
+            }
+            Attributes::StartChildWorkflowExecutionCommandAttributes(child) => {
+                let own = child.namespace.is_empty();
+                let retries = if own { shared.retries(call) } else { shared.namespaces.retries(&child.namespace) };
+                retries.fill_workflow(&mut child.retry_policy);
+            }
+            Attributes::ContinueAsNewWorkflowExecutionCommandAttributes(next) => {
+                shared.retries(call).fill_workflow(&mut next.retry_policy);
+            }
+            _ => {}
+        }
+    }
 }
 
 /// Other namespaces that commands name are read into the cache, where the shard looks. One that does not exist

@@ -148,6 +148,8 @@ async fn namespaces(
     };
     let namespaces =
         Namespaces::start(system, options).await.map_err(|error| failed("namespaces cannot be read", &error))?;
+    let config = config.clone();
+    let namespaces = namespaces.with_retries(move |name| config.settings().read(perdure_config::At::Namespace(name)));
     let usual = parts.time_skipping.map_or(FIRST_RETENTION, |_| TEST_RETENTION);
     for (name, retention) in &parts.namespaces {
         namespaces.ensure(name, retention.unwrap_or(usual)).await.map_err(|error| refused(name, &error))?;

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use perdure_kernel::{
-    Namespace, ServiceError, ServiceResult, Timestamp, retry_policy,
+    Namespace, ServiceError, ServiceResult, Timestamp,
     search_attributes::add_types,
     time::{span, span_to_proto},
 };
@@ -134,11 +134,6 @@ impl ScheduleState {
         let workflow = self.action()?.clone();
         let reuse =
             if action.manual { WorkflowIdReusePolicy::AllowDuplicate } else { WorkflowIdReusePolicy::RejectDuplicate };
-        let mut retry_policy = workflow.retry_policy;
-        if let Some(policy) = &mut retry_policy {
-            // It was checked when the schedule was made.
-            retry_policy::fill_defaults(policy, &retry_policy::RetryDefaults::default());
-        }
         let mut task_queue = workflow.task_queue;
         if let Some(queue) = task_queue.as_mut().filter(|queue| queue.kind() == TaskQueueKind::Unspecified) {
             queue.set_kind(TaskQueueKind::Normal);
@@ -161,7 +156,7 @@ impl ScheduleState {
             request_id: self.request_id(action),
             workflow_id_reuse_policy: reuse.into(),
             workflow_id_conflict_policy: WorkflowIdConflictPolicy::Fail.into(),
-            retry_policy,
+            retry_policy: workflow.retry_policy,
             memo: workflow.memo,
             search_attributes: Some(self.attributes(action, workflow.search_attributes, namespace)),
             header: workflow.header,

@@ -7,6 +7,7 @@ mod frontend;
 mod jobs;
 mod lists;
 mod queue;
+mod retries;
 
 use std::time::Duration;
 
@@ -14,8 +15,9 @@ pub use frontend::{ConnectionSettings, FrontendSettings};
 pub use jobs::{ArchiveSettings, DeletionRules, JobSettings, MemorySettings};
 pub use lists::{ListSettings, ListWrites};
 pub use queue::{Partitions, QueueSettings, RegistrySettings};
+pub use retries::RetrySettings;
 
-use crate::AllowedAddresses;
+use crate::{AllowedAddresses, retry_policy::RetryDefaults};
 
 /// A key that is served.
 #[derive(Clone, Debug)]
@@ -83,6 +85,8 @@ pub enum Setting {
     ListWrites(ListWrites),
     /// A word.
     Text(String),
+    /// What unset fields of a retry policy become.
+    Retries(RetryDefaults),
 }
 
 /// A Rust type that a [`Setting`] can hold.
@@ -167,7 +171,12 @@ impl Setting {
         match self {
             Self::Count(value) => *value == 0,
             Self::Ratio(value) => *value == 0.0,
-            Self::Switch(_) | Self::Addresses(_) | Self::Names(_) | Self::ListWrites(_) | Self::Text(_) => false,
+            Self::Switch(_)
+            | Self::Addresses(_)
+            | Self::Names(_)
+            | Self::ListWrites(_)
+            | Self::Text(_)
+            | Self::Retries(_) => false,
             Self::Time(value) => value.is_zero(),
         }
     }
@@ -205,7 +214,8 @@ setting_types!(
     Time: Duration,
     Addresses: AllowedAddresses,
     Names: Vec<String>,
-    Text: String
+    Text: String,
+    Retries: RetryDefaults
 );
 
 macro_rules! counts {

@@ -75,7 +75,8 @@ impl Shard {
             to(execution.as_ref().map_or("", |execution| &execution.workflow_id))
         };
         match errand {
-            Errand::Start(request) => {
+            Errand::Start(mut request) => {
+                self.parts.namespaces.retries(&caller.namespace.name).fill_workflow(&mut request.retry_policy);
                 let heard = |result: ServiceResult<ws::StartWorkflowExecutionResponse>| {
                     Heard::Started(result.map(|started| started.first_execution_run_id))
                 };
