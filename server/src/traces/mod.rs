@@ -32,7 +32,7 @@ pub struct Traces(Option<Inlet>);
 ///
 /// # Errors
 ///
-/// They name one that cannot be asked: another protocol, an address that is none, certificates that cannot be read.
+/// The configuration names one that cannot be asked. What is wrong with the variables is a warning.
 pub fn start(otel: &Otel, variable: &dyn Fn(&str) -> Option<String>) -> Result<Traces, StartError> {
     let Some(settings) = Settings::read(otel, variable)? else { return Ok(Traces(None)) };
     let (collector, sampling) = (settings.endpoint.clone(), settings.sampling);

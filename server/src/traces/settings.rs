@@ -6,6 +6,7 @@ use perdure_config::static_config::{ClientTls, Otel, Retry, ServerTls, Signal};
 use perdure_rpc::trace::Sampling;
 use perdure_tls::ClientSide;
 use tonic::metadata::{Ascii, MetadataKey, MetadataValue};
+use tracing::warn;
 
 use crate::StartError;
 
@@ -54,17 +55,19 @@ impl Settings {
                     match exporter {
                         "otlp" => otlp = true,
                         "none" => {}
-                        other => return Err(usage(format!("OTEL_TRACES_EXPORTER takes otlp or none, not {other:?}"))),
+                        other => ignore(&usage(format!("OTEL_TRACES_EXPORTER takes otlp or none, not {other:?}"))),
                     }
                 }
-                otlp.then(|| Self::of_variables(variable)).transpose()?
+                // Spans go to the collector that is meant, with its credentials, or nowhere.
+                let unusable = |error: &StartError| warn!(%error, "calls are not recorded for traces");
+                otlp.then(|| Self::of_variables(variable).inspect_err(unusable).ok()).flatten()
             }
         };
         Ok(settings)
     }
 
-    fn usual(endpoint: String, variable: Variable<'_>) -> Result<Self, StartError> {
-        Ok(Self {
+    fn usual(endpoint: String, variable: Variable<'_>) -> Self {
+        Self {
             endpoint,
             tls: None,
             authority: None,
@@ -74,13 +77,13 @@ impl Settings {
             connect_timeout: Duration::from_secs(10),
             timeout: Duration::from_secs(10),
             retry: Retry::default(),
-            sampling: sampling(variable)?,
+            sampling: sampling(variable).inspect_err(ignore).unwrap_or(Sampling::USUAL),
             service_name: variable("OTEL_SERVICE_NAME").unwrap_or_else(|| SERVICE_NAME.to_owned()),
             attributes: match variable("OTEL_RESOURCE_ATTRIBUTES") {
-                Some(pairs) => self::pairs("OTEL_RESOURCE_ATTRIBUTES", &pairs)?,
+                Some(pairs) => self::pairs("OTEL_RESOURCE_ATTRIBUTES", &pairs).inspect_err(ignore).unwrap_or_default(),
                 None => Vec::new(),
             },
-        })
+        }
     }
 
     /// The last exporter of traces in a file, as Temporal takes it.
@@ -97,7 +100,7 @@ impl Settings {
         };
         let endpoint = if connection.endpoint.is_empty() { ENDPOINT } else { connection.endpoint.as_str() };
         let (address, _) = address(endpoint).map_err(|why| usage(format!("otel: the endpoint {why}")))?;
-        let mut settings = Self::usual(address, variable)?;
+        let mut settings = Self::usual(address, variable);
         // The file has no keys for certificates.
         settings.tls = tls(!*connection.insecure, &|name| of_traces(variable, name))?;
         settings.authority = Some(connection.authority.value.clone()).filter(|name| !name.is_empty());
@@ -122,20 +125,21 @@ impl Settings {
             address(&endpoint).map_err(|why| usage(format!("OTEL_EXPORTER_OTLP_ENDPOINT: {why}")))?;
         let insecure = of("INSECURE").is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let secure = scheme.map_or(!insecure, |scheme| scheme == "https");
-        let mut settings = Self::usual(address, variable)?;
+        let mut settings = Self::usual(address, variable);
         settings.tls = tls(secure, &of)?;
         settings.compressed = match of("COMPRESSION").as_deref() {
             None | Some("none") => false,
             Some("gzip") => true,
             Some(other) => {
-                return Err(usage(format!("OTEL_EXPORTER_OTLP_COMPRESSION takes gzip or none, not {other:?}")));
+                ignore(&usage(format!("OTEL_EXPORTER_OTLP_COMPRESSION takes gzip or none, not {other:?}")));
+                false
             }
         };
         if let Some(timeout) = of("TIMEOUT") {
-            let millis = timeout.parse().map_err(|_| {
-                usage(format!("OTEL_EXPORTER_OTLP_TIMEOUT takes a number of milliseconds, not {timeout:?}"))
-            })?;
-            settings.timeout = Duration::from_millis(millis);
+            match timeout.parse() {
+                Ok(millis) => settings.timeout = Duration::from_millis(millis),
+                Err(_) => ignore(&usage(format!("OTEL_EXPORTER_OTLP_TIMEOUT takes milliseconds, not {timeout:?}"))),
+            }
         }
         if let Some(given) = of("HEADERS") {
             let given = pairs("OTEL_EXPORTER_OTLP_HEADERS", &given)?;
@@ -148,6 +152,11 @@ impl Settings {
 
 fn usage(text: String) -> StartError {
     StartError::Usage(text)
+}
+
+/// These variables are often set for all programs of a host, and the specification says to warn and go on.
+fn ignore(error: &StartError) {
+    warn!(%error, "a variable of OpenTelemetry is ignored");
 }
 
 /// A variable of the exporter: what is said of traces goes before what is said of everything.

@@ -52,30 +52,33 @@ fn a_collector_is_named_by_the_file_or_by_variables() {
 }
 
 #[test]
-fn what_cannot_be_is_said() {
-    for (name, value, expected) in [
-        ("OTEL_TRACES_EXPORTER", "jaeger", "takes otlp or none, not \"jaeger\""),
-        ("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "http/protobuf", "takes grpc, not"),
-        ("OTEL_EXPORTER_OTLP_ENDPOINT", "ftp://a", "write host:port"),
-        ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://é%", "write host:port"),
-        ("OTEL_EXPORTER_OTLP_HEADERS", "a", "takes name=value"),
-        ("OTEL_EXPORTER_OTLP_HEADERS", "a=%é", "takes name=value"),
-        ("OTEL_EXPORTER_OTLP_HEADERS", "a b=1", "cannot be sent"),
-        ("OTEL_EXPORTER_OTLP_TIMEOUT", "-1", "milliseconds"),
-        ("OTEL_EXPORTER_OTLP_COMPRESSION", "zstd", "takes gzip or none"),
-        ("OTEL_TRACES_SAMPLER", "xray", "takes always_on"),
-        ("OTEL_EXPORTER_OTLP_CERTIFICATE", "/none/such", "TLS with the collector"),
+fn variables_that_cannot_be_used_stop_no_start() {
+    for (name, value, is_recorded) in [
+        ("OTEL_TRACES_EXPORTER", "jaeger", false),
+        ("OTEL_TRACES_EXPORTER", "jaeger,otlp", true),
+        ("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "http/json", false),
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", "ftp://a", false),
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://é%", false),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "a", false),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "a=%é", false),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "a b=1", false),
+        ("OTEL_EXPORTER_OTLP_TIMEOUT", "-1", true),
+        ("OTEL_EXPORTER_OTLP_COMPRESSION", "zstd", true),
+        ("OTEL_TRACES_SAMPLER", "xray", true),
+        ("OTEL_RESOURCE_ATTRIBUTES", "a", true),
+        ("OTEL_EXPORTER_OTLP_CERTIFICATE", "/none/such", false),
     ] {
-        let insecure = ("OTEL_EXPORTER_OTLP_INSECURE", "false");
+        let insecure = ("OTEL_EXPORTER_OTLP_INSECURE", if is_recorded { "true" } else { "false" });
         let endpoint = ("OTEL_EXPORTER_OTLP_ENDPOINT", "a:1");
-        let error = read("{}", &[(name, value), ("OTEL_TRACES_EXPORTER", "otlp"), insecure, endpoint]).err().unwrap();
-        assert!(error.contains(expected), "{name}={value}: {error}");
+        let settings = read("{}", &[(name, value), ("OTEL_TRACES_EXPORTER", "otlp"), insecure, endpoint]).unwrap();
+        let found = settings.map(|settings| (settings.timeout.as_secs(), settings.compressed, settings.sampling));
+        assert_eq!(found, is_recorded.then_some((10, false, Sampling::USUAL)), "{name}={value}");
     }
     let secure = FILE.replace("insecure: true", "insecure: false");
     let error = read(&secure, &[("OTEL_EXPORTER_OTLP_CERTIFICATE", "/none/such")]).err().unwrap();
     assert!(error.contains("TLS with the collector"), "a file's exporter takes certificates from variables: {error}");
     let strange = [("OTEL_TRACES_SAMPLER", "traceidratio"), ("OTEL_TRACES_SAMPLER_ARG", "2")];
-    assert!(read(FILE, &strange).err().unwrap().contains("from 0 to 1"));
+    assert_eq!(read(FILE, &strange).unwrap().unwrap().sampling, Sampling::USUAL);
 }
 
 pub(super) fn span(id: u64) -> Span {
