@@ -113,7 +113,7 @@ async fn run(options: &StartOptions, frontends: Frontends, loaded: LoadedConfig)
 /// Metrics before everything else: handles are taken from the recorder when they are first used.
 async fn serve_metrics(loaded: &LoadedConfig) -> Result<(), StartError> {
     let Some(metrics) = &loaded.config.global.metrics else { return Ok(()) };
-    let Some(prometheus) = metrics.prometheus.as_ref().filter(|_| metrics.statsd.is_none()) else { return Ok(()) };
+    let Some(prometheus) = &metrics.prometheus else { return Ok(()) };
     let given = prometheus.listen_address.as_str();
     // `:9090` is every address of this machine.
     let full = if given.starts_with(':') { format!("0.0.0.0{given}") } else { given.to_owned() };

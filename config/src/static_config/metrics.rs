@@ -170,12 +170,6 @@ impl Metrics {
                 problems.contradiction(pair[1].at.unwrap_or(at), format!("{key} must rise from bound to bound"));
             }
         }
-        if let (Some(statsd), Some(_)) = (&self.statsd, &self.prometheus) {
-            problems.doubt(
-                statsd.origin.at,
-                format!("{path}.prometheus has no effect beside {path}.statsd; remove one of them"),
-            );
-        }
         if let Some(statsd) = &self.statsd {
             statsd.host_port.require(&statsd.origin, "hostPort", "host:port of the StatsD server", problems);
             statsd.prefix.require(&statsd.origin, "prefix", "what names shall begin with, such as temporal", problems);

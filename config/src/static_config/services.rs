@@ -208,7 +208,7 @@ fn others(global: &Global, listeners: &mut Vec<Listener>) {
     if *pprof.port != 0 {
         add(pprof.origin.key("port"), pprof.port.place(&pprof.origin), *pprof.port, ip(&pprof.host));
     }
-    let prometheus = global.metrics.as_ref().filter(|it| it.statsd.is_none()).and_then(|it| it.prometheus.as_ref());
+    let prometheus = global.metrics.as_ref().and_then(|it| it.prometheus.as_ref());
     if let Some((prometheus, port)) = prometheus.and_then(|it| Some((it, it.port()?))).filter(|(_, port)| *port != 0) {
         let host = prometheus.listen_address.rsplit_once(':').map_or("", |(host, _)| host);
         let at = prometheus.listen_address.place(&prometheus.origin);

@@ -930,7 +930,6 @@ fn archives_metrics_and_traces() {
             "    prometheus:\n",
             "    statsd: {hostPort: 'h:8125'}\n    recordTimerInSeconds: true\n    perUnitHistogramBoundaries: {seconds: [1, 2], bytes: [2, 1]}\n    prometheus:\n      timerType: summary\n      framework: tali\n",
             &[
-                "41:5: warning: global.metrics.prometheus has no effect beside global.metrics.statsd; remove one of them",
                 "41:5: error: global.metrics.statsd.prefix is missing; write what names shall begin with, such as temporal",
                 "42:27: warning: global.metrics.recordTimerInSeconds has no effect without prometheus.framework: opentelemetry",
                 "43:44: error: unknown key global.metrics.perUnitHistogramBoundaries.seconds; remove it, the keys here are dimensionless, milliseconds, bytes",

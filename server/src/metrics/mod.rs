@@ -11,7 +11,7 @@ use std::{
 };
 
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder};
-use perdure_config::static_config::{Framework, Metrics};
+use perdure_config::static_config::{Framework, Item, Metrics};
 
 use crate::{StartError, listen::listen};
 use bound::Bounded;
@@ -63,6 +63,18 @@ impl From<&Metrics> for MetricsOptions {
     fn from(metrics: &Metrics) -> Self {
         let open_telemetry =
             metrics.prometheus.as_ref().is_some_and(|it| *it.framework == Some(Framework::OpenTelemetry));
+        let values = |bounds: &[Item<f64>]| bounds.iter().map(|bound| bound.value).collect::<Vec<_>>();
+        let mut bounds: BTreeMap<_, _> =
+            metrics.per_unit_histogram_boundaries.iter().map(|(unit, bounds)| (unit.clone(), values(bounds))).collect();
+        if let Some(prometheus) = &metrics.prometheus {
+            // Two older ways to give those of times, in seconds.
+            let buckets = prometheus.default_histogram_buckets.iter().map(|bucket| *bucket.upper);
+            let older = values(&prometheus.default_histogram_boundaries).into_iter().chain(buckets);
+            let mut older: Vec<f64> = older.map(|seconds| seconds * 1000.0).collect();
+            older.sort_by(f64::total_cmp);
+            older.dedup();
+            bounds.entry("milliseconds".to_owned()).or_insert(older);
+        }
         Self {
             prefix: metrics.prefix.trim_end_matches('_').to_owned(),
             tags: metrics.tags.iter().map(|(tag, value)| (tag.clone(), value.value.clone())).collect(),
@@ -71,11 +83,7 @@ impl From<&Metrics> for MetricsOptions {
                 .iter()
                 .map(|(tag, kept)| (tag.clone(), kept.iter().map(|value| value.value.clone()).collect()))
                 .collect(),
-            bounds: metrics
-                .per_unit_histogram_boundaries
-                .iter()
-                .map(|(unit, bounds)| (unit.clone(), bounds.iter().map(|bound| bound.value).collect()))
-                .collect(),
+            bounds,
             open_telemetry: open_telemetry.then_some(OpenTelemetry {
                 unit_suffix: !*metrics.without_unit_suffix,
                 counter_suffix: !*metrics.without_counter_suffix,
@@ -99,25 +107,14 @@ pub fn serve_with(address: SocketAddr, flag: &'static str, options: &MetricsOpti
     let builder = builder(options).map_err(failed)?.with_http_listener(address);
     let (recorder, exporter) = builder.build().map_err(failed)?;
     tokio::spawn(exporter);
-    let recorder = Bounded::new(recorder);
-    if options.renames() {
-        let recorder = Names::new(recorder, options.clone());
-        help::explain(&recorder);
-        ::metrics::set_global_recorder(recorder).map_err(failed)?;
-    } else {
-        help::explain(&recorder);
-        ::metrics::set_global_recorder(recorder).map_err(failed)?;
-    }
+    let recorder = Names::new(Bounded::new(recorder), options.clone());
+    help::explain(&recorder);
+    ::metrics::set_global_recorder(recorder).map_err(failed)?;
     tokio::spawn(process::watch());
     Ok(address)
 }
 
 impl MetricsOptions {
-    /// Whether names, labels or values are others than those that are recorded.
-    fn renames(&self) -> bool {
-        !self.prefix.is_empty() || !self.excluded.is_empty() || self.open_telemetry.is_some()
-    }
-
     /// Bounds of the buckets of a unit.
     fn bounds(&self, unit: Unit) -> Vec<f64> {
         let in_seconds = self.open_telemetry.is_none_or(|it| it.seconds);
@@ -214,6 +211,31 @@ global:
                 "# HELP temporal_actor_count Actors that are running, by kind.",
             ],
         );
+    }
+
+    #[test]
+    fn older_keys_give_the_bounds_of_times() {
+        let text = "global: {metrics: {prometheus: {defaultHistogramBoundaries: [0.25, 8]}}}";
+        let (config, _) = perdure_config::static_config::StaticConfig::read(&[text]);
+        assert_eq!(MetricsOptions::from(config.global.metrics.as_ref().unwrap()).bounds(Unit::Seconds), [0.25, 8.0]);
+    }
+
+    #[test]
+    fn values_of_labels_are_those_that_dashboards_ask_for() {
+        let series = |options: MetricsOptions| {
+            let recorder = builder(&options).unwrap().build_recorder();
+            let handle = recorder.handle();
+            ::metrics::with_local_recorder(&Names::new(recorder, options), || {
+                for queue in ["my-queue.eu", r"a\b", r"a\\b"] {
+                    ::metrics::counter!("polls", "taskqueue" => queue).increment(1);
+                }
+            });
+            let page = handle.render();
+            page.lines().filter_map(|line| Some(line.split('"').nth(1)?.to_owned())).collect::<BTreeSet<_>>()
+        };
+        assert_eq!(series(MetricsOptions::default()), ["my_queue_eu", "a_b", "a__b"].map(String::from).into());
+        let open_telemetry = MetricsOptions { open_telemetry: Some(OpenTelemetry::default()), ..Default::default() };
+        assert_eq!(series(open_telemetry), ["my-queue.eu", r"a\\b", r"a\\\\b"].map(String::from).into());
     }
 
     #[test]

@@ -9,6 +9,9 @@ use super::MetricsOptions;
 /// What stands in for a label's value that is not kept.
 const EXCLUDED: &str = "_tag_excluded_";
 
+/// Labels whose values users choose, and Temporal's default framework reduces to letters, digits and `_`.
+const TEMPORALS_LABELS: [&str; 5] = ["namespace", "taskqueue", "workflowType", "activityType", "client_name"];
+
 /// What a histogram holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unit {
@@ -44,12 +47,28 @@ impl<R> Names<R> {
         }
     }
 
-    fn key(&self, key: &Key, name: &str) -> Key {
-        let label = |label: &Label| match self.options.excluded.get(label.key()) {
-            Some(kept) if !kept.contains(label.value()) => Label::new(label.key().to_owned(), EXCLUDED),
-            Some(_) | None => label.clone(),
-        };
-        Key::from_parts(self.prefixed(name), key.labels().map(label).collect::<Vec<_>>())
+    /// The key itself where nothing changes, as is usual: some keys are looked up for every request.
+    fn key<'k>(&self, key: &'k Key, name: &str) -> Cow<'k, Key> {
+        if self.options.prefix.is_empty() && name == key.name() && key.labels().all(|it| self.value(it).is_none()) {
+            return Cow::Borrowed(key);
+        }
+        let label =
+            |it: &Label| self.value(it).map_or_else(|| it.clone(), |value| Label::new(it.key().to_owned(), value));
+        Cow::Owned(Key::from_parts(self.prefixed(name), key.labels().map(label).collect::<Vec<_>>()))
+    }
+
+    /// The value that a label is shown with, if not its own.
+    fn value(&self, label: &Label) -> Option<String> {
+        let value = label.value();
+        if self.options.excluded.get(label.key()).is_some_and(|kept| !kept.contains(value)) {
+            return Some(EXCLUDED.to_owned());
+        }
+        if self.options.open_telemetry.is_none() && TEMPORALS_LABELS.contains(&label.key()) {
+            let is_replaced = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
+            return value.contains(is_replaced).then(|| value.replace(is_replaced, "_"));
+        }
+        // The exporter takes two backslashes for one that is escaped already.
+        value.contains('\\').then(|| value.replace('\\', r"\\"))
     }
 }
 
