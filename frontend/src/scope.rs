@@ -2,7 +2,7 @@
 
 use perdure_kernel::{ServiceError, ServiceResult};
 use perdure_proto::{
-    api::{operatorservice as os, workflowservice as ws},
+    api::{enums::HistoryEventFilterType, operatorservice as os, workflowservice as ws},
     tokens,
 };
 use prost::Message;
@@ -275,7 +275,8 @@ impl Scoped for ws::GetWorkflowExecutionHistoryRequest {
     }
 
     fn operation(&self, rpc: Operation) -> Operation {
-        if self.wait_new_event { Operation::PollWorkflowExecutionHistory } else { rpc }
+        let waits = self.wait_new_event || self.history_event_filter_type() == HistoryEventFilterType::CloseEvent;
+        if waits { Operation::PollWorkflowExecutionHistory } else { rpc }
     }
 }
 

@@ -1,5 +1,7 @@
 //! GetWorkflowExecutionHistory and GetWorkflowExecutionHistoryReverse.
 
+use std::time::Duration;
+
 use perdure_proto::api::{
     enums::{EventType, HistoryEventFilterType},
     history::{HistoryEvent, history_event::Attributes},
@@ -131,10 +133,11 @@ async fn a_reader_of_the_end_gets_only_that() {
     flow.begin(Vec::new()).await;
     let mut request = flow.history_request();
     request.history_event_filter_type = HistoryEventFilterType::CloseEvent.into();
-    let (events, token) = flow.page(request.clone()).await.unwrap();
-    assert!(events.is_empty() && token.is_empty());
+    let nothing = server.rpc().get_workflow_execution_history(within(Duration::from_secs(2), request.clone())).await;
+    let nothing = nothing.unwrap().into_inner();
+    assert!(nothing.history.unwrap_or_default().events.is_empty() && nothing.next_page_token.is_empty());
 
-    request.wait_new_event = true;
+    // It waits without `wait_new_event` too.
     let (page, ()) = tokio::join!(flow.page(request.clone()), async {
         flow.signal("not the end").await.unwrap();
         flow.terminate().await;

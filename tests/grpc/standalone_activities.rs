@@ -455,3 +455,34 @@ pub(crate) async fn they_are_listed_and_counted() {
     assert_eq!(done.rpc.clone().count_activity_executions(request).await.unwrap().into_inner().count, 2);
     server.stop().await;
 }
+
+#[tokio::test]
+async fn links_are_kept_as_they_were_given() {
+    use perdure_proto::api::common::{Link, link};
+
+    let server = Server::with(&[("chasm.maxLinksPerComponent", "2")]).await;
+    let solo = Solo::new(&server);
+    let link = Link { variant: Some(link::Variant::BatchJob(link::BatchJob { job_id: "job".into() })) };
+    let start = |count| ws::StartActivityExecutionRequest { links: vec![link.clone(); count], ..solo.request() };
+    let text = "cannot attach more than 2 links to an activity (0 links already attached)";
+    crate::kit::refused(server.rpc().start_activity_execution(start(3)).await, Code::FailedPrecondition, "", text);
+    server.rpc().start_activity_execution(start(2)).await.unwrap();
+    assert_eq!(solo.info().await.links.len(), 2);
+}
+
+#[tokio::test]
+async fn a_retry_delay_of_zero_leaves_it_to_the_policy() {
+    use perdure_proto::api::failure::failure::FailureInfo;
+
+    let server = Server::start().await;
+    let solo = Solo::new(&server);
+    let start = ws::StartActivityExecutionRequest { retry_policy: None, ..solo.request() };
+    server.rpc().start_activity_execution(start).await.unwrap();
+    let mut failure = failure("once", false);
+    let Some(FailureInfo::ApplicationFailureInfo(info)) = &mut failure.as_mut().unwrap().failure_info else { panic!() };
+    info.next_retry_delay = Some(perdure_proto::Duration::default());
+    let (namespace, task_token) = (NAMESPACE.to_owned(), solo.task().await.task_token);
+    let failed = ws::RespondActivityTaskFailedRequest { namespace, task_token, failure, ..Default::default() };
+    server.rpc().respond_activity_task_failed(failed).await.unwrap();
+    assert_eq!(solo.info().await.attempt, 2);
+}

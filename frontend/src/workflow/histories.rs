@@ -31,10 +31,13 @@ pub(super) async fn get_workflow_execution_history(
         request.history_event_filter_type = HistoryEventFilterType::AllEvent.into();
     }
     let (filter, follows_runs) = (request.history_event_filter_type(), call.follows_runs);
+    // A read of the closing event waits whether it says so or not, but only once.
+    let waits_unasked = filter == HistoryEventFilterType::CloseEvent && !request.wait_new_event;
+    request.wait_new_event |= waits_unasked;
     let token = page_token(&request.next_page_token, &mut to)?;
     let (asked, namespace, size) = (to.clone(), Arc::clone(&call.caller.namespace), request.maximum_page_size);
     let (skips_archives, place) = (request.skip_archival || to.run_id.is_empty(), token.clone());
-    let answer = match read(shared, call, to, WithToken { token, request }).await {
+    let mut answer = match read(shared, call, to, WithToken { token, request }).await {
         Err(error)
             if error.kind == ErrorKind::NotFound && !skips_archives && shared.archives.reads(Subject::Histories) =>
         {
@@ -42,6 +45,9 @@ pub(super) async fn get_workflow_execution_history(
         }
         answer => answer?,
     };
+    if waits_unasked && !answer.archived {
+        answer.next_page_token.clear();
+    }
     Ok(old_clients::lead_on(filter, follows_runs, answer))
 }
 

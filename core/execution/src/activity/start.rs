@@ -59,7 +59,7 @@ pub(super) fn decide(
     request: &StartActivityExecutionRequest,
     env: &mut Env<'_>,
 ) -> ServiceResult<Answer> {
-    let Some(run) = run else { return Ok(begin(key, request, env)) };
+    let Some(run) = run else { return begin(key, request, env) };
     if is_repeated(&request.request_id, &run.start.request_id) {
         return existing(run, request, env);
     }
@@ -81,7 +81,7 @@ pub(super) fn decide(
         ActivityIdReusePolicy::AllowDuplicateFailedOnly if run.status() == ActivityStatus::Completed => taken(),
         ActivityIdReusePolicy::AllowDuplicateFailedOnly
         | ActivityIdReusePolicy::AllowDuplicate
-        | ActivityIdReusePolicy::Unspecified => Ok(begin(key, request, env)),
+        | ActivityIdReusePolicy::Unspecified => begin(key, request, env),
     }
 }
 
@@ -92,26 +92,29 @@ fn existing(run: &ActivityState, request: &StartActivityExecutionRequest, env: &
     if !attaches || request.links.is_empty() || run.links.request_ids.contains(&request.request_id) {
         return Ok(Verdict::Reply(reply));
     }
-    let refuse = |text: String| Err(ServiceError::new(ErrorKind::FailedPrecondition, text));
     if run.is_closed() {
-        return refuse("cannot attach links to a closed activity".to_owned());
+        return Err(ServiceError::failed_precondition("cannot attach links to a closed activity"));
     }
-    let (count, max) = (run.links.links.len(), env.limits().links_per_activity_max);
-    if count + request.links.len() > max {
-        return refuse(format!("cannot attach more than {max} links to an activity ({count} links already attached)"));
-    }
+    require_room(run.links.links.len(), request, env)?;
     let mut step = Step::new(run, env);
     step.links().request_ids.push(request.request_id.clone());
-    for link in &request.links {
-        if !step.state.links.links.contains(link) {
-            step.links().links.push(link.clone());
-        }
-    }
+    step.links().links.extend_from_slice(&request.links);
     Ok(step.finish(reply))
 }
 
+/// Refuses a request whose links do not fit beside `count` others.
+fn require_room(count: usize, request: &StartActivityExecutionRequest, env: &Env<'_>) -> ServiceResult<()> {
+    let max = env.limits().links_per_activity_max;
+    if count + request.links.len() <= max {
+        return Ok(());
+    }
+    let text = format!("cannot attach more than {max} links to an activity ({count} links already attached)");
+    Err(ServiceError::failed_precondition(text))
+}
+
 /// A new run.
-fn begin(key: &BusinessKey, request: &StartActivityExecutionRequest, env: &mut Env<'_>) -> Answer {
+fn begin(key: &BusinessKey, request: &StartActivityExecutionRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
+    require_room(0, request, env)?;
     let run_id = env.run_id();
     let state = new_state(ExecutionKey { business: key.clone(), run_id: run_id.as_str().into() }, request, env);
     let reply = started(&state.key, true, env);
@@ -122,18 +125,13 @@ fn begin(key: &BusinessKey, request: &StartActivityExecutionRequest, env: &mut E
     attempt.stamp = 1;
     let at = step.state.first_dispatch();
     step.dispatch_at(at);
-    Verdict::Begin(NewRun { run_id, transition: step.transition() }, reply)
+    Ok(Verdict::Begin(NewRun { run_id, transition: step.transition() }, reply))
 }
 
 fn new_state(key: ExecutionKey, request: &StartActivityExecutionRequest, env: &Env<'_>) -> ActivityState {
     let now = env.now;
     let delay = span(request.start_delay.as_ref());
-    let mut links: Vec<Link> = Vec::with_capacity(request.links.len());
-    for link in &request.links {
-        if !links.contains(link) {
-            links.push(link.clone());
-        }
-    }
+    let links = request.links.clone();
     let request_ids = if links.is_empty() { Vec::new() } else { vec![request.request_id.clone()] };
     let mut state = ActivityState {
         key,

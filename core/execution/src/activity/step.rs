@@ -11,7 +11,7 @@ use perdure_proto::{
     api::{
         activity::{ActivityExecutionOutcome, activity_execution_outcome::Value},
         enums::{ActivityExecutionStatus, RetryState},
-        failure::Failure,
+        failure::{Failure, failure::FailureInfo},
     },
     records::{self, ActivityStatus},
 };
@@ -135,13 +135,15 @@ impl<'a, 'e> Step<'a, 'e> {
             self.begin_anew(failure);
             return RetryState::InProgress;
         }
+        // A delay of zero is none here, and the policy decides. For a workflow's activity it ends the retries.
+        let without_delay = failure.filter(|_| !worker_delay(failure)).map(without_delay);
         let decision = next_retry(&RetryQuestion {
             subject: RetrySubject::Activity { cancel_requested: status == ActivityStatus::CancelRequested },
             policy: self.state.retry_policy(),
             attempt: self.state.attempt.attempt,
             now: self.now(),
             expiration: self.state.expires_at(),
-            failure,
+            failure: without_delay.as_ref().or(failure),
         });
         let interval = match decision {
             RetryDecision::Stop(state) => return state,
@@ -230,9 +232,16 @@ impl<'a, 'e> Step<'a, 'e> {
     }
 }
 
+fn without_delay(failure: &Failure) -> Failure {
+    let mut failure = failure.clone();
+    if let Some(FailureInfo::ApplicationFailureInfo(info)) = &mut failure.failure_info {
+        info.next_retry_delay = None;
+    }
+    failure
+}
+
 /// Whether the worker said when to try again.
 fn worker_delay(failure: Option<&Failure>) -> bool {
-    use perdure_proto::api::failure::failure::FailureInfo;
     match failure.and_then(|failure| failure.failure_info.as_ref()) {
         Some(FailureInfo::ApplicationFailureInfo(info)) => !span(info.next_retry_delay.as_ref()).is_zero(),
         Some(_) | None => false,

@@ -17,7 +17,7 @@ pub fn exceeded(before: &WorkflowState, decided: &Transition, limits: &Limits) -
         None
     } else if over(before.record.history_size, limits.history_size_max) {
         Some("Workflow history size exceeds limit.")
-    } else if over(after.next_event_id() - 1, limits.history_count_max) {
+    } else if over(before.next_event_id() - 1, limits.history_count_max) {
         Some("Workflow history count exceeds limit.")
     } else if after.outgrows(limits.mutable_state_size_max) {
         Some("Workflow mutable state size exceeds limit.")

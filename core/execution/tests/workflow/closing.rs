@@ -143,6 +143,10 @@ fn a_closed_run_waits_for_its_deletion_only() {
 
 /// Why the run must be ended as it stands, if it must.
 fn outgrown(kit: &Kit) -> Option<&'static str> {
+    outgrown_since(&kit.state, kit)
+}
+
+fn outgrown_since(before: &perdure_execution::workflow::WorkflowState, kit: &Kit) -> Option<&'static str> {
     let unchanged = Transition {
         state: kit.state.clone(),
         changes: Vec::new(),
@@ -151,7 +155,17 @@ fn outgrown(kit: &Kit) -> Option<&'static str> {
         notices: Vec::new(),
         successor: None,
     };
-    perdure_execution::workflow::limits::exceeded(&kit.state, &unchanged, &kit.namespace.limits)
+    perdure_execution::workflow::limits::exceeded(before, &unchanged, &kit.namespace.limits)
+}
+
+#[test]
+fn the_change_that_takes_a_history_over_its_count_still_stands() {
+    let mut kit = Kit::new();
+    let before = kit.state.clone();
+    kit.namespace.limits.history_count_max = usize::try_from(before.next_event_id() - 1).unwrap();
+    kit.start_task();
+    assert!(outgrown(&kit).is_some());
+    assert_eq!(outgrown_since(&before, &kit), None);
 }
 
 #[test]
