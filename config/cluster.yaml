@@ -18,7 +18,7 @@ persistence:
         connectAddr: {{ default "127.0.0.1" (env "POSTGRES_SEEDS") }}:{{ default "5432" (env "DB_PORT") }}
         connectProtocol: tcp
         user: {{ default "perdure" (env "POSTGRES_USER") }}
-        password: "{{ env "POSTGRES_PWD" }}"
+        password: {{ env "POSTGRES_PWD" | quote }}
         maxConns: 20
 
 {{ if env "TLS_DIR" -}}

@@ -54,6 +54,11 @@ pub fn check(text: &str, kind: Option<FileKind>) -> Checked {
     let kind = match kind {
         Some(kind) => kind,
         None => match kind_of(text) {
+            Ok(kind) if is_empty(text) => {
+                let text = "the file is empty: that is a dynamic configuration without entries, and no static one";
+                let problem = Problem { at: Position::start(0), cause: Cause::Doubt(text.to_owned()) };
+                return Checked { kind: Some(kind), problems: vec![problem] };
+            }
             Ok(kind) => kind,
             Err(problems) => return Checked { kind: None, problems },
         },
@@ -102,6 +107,11 @@ fn kind_of(text: &str) -> Result<FileKind, Vec<Problem>> {
         return Ok(FileKind::Dynamic);
     }
     Err(unrecognised(root.at))
+}
+
+/// As a file is whose template did not render, or whose download failed.
+fn is_empty(text: &str) -> bool {
+    text.trim().is_empty()
 }
 
 fn is_dynamic(key: &str) -> bool {

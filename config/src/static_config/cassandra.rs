@@ -43,6 +43,12 @@ section! {
         /// Translates the addresses that the cluster tells.
         "addressTranslator" address_translator: Option<AddressTranslator>,
     }
+    unread {
+        "replicationFactor": "a keyspace has it already; perdure db create --replicas sets it for a new one",
+        "secretName": "the Helm chart writes it for its own jobs; remove it",
+        "secretKey": "the Helm chart writes it for its own jobs; remove it",
+        "existingSecret": "the Helm chart writes it for its own jobs; remove it",
+    }
 }
 
 section! {

@@ -41,6 +41,9 @@ section! {
     }
     unread {
         "driverName": "pluginName says it; remove it",
+        "secretName": "the Helm chart writes it for its own jobs; remove it",
+        "secretKey": "the Helm chart writes it for its own jobs; remove it",
+        "existingSecret": "the Helm chart writes it for its own jobs; remove it",
     }
 }
 

@@ -17,6 +17,9 @@ pub type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 /// What a comment near the head of a file says when the file is a template.
 pub(crate) const MARKER: &str = "enable-template";
 
+/// How templates for dockerize, which Temporal's image once ran, name a variable. They have no such comment.
+const ENV_FIELD: &str = ".Env.";
+
 /// How much of a file is searched for it, in bytes.
 const MARKER_SEARCH: usize = 1024;
 
@@ -60,7 +63,9 @@ pub fn render(source: &str, environment: Environment<'_>) -> Result<Rendered, Pr
 
 fn render_always(source: &str, environment: Environment<'_>) -> Result<Rendered, Trouble> {
     let steps = Parser::new(lex::pieces(source)?).template()?;
-    let mut run = Run { environment, variables: Vec::new(), dot: Value::Nil, output: Output::default(), steps: 0 };
+    let for_dockerize = dockerize_line(source).is_some();
+    let mut run =
+        Run { environment, for_dockerize, variables: Vec::new(), dot: Value::Nil, output: Output::default(), steps: 0 };
     run.all(&steps)?;
     let source: Vec<&str> = source.lines().collect();
     let mut last = 1;
@@ -83,7 +88,18 @@ pub(crate) fn template_line(text: &str) -> Option<u64> {
     let head = &text.as_bytes()[..text.len().min(MARKER_SEARCH)];
     let head = String::from_utf8_lossy(head);
     let is_marker = |line: &str| line.trim().starts_with('#') && line.contains(MARKER);
-    (1..).zip(head.lines()).find(|(_, line)| is_marker(line)).map(|(number, _)| number)
+    (1..).zip(head.lines()).find(|(_, line)| is_marker(line)).map(|(number, _)| number).or_else(|| dockerize_line(text))
+}
+
+/// The first line with an action that names a variable as dockerize does.
+fn dockerize_line(text: &str) -> Option<u64> {
+    let actions = |line: &str| {
+        line.split("{{").skip(1).any(|rest| rest.split("}}").next().is_some_and(|it| it.contains(ENV_FIELD)))
+    };
+    (1..)
+        .zip(text.lines())
+        .find(|(_, line)| !line.trim_start().starts_with('#') && actions(line))
+        .map(|(number, _)| number)
 }
 
 impl Rendered {
@@ -118,6 +134,8 @@ impl Trouble {
 /// A template at work.
 struct Run<'a> {
     environment: Environment<'a>,
+    /// Its `default` and `split` take their two values the other way round.
+    for_dockerize: bool,
     /// Names and values, the innermost last.
     variables: Vec<(String, Value)>,
     dot: Value,
@@ -247,6 +265,9 @@ impl Run<'_> {
             values.push(value);
         }
         values.extend(piped);
+        if self.for_dockerize && matches!(function, "default" | "split") {
+            values.reverse();
+        }
         match (function, values.pop()) {
             ("and" | "or", Some(last)) => Ok(last),
             (_, last) => {

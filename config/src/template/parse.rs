@@ -1,7 +1,7 @@
 //! From pieces to a tree of what a template does.
 
 use super::{
-    Trouble,
+    ENV_FIELD, Trouble,
     lex::{Piece, Token},
 };
 
@@ -211,7 +211,7 @@ impl<'a> Parser<'a> {
                 Token::Int(value) => Operand::Int(*value),
                 Token::Variable(name) => Operand::Variable(name.clone()),
                 Token::Dot(path) if path == "." => Operand::Dot,
-                Token::Dot(path) => return Err(field(line, path)),
+                Token::Dot(path) => field(line, path)?,
                 Token::Name(name) => match literal(name) {
                     Some(literal) => literal,
                     // A function without arguments.
@@ -269,10 +269,9 @@ fn literal(name: &str) -> Option<Operand> {
     }
 }
 
-/// There is no data beside the environment.
-fn field(line: u64, path: &str) -> Trouble {
-    match path.strip_prefix(".Env.") {
-        Some(name) => Trouble::new(line, format!("{path} is dockerize's way; write env {name:?}")),
-        None => Trouble::new(line, format!("there is no {path}; variables of the environment are env \"NAME\"")),
-    }
+/// There is no data beside the environment, which older templates read as `.Env.NAME`.
+fn field(line: u64, path: &str) -> Result<Operand, Trouble> {
+    let unknown = || Trouble::new(line, format!("there is no {path}; variables of the environment are env \"NAME\""));
+    let arguments = vec![Operand::Text(path.strip_prefix(ENV_FIELD).ok_or_else(unknown)?.to_owned())];
+    Ok(Operand::Nested(Pipeline(vec![Command::Call { function: "env".to_owned(), arguments }])))
 }

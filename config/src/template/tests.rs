@@ -69,6 +69,15 @@ fn blocks() {
 }
 
 #[test]
+fn templates_for_dockerize_are_rendered() {
+    let source = "a: {{ default .Env.SET \"no\" }}\nb: {{ default .Env.UNSET \"yes\" | upper }}\n\
+                  c: [{{ range split .Env.SET \",\" }}'{{ . }}',{{ end }}]\n";
+    let rendered = super::render(source, &|name| (name == "SET").then(|| "x,y".to_owned())).unwrap();
+    assert_eq!(rendered.text, "a: x,y\nb: YES\nc: ['x','y',]\n");
+    assert_eq!(super::template_line("# once: {{ .Env.A }}\na: b"), None);
+}
+
+#[test]
 fn what_is_not_served_is_named_with_its_line() {
     for (source, expected) in [
         (
@@ -76,7 +85,6 @@ fn what_is_not_served_is_named_with_its_line() {
             "3: the template cannot be rendered: there is no function toYaml; the functions here are and",
         ),
         ("{{ defualt 1 2 }}", "there is no function defualt; did you mean default?"),
-        ("{{ .Env.DB }}", ".Env.DB is dockerize's way; write env \"DB\""),
         ("{{ .Values.x }}", "there is no .Values.x; variables of the environment are env \"NAME\""),
         ("{{ env }}", "env does not take 0 values"),
         ("{{ lower 1 }}", "lower takes text, not 1"),

@@ -132,3 +132,19 @@ fn any_number_of_comments_may_stand_anywhere() {
     let text = format!("log:\n{comments}  level: debug\n{comments}  stdout: true\n");
     assert!(*StaticConfig::read(&[&text]).0.log.stdout);
 }
+
+#[test]
+fn an_empty_file_is_not_taken_for_a_good_one() {
+    let problems = check_file("\n", None, &|_| None).problems;
+    assert!(problems[0].cause.to_string().starts_with("the file is empty"), "{problems:?}");
+}
+
+#[test]
+fn keys_that_the_helm_chart_writes_are_warnings() {
+    let text = "persistence: {datastores: {a: {cassandra: {replicationFactor: 3}}, b: {sql: {secretName: s}}}}";
+    let problems = check_file(text, None, &|_| None).problems;
+    for key in ["replicationFactor", "secretName"] {
+        let problem = problems.iter().find(|problem| problem.cause.to_string().contains(key)).unwrap();
+        assert_eq!(problem.severity(), perdure_config::Severity::Warning, "{key}");
+    }
+}
