@@ -129,6 +129,16 @@ async fn a_queue_is_described_by_partition() {
     let partitions: Vec<(&str, u32)> =
         shown.partitions.iter().map(|partition| (partition.r#type.as_str(), partition.partition)).collect();
     assert_eq!(partitions, [("workflow", 0), ("workflow", 1), ("activity", 0), ("activity", 1)]);
+    // Tasks are dealt out in turn. The root shows its own, not the queue's.
+    let another = ws::StartWorkflowExecutionRequest { workflow_id: unique("another"), ..flow.start_request() };
+    server.rpc().start_workflow_execution(another).await.unwrap();
+    let backlogs = loop {
+        let shown = server.admin().describe_queue(request.clone()).await.unwrap().into_inner();
+        if shown.partitions.iter().map(|partition| partition.backlog).sum::<i64>() >= 2 {
+            break [shown.partitions[0].backlog, shown.partitions[1].backlog];
+        }
+    };
+    assert_eq!(backlogs.iter().sum::<i64>(), 2, "{backlogs:?}");
     let nameless = admin::DescribeQueueRequest { name: String::new(), ..request };
     refused(server.admin().describe_queue(nameless).await, Code::InvalidArgument, "", "name a task queue");
     server.stop().await;

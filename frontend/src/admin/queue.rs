@@ -22,7 +22,8 @@ impl Admin {
             let (read, write) = matching.partitions(&namespace.name, &root);
             for partition in 0..read.max(write) {
                 let queue = root.with_partition(partition);
-                let ask = DescribeQueue { queue: queue.clone(), request: question(task_type) };
+                let ask =
+                    DescribeQueue { queue: queue.clone(), request: question(&request.name, partition, task_type) };
                 asked.push((shown, partition, matching.ask_partition(&queue, Self::caller(namespace.clone()), ask)));
             }
         }
@@ -35,9 +36,15 @@ impl Admin {
     }
 }
 
-/// What is asked of a partition. An id of a child partition is answered for that partition alone.
-fn question(task_type: TaskType) -> ws::DescribeTaskQueueRequest {
-    ws::DescribeTaskQueueRequest { task_queue_type: task_type as i32, report_stats: true, ..Default::default() }
+/// What is asked of a partition. By its own name it answers for itself alone, even the root.
+fn question(queue: &str, partition: u32, task_type: TaskType) -> ws::DescribeTaskQueueRequest {
+    let name = format!("/_sys/{queue}/{partition}");
+    ws::DescribeTaskQueueRequest {
+        task_queue: Some(perdure_proto::api::taskqueue::TaskQueue { name, ..Default::default() }),
+        task_queue_type: task_type as i32,
+        report_stats: true,
+        ..Default::default()
+    }
 }
 
 fn shown_partition(task_type: &str, partition: u32, answer: ws::DescribeTaskQueueResponse) -> admin::QueuePartition {

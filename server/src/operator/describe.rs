@@ -20,6 +20,7 @@ use crate::StartError;
 pub(super) async fn describe(options: DescribeOptions) -> Result<(), StartError> {
     let DescribeOptions { subject, server: Server { address, credentials }, json } = options;
     let mut client = connect(&address, &credentials).await?;
+    let mut failures = 0;
     let facts = match subject {
         Subject::Shard { number, workflow_id, namespace } => {
             let workflow_id = workflow_id.unwrap_or_default();
@@ -35,14 +36,18 @@ pub(super) async fn describe(options: DescribeOptions) -> Result<(), StartError>
             client.describe_namespace(request).await.map(|answer| namespace(answer.into_inner()))
         }
         Subject::Node => client.describe_node(DescribeNodeRequest {}).await.map(|answer| node(answer.into_inner())),
-        Subject::Cluster => match client.describe_cluster(DescribeClusterRequest {}).await {
-            Ok(answer) => Ok(cluster(answer.into_inner(), &credentials).await),
+        Subject::Cluster { check } => match client.describe_cluster(DescribeClusterRequest {}).await {
+            Ok(answer) => {
+                let (facts, problems) = cluster(answer.into_inner(), &credentials).await;
+                failures = if check { problems } else { 0 };
+                Ok(facts)
+            }
             Err(status) => Err(status),
         },
     };
     let facts = facts.map_err(|status| refused(&address, &status))?;
     print(&if json { facts.json().to_string() } else { facts.text() });
-    Ok(())
+    if failures == 0 { Ok(()) } else { Err(StartError::Failed(format!("problems in the cluster: {failures}"))) }
 }
 
 fn shard(shard: admin::DescribeShardResponse) -> Facts {
@@ -128,8 +133,8 @@ fn namespace(namespace: admin::DescribeNamespaceResponse) -> Facts {
     facts.with("Workflows", namespace.workflows.into_iter().map(count).collect::<Vec<_>>())
 }
 
-/// What one node sees of all, and what each says of itself.
-async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credentials) -> Facts {
+/// What one node sees of all, and what each says of itself; and how many problems there are.
+async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credentials) -> (Facts, usize) {
     let mut nodes = Vec::new();
     let mut problems = cluster.problems;
     for member in cluster.nodes {
@@ -160,13 +165,15 @@ async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credenti
         );
     }
     let problem = |text: String| Facts::default().with("Problem", text);
-    Facts::default()
+    let count = problems.len();
+    let facts = Facts::default()
         .with("Cluster", cluster.name)
         .with("Cluster id", cluster.id)
         .with("Store", cluster.store)
         .with("Shards", cluster.shards)
         .with("Nodes", nodes)
-        .with("Problems", problems.into_iter().map(problem).collect::<Vec<_>>())
+        .with("Problems", problems.into_iter().map(problem).collect::<Vec<_>>());
+    (facts, count)
 }
 
 fn of_itself(node: admin::DescribeNodeResponse) -> NodeFacts {
@@ -233,7 +240,7 @@ mod tests {
         let well = node("10.0.0.1:6933", Vec::new());
         let shown = async |nodes| {
             let answer = admin::DescribeClusterResponse { nodes, ..Default::default() };
-            cluster(answer, &Credentials::default()).await.text()
+            cluster(answer, &Credentials::default()).await.0.text()
         };
         assert!(!shown(vec![well.clone()]).await.contains("broken"));
         let text = shown(vec![well, node("10.0.0.2:6933", vec![breach])]).await;

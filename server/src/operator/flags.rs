@@ -117,7 +117,11 @@ pub(crate) enum Subject {
     /// The server's process.
     Node,
     /// The nodes of its cluster, and what is wrong.
-    Cluster,
+    Cluster {
+        /// Exit with 1 if there is a problem.
+        #[arg(long)]
+        check: bool,
+    },
 }
 
 /// The address of the server to ask.

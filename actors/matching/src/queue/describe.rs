@@ -51,7 +51,8 @@ impl TaskQueue {
         }
         let own = self.own_description(&request, ctx);
         let partitions = self.partitions.all();
-        if name.partition != 0 || name.kind == QueueKind::Sticky || partitions == 1 {
+        let is_alone = request.task_queue.as_ref().is_some_and(|asked| asked.name.starts_with("/_sys/"));
+        if is_alone || name.partition != 0 || name.kind == QueueKind::Sticky || partitions == 1 {
             return reply.send(Ok(Box::new(own)));
         }
         system.spawn_task(placement, task, move || async move {
