@@ -1,5 +1,6 @@
 //! Logs: `tracing` to stderr, stdout or a file.
 
+mod authority;
 mod file;
 mod line;
 mod throttle;
@@ -22,6 +23,7 @@ use tracing_subscriber::{
 };
 
 use crate::{LogFormat, LogLevel, LogOptions, StartError};
+use authority::Authority;
 use file::Lines;
 use line::{Bounded, Form};
 use throttle::Throttle;
@@ -97,7 +99,8 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: Ti
         LogLevel::Never => return Ok(()),
     };
     let chatty = CHATTY.map(|target| (target, level.min(LevelFilter::WARN)));
-    let filter = Targets::new().with_default(level).with_targets(chatty);
+    let filter =
+        Targets::new().with_default(level).with_targets(chatty).with_target(authority::TARGET, LevelFilter::DEBUG);
     let form = match options.format {
         LogFormat::Json => Form::Json,
         LogFormat::Pretty if terminal => Form::Coloured,
@@ -112,6 +115,7 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: Ti
     tracing_subscriber::registry()
         .with(lines)
         .with((time == Time::Real).then(Throttle::default))
+        .with(Authority)
         .with(filter)
         .try_init()
         .map_err(|error| StartError::Failed(format!("cannot start logging: {error}")))

@@ -393,6 +393,34 @@ async fn time_zones_are_those_of_the_folder_that_is_named() {
     server.stop();
 }
 
+/// gRPC's C core sends such an authority for the target `ipv4:10.0.0.1:7233,10.0.0.2:7233`.
+#[test]
+fn a_call_that_is_reset_for_its_authority_is_explained() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("cluster.yaml"), configuration(folder.path(), 0)).unwrap();
+    fs::write(folder.path().join("dynamic.yaml"), "").unwrap();
+    let mut server = Running(command(folder.path()).stdout(Stdio::piped()).spawn().unwrap());
+    let lines = BufReader::new(server.0.stdout.take().unwrap()).lines();
+    let mut lines = lines.map(|line| serde_json::from_str::<serde_json::Value>(&line.unwrap()).unwrap());
+    let serving = lines.find(|line| line["message"] == "serving").unwrap();
+
+    // POST, http, / and the authority in HPACK; before them the preface and empty settings.
+    let headers = b"\x83\x86\x84\x01\x0da:7233,b:7233";
+    let frames = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\0\0\x12\x01\x05\0\0\0\x01";
+    let mut client = TcpStream::connect(serving["address"].as_str().unwrap()).unwrap();
+    std::io::Write::write_all(&mut client, &[&frames[..], headers].concat()).unwrap();
+    // The reset of stream 1 ends with PROTOCOL_ERROR.
+    let (mut answer, mut bytes) = (Vec::new(), std::io::Read::bytes(BufReader::new(&client)));
+    while !answer.ends_with(b"\x03\0\0\0\0\x01\0\0\0\x01") {
+        answer.push(bytes.next().unwrap().unwrap());
+    }
+    drop(bytes);
+    drop(client);
+    server.stop();
+    let told = lines.find(|line| line["message"].as_str().unwrap().contains("grpc.default_authority")).unwrap();
+    assert!(told["cause"].as_str().unwrap().contains("a:7233,b:7233"), "{told}");
+}
+
 #[test]
 fn a_database_that_is_away_is_waited_for() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,0 +1,45 @@
+//! Says why a client's calls are reset. The `h2` crate refuses an `:authority` that is none by the rules of URIs before we see the
+//! request, and tells of it in a debug event alone.
+
+use std::fmt::{self, Write};
+
+use tracing::{
+    Event, Level, Subscriber,
+    field::{Field, Visit},
+};
+use tracing_subscriber::layer::{Context, Layer};
+
+/// Whose debug events are needed.
+pub(super) const TARGET: &str = "h2::server";
+
+/// Turns that event into a warning, and drops the other debug events of its target.
+pub(super) struct Authority;
+
+impl<S: Subscriber> Layer<S> for Authority {
+    fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
+        if event.metadata().target() != TARGET || *event.metadata().level() <= Level::WARN {
+            return true;
+        }
+        let mut cause = Text::default();
+        event.record(&mut cause);
+        if cause.0.contains("malformed authority") {
+            tracing::warn!(
+                throttled = true,
+                cause = cause.0,
+                "a call is reset because its :authority is not host:port; set the client's channel option \
+                 grpc.default_authority, for example to localhost"
+            );
+        }
+        false
+    }
+}
+
+#[derive(Default)]
+struct Text(String);
+
+impl Visit for Text {
+    fn record_debug(&mut self, _: &Field, value: &dyn fmt::Debug) {
+        // Writing to a String cannot fail.
+        let _ = write!(self.0, "{value:?}");
+    }
+}
