@@ -408,3 +408,29 @@ async fn what_cannot_work_is_refused_at_the_start() {
     refused(job.start(good).await, Code::PermissionDenied, "PermissionDeniedFailure", text);
     server.stop().await;
 }
+
+#[tokio::test]
+async fn a_workflow_does_not_escape_by_continuing_as_new() {
+    let server = Server::with(&[]).await;
+    let (flows, query) = flows(&server, 2).await;
+    let (job, oldest) = (Job::new(&server), &flows[0]);
+    oldest.signal("go on").await.unwrap();
+    let task = oldest.task().await;
+    let slowly = ws::StartBatchOperationRequest { max_operations_per_second: 0.5, ..job.request(termination()) };
+    job.start(ws::StartBatchOperationRequest { visibility_query: query, ..slowly }).await.unwrap();
+    // Both are listed by now, and the oldest comes last. On a slow machine the batch may get there first.
+    job.until(|described| described.complete_operation_count > 0).await;
+    let _ = server.rpc().respond_workflow_task_completed(oldest.completion(&task, vec![continue_as_new()])).await;
+    assert_eq!(counts(&job.end().await), (2, 2, 0));
+    assert_eq!(oldest.status("").await, WorkflowExecutionStatus::Terminated);
+}
+
+#[tokio::test]
+async fn activities_that_are_named_as_executions_are_described_as_activities() {
+    let server = Server::with(&[("frontend.enableBatchOperationsForStandaloneActivities", "true")]).await;
+    let (job, solo) = (Job::new(&server), Solo::new(&server));
+    let executions = execution(&solo.request().activity_id, &solo.begin().await).into_iter().collect();
+    let operation = Operation::TerminateActivitiesOperation(BatchOperationTerminateActivities::default());
+    job.start(ws::StartBatchOperationRequest { executions, ..job.request(operation) }).await.unwrap();
+    assert_eq!(job.end().await.executions[0].r#type(), ExecutionType::Activity);
+}

@@ -62,9 +62,11 @@ fn reason(run: &BatchState) -> String {
 }
 
 fn executions(run: &BatchState) -> Vec<Execution> {
+    let of_activities = run.kind().is_some_and(Kind::is_of_activities);
+    let of = if of_activities { ExecutionType::Activity } else { ExecutionType::Workflow };
     #[expect(deprecated, reason = "clients still send it")]
     let workflows = run.request.executions.iter().map(|execution| Execution {
-        r#type: ExecutionType::Workflow.into(),
+        r#type: of.into(),
         business_id: execution.workflow_id.clone(),
         run_id: execution.run_id.clone(),
     });

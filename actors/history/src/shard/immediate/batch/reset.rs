@@ -55,7 +55,7 @@ impl Work {
         self.tell::<_, ws::ResetWorkflowExecutionResponse>(&base, Box::new(request)).await.map(drop)
     }
 
-    async fn describe(&self, target: &BatchTarget) -> ServiceResult<WorkflowExecutionInfo> {
+    pub(super) async fn describe(&self, target: &BatchTarget) -> ServiceResult<WorkflowExecutionInfo> {
         let request = ws::DescribeWorkflowExecutionRequest {
             namespace: self.caller.namespace.name.clone(),
             execution: execution(target),
@@ -141,7 +141,7 @@ impl Work {
     }
 }
 
-fn execution(target: &BatchTarget) -> Option<WorkflowExecution> {
+pub(super) fn execution(target: &BatchTarget) -> Option<WorkflowExecution> {
     Some(WorkflowExecution { workflow_id: target.business_id.clone(), run_id: target.run_id.clone() })
 }
 

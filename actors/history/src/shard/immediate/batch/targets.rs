@@ -4,16 +4,16 @@ use std::{rc::Rc, time::Duration};
 
 use futures::{StreamExt, stream};
 use perdure_execution::{activity, batch::Call};
-use perdure_kernel::{BusinessKey, ErrorKind, ServiceError, ServiceResult, backoff, error::Retry};
+use perdure_kernel::{BusinessKey, ErrorKind, ServiceError, ServiceResult, Timestamp, backoff, error::Retry};
 use perdure_proto::{
-    api::workflowservice as ws,
+    api::{enums::WorkflowExecutionStatus, workflowservice as ws},
     peer::{BatchWorked, batch_report::Outcome},
     records::BatchTarget,
 };
 use perdure_rpc::{Address, Ask, HistoryCall};
 use tokio::time::{sleep, timeout};
 
-use super::Work;
+use super::{Work, reset::execution};
 
 /// Tries at a target. With their waits they take some twenty seconds; then it counts as a failure.
 const TRIES_MAX: i32 = 10;
@@ -71,11 +71,21 @@ impl Work {
             return Err(ServiceError::internal("the operation is not known here"));
         };
         match call {
-            Call::Terminate(request) => {
-                self.tell::<_, ws::TerminateWorkflowExecutionResponse>(target, request).await.map(drop)
+            Call::Terminate(mut request) => {
+                match self.tell::<_, ws::TerminateWorkflowExecutionResponse>(target, request.clone()).await {
+                    Err(error) if error.kind == ErrorKind::NotFound => {}
+                    told => return told.map(drop),
+                }
+                let Some((current, first_run_id)) = self.successor(target).await? else { return Ok(()) };
+                (request.workflow_execution, request.first_execution_run_id) = (execution(&current), first_run_id);
+                self.tell::<_, ws::TerminateWorkflowExecutionResponse>(&current, request).await.map(drop)
             }
-            Call::Cancel(request) => {
-                self.tell::<_, ws::RequestCancelWorkflowExecutionResponse>(target, request).await.map(drop)
+            Call::Cancel(mut request) => {
+                // A run that has closed takes the request without a word.
+                self.tell::<_, ws::RequestCancelWorkflowExecutionResponse>(target, request.clone()).await?;
+                let Some((current, first_run_id)) = self.successor(target).await? else { return Ok(()) };
+                (request.workflow_execution, request.first_execution_run_id) = (execution(&current), first_run_id);
+                self.tell::<_, ws::RequestCancelWorkflowExecutionResponse>(&current, request).await.map(drop)
             }
             Call::Signal(request) => {
                 self.tell::<_, ws::SignalWorkflowExecutionResponse>(target, request).await.map(drop)
@@ -102,6 +112,16 @@ impl Work {
                 self.history.act::<_, activity::Reply>(to, self.caller.clone(), *input, None).await.map(drop)
             }
         }
+    }
+
+    /// If a run has continued as new since the batch began: whichever run of its id is current, and the first run of its chain,
+    /// which keeps a request from a later workflow of the same id.
+    async fn successor(&self, target: &BatchTarget) -> ServiceResult<Option<(BatchTarget, String)>> {
+        let run = self.describe(target).await?;
+        let closed_at = run.close_time.as_ref().map_or(Timestamp::EPOCH, Timestamp::from_proto);
+        let has_continued = run.status() == WorkflowExecutionStatus::ContinuedAsNew
+            && closed_at.as_nanos() >= self.batch.record.started_at;
+        Ok(has_continued.then(|| (BatchTarget { run_id: String::new(), ..target.clone() }, run.first_run_id)))
     }
 
     /// Asks a workflow something.
