@@ -91,6 +91,9 @@ pub struct Ended {
     pub kept: Option<PathBuf>,
 }
 
+/// How long a run that ends early tries at each address to take back what it has begun.
+const WITHDRAWS_WITHIN: Duration = Duration::from_secs(20);
+
 /// Why it ended early when it was asked to.
 const STOPPED: &str = "it was stopped before it was over";
 
@@ -117,6 +120,9 @@ pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> 
         found.broken = course.workload.broken_so_far();
     }
     found.calls = course.calls();
+    if course.own.is_none() && (followed.is_err() || !found.broken.is_empty()) {
+        course.withdraw().await;
+    }
     found.facts.push(("Calls", course.workload.calls().values().sum::<u64>().to_string()));
     if let Some(own) = &course.own {
         let crashes: u32 = own.nodes.iter().map(|node| node.failures.get()).sum();
@@ -215,7 +221,25 @@ impl<'a> Course<'a> {
         if options.plan.faults.iter().all(|fault| matches!(fault.what, What::Node(ToNode::Restart, _))) {
             workload.expect_planned_moves();
         }
+        if own.is_none() {
+            story.mark(CLIENTS, format!("will also make the namespace {}, and delete it", workload.own_namespace()));
+        }
         Ok(Self { story, own, channels, workload })
+    }
+
+    /// Leaves nothing running on a user's cluster, or says that it has.
+    async fn withdraw(&self) {
+        self.story.mark(CLIENTS, "end what they have begun");
+        let mut why = "it takes too long".to_owned();
+        for channel in &self.channels {
+            match timeout(WITHDRAWS_WITHIN, self.workload.withdraw(channel.clone())).await {
+                Ok(Ok(())) => return,
+                Ok(Err(status)) => status.message().clone_into(&mut why),
+                Err(_elapsed) => {}
+            }
+        }
+        let namespace = self.workload.own_namespace();
+        self.story.mark(CLIENTS, format!("may have left workflows, a schedule and the namespace {namespace}: {why}"));
     }
 
     /// Clients, workers and faults, until all has ended; then reads everything back.

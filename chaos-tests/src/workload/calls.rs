@@ -1,6 +1,12 @@
 //! Calls as clients make them: with a deadline, and again when they may succeed later.
 
-use std::{cell::RefCell, collections::BTreeMap, future::Future, rc::Rc, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+    future::Future,
+    rc::Rc,
+    time::Duration,
+};
 
 use perdure_proto::temporal::api::{
     operatorservice::v1::operator_service_client::OperatorServiceClient,
@@ -50,12 +56,19 @@ pub struct Counts {
     counted: Rc<RefCell<BTreeMap<String, u64>>>,
     /// What each call shows to a server that asks who is there.
     token: Option<MetadataValue<Ascii>>,
+    halted: Rc<Cell<bool>>,
 }
 
 impl Counts {
     /// Shows a token with every call.
     pub fn showing(token: Option<MetadataValue<Ascii>>) -> Self {
         Self { token, ..Self::default() }
+    }
+
+    /// Lets no further call out. Gives what does.
+    pub(super) fn halt(&self) -> Self {
+        self.halted.set(true);
+        Self::showing(self.token.clone())
     }
 
     /// How often each was called.
@@ -66,6 +79,9 @@ impl Counts {
 
 impl Interceptor for Counts {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        if self.halted.get() {
+            return Err(Status::unavailable("the workload has been halted"));
+        }
         if let Some(token) = &self.token {
             request.metadata_mut().insert("authorization", token.clone());
         }

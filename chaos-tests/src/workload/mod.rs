@@ -37,6 +37,7 @@ mod task_queues;
 mod tending;
 pub mod timers;
 pub mod updates;
+mod withdraw;
 mod worker;
 
 use std::{

@@ -45,7 +45,7 @@ struct Founder {
 
 /// All that befalls a namespace in its life.
 pub(super) async fn session(workload: Workload) {
-    let namespace = format!("{}-own", workload.0.queue);
+    let namespace = workload.own_namespace();
     let founder = Founder { workload, namespace };
     founder.register().await;
     founder.is(NamespaceState::Registered, "").await;

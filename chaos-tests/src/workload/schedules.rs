@@ -52,7 +52,7 @@ struct Planner {
 
 /// All that befalls a schedule in its life.
 pub(super) async fn session(workload: Workload) {
-    let schedule_id = format!("{}-schedule", workload.0.queue);
+    let schedule_id = workload.schedule_id();
     let planner = Planner { workload, schedule_id };
     planner.create().await;
     planner.has_times().await;
