@@ -54,6 +54,11 @@ pub trait VisibilityWriter: Send + Sync + 'static {
     /// company.
     async fn write_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()>;
 
+    /// The versions of the rows of these runs, in their order; `None` where there is no row, or the store does not tell.
+    async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {
+        Ok(vec![None; runs.len()])
+    }
+
     /// Short name of the back end, shown to operators: `elasticsearch`.
     fn visibility_backend(&self) -> &'static str;
 }

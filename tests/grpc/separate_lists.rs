@@ -117,5 +117,11 @@ async fn lists_are_made_anew_from_the_store() {
         assert_eq!(rebuilt, Rebuilt { runs: 25, rows: 25, unreadable: 0, removed });
         assert_eq!(listed(&lists).await, expected);
     }
+
+    // As after a restore of the main database.
+    let newer = VisibilityChange::Put { record: Box::new(expected[0].clone()), version: 1000 };
+    lists.write_visibility(vec![newer]).await.unwrap();
+    let refusal = rebuild.run(|_| ()).await.unwrap_err();
+    assert!(refusal.message.starts_with("the index is newer than the database"), "{refusal}");
     server.stop().await;
 }

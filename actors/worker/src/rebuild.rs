@@ -9,7 +9,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use perdure_execution::archetype::Registry;
 use perdure_kernel::{ExecutionKey, NamespaceId, ShardId, ShardMap, backoff};
 use perdure_persistence::{
-    SeparateVisibility, SharedStore, StoreErrorKind, StoreResult, VisibilityChange, visibility::Position,
+    Operation, SeparateVisibility, SharedStore, StoreError, StoreErrorKind, StoreResult, VisibilityChange,
+    visibility::Position,
 };
 use perdure_visibility::Query;
 
@@ -67,7 +68,7 @@ impl Rebuild {
     ///
     /// # Errors
     ///
-    /// One of the stores fails, and goes on doing so. What was written until then stays.
+    /// One of the stores fails, and goes on doing so, or the lists are newer than the main store. What was written until then stays.
     pub async fn run(&self, mut progress: impl FnMut(&Rebuilt)) -> StoreResult<Rebuilt> {
         let mut rebuilt = Rebuilt::default();
         let mut pace = Pace::new(self.rate);
@@ -118,7 +119,31 @@ impl Rebuild {
             }
         }
         rebuilt.rows += changes.len() as u64;
-        self.write(changes).await
+        let keys: Vec<ExecutionKey> = changes.iter().map(|change| change.key().clone()).collect();
+        let written: Vec<Option<i64>> = changes.iter().map(version_of).collect();
+        self.write(changes).await?;
+        let found = self.lists.visibility_versions(&keys).await?;
+        for ((key, written), found) in keys.iter().zip(written).zip(found) {
+            if found > written {
+                self.refuse_if_ahead(shard, key, found).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Rows are made from stored runs. One that is newer than its run is of a database that has been set back since, and no write
+    /// replaces it: an index never takes a lower version.
+    async fn refuse_if_ahead(&self, shard: ShardId, key: &ExecutionKey, row: Option<i64>) -> StoreResult<()> {
+        match self.store.load_execution(shard, key).await? {
+            Some(run) if row > Some(run.version) => {
+                let text = format!(
+                    "the index is newer than the database, as after a restore (run {} of {:?}); delete the index",
+                    key.run_id, key.business.business_id
+                );
+                Err(StoreError::new(StoreErrorKind::Conflict, Operation::WriteVisibility.name(), text))
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Removes rows without a run: runs that were removed while nobody told these lists.
@@ -168,5 +193,12 @@ impl Rebuild {
             }
             tokio::time::sleep(backoff::exponential(RETRY_INITIAL, 2.0, RETRY_MAX, tries)).await;
         }
+    }
+}
+
+fn version_of(change: &VisibilityChange) -> Option<i64> {
+    match change {
+        VisibilityChange::Put { version, .. } => Some(*version),
+        VisibilityChange::Remove { .. } => None,
     }
 }

@@ -1,6 +1,14 @@
 //! The store.
 
-use std::{collections::HashSet, fmt, sync::Arc};
+use std::{
+    collections::HashSet,
+    fmt,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+    time::Duration,
+};
 
 use arc_swap::ArcSwap;
 use async_trait::async_trait;
@@ -26,12 +34,18 @@ use crate::{
     record,
 };
 
+/// How long writes rely on the fields as they were read. An index that was deleted and made anew lacks those of attributes.
+const FIELDS_AGE_MAX: Duration = Duration::from_secs(1);
+
 /// Lists in an index of Elasticsearch or OpenSearch.
 pub struct ElasticStore {
     client: Client,
     index: String,
     /// As they were when this node last asked.
     fields: ArcSwap<Fields>,
+    /// When that was, in nanoseconds.
+    fields_read_at: AtomicI64,
+    clock: Arc<dyn Clock>,
     refresh: Refresh,
 }
 
@@ -48,10 +62,11 @@ impl ElasticStore {
     ///
     /// It cannot be used; the error says why and what to do.
     pub async fn open(options: ElasticOptions, clock: Arc<dyn Clock>) -> Result<Self, ElasticOpenError> {
-        let client = client(&options, clock)?;
+        let client = client(&options, Arc::clone(&clock))?;
         let server = options.server();
         let fields = Index { client: &client, name: &options.index, server: &server }.open().await?;
-        Ok(Self { client, index: options.index, fields: ArcSwap::from_pointee(fields), refresh: options.refresh })
+        let (fields, fields_read_at) = (ArcSwap::from_pointee(fields), clock.now().as_nanos().into());
+        Ok(Self { client, index: options.index, fields, fields_read_at, clock, refresh: options.refresh })
     }
 
     /// What the index lacks, by the names of fields and settings: [`Self::open`] would add it. `None` without an index. Changes
@@ -92,6 +107,7 @@ impl ElasticStore {
     async fn load_fields(&self, operation: Operation) -> StoreResult<Arc<Fields>> {
         let fields = Arc::new(index::load(&self.client, &self.index, operation).await?);
         self.fields.store(Arc::clone(&fields));
+        self.fields_read_at.store(self.clock.now().as_nanos(), Ordering::Relaxed);
         Ok(fields)
     }
 
@@ -100,7 +116,8 @@ impl ElasticStore {
     async fn fields_to_write(&self, changes: &[VisibilityChange]) -> StoreResult<Arc<Fields>> {
         let operation = Operation::WriteVisibility;
         let fields = self.fields.load_full();
-        if lacking(changes, &fields).is_empty() {
+        let age = self.clock.now().since(Timestamp::from_nanos(self.fields_read_at.load(Ordering::Relaxed)));
+        if age < FIELDS_AGE_MAX && lacking(changes, &fields).is_empty() {
             return Ok(fields);
         }
         let mut fields = self.load_fields(operation).await?;
@@ -123,6 +140,18 @@ impl ElasticStore {
             fields = self.load_fields(operation).await?;
         }
         Ok(fields)
+    }
+
+    /// The documents of runs, in their order.
+    async fn documents(&self, runs: &[ExecutionKey], with_source: bool) -> StoreResult<Value> {
+        if runs.is_empty() {
+            return Ok(Value::Null);
+        }
+        let operation = Operation::LoadVisibility;
+        let body = json!({"ids": runs.iter().map(record::id).collect::<Vec<_>>()}).to_string();
+        let path = format!("/{}/_mget?_source={with_source}", self.index);
+        let answer = self.client.send(Method::POST, &path, Form::Json, body.into()).await;
+        Ok(answer.map_err(|failure| failure.of(operation))?.checked(operation)?["docs"].take())
     }
 
     async fn bulk(&self, body: Bytes) -> StoreResult<()> {
@@ -167,6 +196,11 @@ impl VisibilityWriter for ElasticStore {
             self.bulk(body).await?;
         }
         Ok(())
+    }
+
+    async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {
+        let documents = self.documents(runs, false).await?;
+        Ok((0..runs.len()).map(|n| documents[n]["_version"].as_i64()).collect())
     }
 
     fn visibility_backend(&self) -> &'static str {
@@ -271,16 +305,9 @@ impl MaintenanceStore for ElasticStore {
     }
 
     async fn load_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<VisibilityRecord>>> {
-        let operation = Operation::LoadVisibility;
-        if runs.is_empty() {
-            return Ok(Vec::new());
-        }
-        let fields = self.fields.load_full();
-        let body = json!({"ids": runs.iter().map(record::id).collect::<Vec<_>>()}).to_string();
-        let answer = self.client.send(Method::POST, &format!("/{}/_mget", self.index), Form::Json, body.into()).await;
-        let answer = answer.map_err(|failure| failure.of(operation))?.checked(operation)?;
+        let (documents, fields) = (self.documents(runs, true).await?, self.fields.load_full());
         let found = |(n, run): (usize, &ExecutionKey)| {
-            record::record(&answer["docs"][n]["_source"], &fields).filter(|record| record.key == *run)
+            record::record(&documents[n]["_source"], &fields).filter(|record| record.key == *run)
         };
         Ok(runs.iter().enumerate().map(found).collect())
     }

@@ -226,6 +226,10 @@ impl<S: VisibilityWriter + ?Sized, I: Interceptor> VisibilityWriter for Decorate
         self.interceptor.around(Operation::WriteVisibility, self.inner.write_visibility(changes)).await
     }
 
+    async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {
+        self.interceptor.around(Operation::LoadVisibility, self.inner.visibility_versions(runs)).await
+    }
+
     fn visibility_backend(&self) -> &'static str {
         self.inner.visibility_backend()
     }

@@ -68,6 +68,11 @@ impl VisibilityWriter for MemoryStore {
         Ok(())
     }
 
+    async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {
+        let written = lock(&self.written);
+        Ok(runs.iter().map(|run| written.versions.get(run).copied()).collect())
+    }
+
     fn visibility_backend(&self) -> &'static str {
         "memory"
     }

@@ -27,7 +27,7 @@ Exit codes:
   0  lists show what the database holds
   1  some runs cannot be read
   2  bad flag or configuration
-  4  the database or the lists cannot be reached
+  4  the database or the lists cannot be reached, or the index is newer than the database
   5  the database or the index is another program's";
 
 /// How often progress is told.

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use perdure_kernel::{ExecutionKey, NamespaceId, Timestamp, VisibilityRecord};
+use perdure_kernel::{
+    ExecutionKey, NamespaceId, Timestamp, VisibilityRecord, clock::ManualClock, search_attributes::keyword,
+};
 use perdure_persistence::{MaintenanceStore, StoreErrorKind, VisibilityChange, VisibilityStore, VisibilityWriter};
 use perdure_persistence_elastic::{Address, ElasticOpenError, ElasticOptions, ElasticStore};
 use perdure_proto::api::enums::WorkflowExecutionStatus;
@@ -122,16 +124,9 @@ async fn every_refusal_says_what_to_do() {
 }
 
 /// One that does not answer is passed over; an index that is gone is an error that may pass.
-#[tokio::test]
-async fn calls_go_to_servers_that_answer() {
-    let Some(server) = Server::find() else { return };
-    let mut options = server.options();
-    let (_held, nobody) = deaf();
-    options.addresses.insert(0, nobody);
-    let store = ElasticStore::open(options.clone(), clock()).await.unwrap();
-    let (namespace, query) = (NamespaceId::from("ns"), Query { filter: None, group_by: None });
-    let record = VisibilityRecord {
-        key: ExecutionKey::workflow(&namespace, "order", "run"),
+fn order() -> VisibilityRecord {
+    VisibilityRecord {
+        key: ExecutionKey::workflow(&NamespaceId::from("ns"), "order", "run"),
         type_name: "Order".to_owned(),
         status: WorkflowExecutionStatus::Running,
         start_time: Timestamp::from_nanos(1),
@@ -142,7 +137,37 @@ async fn calls_go_to_servers_that_answer() {
         root: None,
         memo: Arc::default(),
         search_attributes: Arc::default(),
-    };
+    }
+}
+
+#[tokio::test]
+async fn an_index_that_was_made_anew_gets_the_fields_of_attributes_again() {
+    let Some(server) = Server::find() else { return };
+    let (options, time) = (server.options(), Arc::new(ManualClock::new(Timestamp::from_nanos(1))));
+    let node = ElasticStore::open(options.clone(), Arc::clone(&time) as _).await.unwrap();
+    let mut record = order();
+    Arc::make_mut(&mut record.search_attributes).indexed_fields.insert("Colour".to_owned(), keyword("red"));
+    let put = |version| vec![VisibilityChange::Put { record: Box::new(record.clone()), version }];
+    node.write_visibility(put(7)).await.unwrap();
+    assert_eq!(node.visibility_versions(&[record.key.clone()]).await.unwrap(), [Some(7)]);
+
+    ask(server, "DELETE", &format!("/{}", options.index), &Value::Null).await;
+    ElasticStore::open(options.clone(), clock()).await.unwrap();
+    assert_eq!(node.visibility_versions(&[record.key.clone()]).await.unwrap(), [None]);
+    time.advance(std::time::Duration::from_secs(1));
+    node.write_visibility(put(1)).await.unwrap();
+    assert!(ask(server, "GET", &format!("/{}/_mapping", options.index), &Value::Null).await.contains("Colour"));
+}
+
+#[tokio::test]
+async fn calls_go_to_servers_that_answer() {
+    let Some(server) = Server::find() else { return };
+    let mut options = server.options();
+    let (_held, nobody) = deaf();
+    options.addresses.insert(0, nobody);
+    let store = ElasticStore::open(options.clone(), clock()).await.unwrap();
+    let (namespace, query) = (NamespaceId::from("ns"), Query { filter: None, group_by: None });
+    let record = order();
     let put = VisibilityChange::Put { record: Box::new(record.clone()), version: 1 };
     store.write_visibility(vec![put]).await.unwrap();
     let rows = [record];
