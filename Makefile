@@ -36,7 +36,7 @@ server:
 # Cheapest first. Downloads, and tests that mostly wait, run beside steps that compute.
 test:
 	@.ci/packages test
-	@MAKE="$(MAKE)" .ci/steps fmt+scripts clippy+downloads doc build unit processes+simulations
+	@MAKE="$(MAKE)" .ci/steps fmt+scripts clippy+downloads doc build unit,processes+simulations
 
 # More servers than `test` has time for, one after the other.
 test-stores:
