@@ -103,15 +103,18 @@ impl Rebuild {
             StoreResult::Ok((key, run))
         });
         let runs: Vec<_> = runs.buffered(READS).try_collect().await?;
-        let mut changes = Vec::new();
+        let (mut changes, mut written) = (Vec::new(), Vec::new());
         for (key, run) in runs {
             // Gone meanwhile.
             let Some(run) = run else { continue };
             rebuilt.runs += 1;
             let version = run.version;
             match expected(&self.store, &self.archetypes, &key, run).await? {
-                Ok(expected) => changes
-                    .extend(expected.shown.map(|record| VisibilityChange::Put { record: Box::new(record), version })),
+                Ok(expected) => {
+                    let Some(record) = expected.shown else { continue };
+                    changes.push(VisibilityChange::Put { record: Box::new(record), version });
+                    written.push(version);
+                }
                 Err(problem) => {
                     tracing::warn!(run = ?key, %problem, "a run is left out of the lists");
                     rebuilt.unreadable += 1;
@@ -120,11 +123,10 @@ impl Rebuild {
         }
         rebuilt.rows += changes.len() as u64;
         let keys: Vec<ExecutionKey> = changes.iter().map(|change| change.key().clone()).collect();
-        let written: Vec<Option<i64>> = changes.iter().map(version_of).collect();
         self.write(changes).await?;
         let found = self.lists.visibility_versions(&keys).await?;
         for ((key, written), found) in keys.iter().zip(written).zip(found) {
-            if found > written {
+            if found > Some(written) {
                 self.refuse_if_ahead(shard, key, found).await?;
             }
         }
@@ -193,12 +195,5 @@ impl Rebuild {
             }
             tokio::time::sleep(backoff::exponential(RETRY_INITIAL, 2.0, RETRY_MAX, tries)).await;
         }
-    }
-}
-
-fn version_of(change: &VisibilityChange) -> Option<i64> {
-    match change {
-        VisibilityChange::Put { version, .. } => Some(*version),
-        VisibilityChange::Remove { .. } => None,
     }
 }

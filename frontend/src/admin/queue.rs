@@ -5,6 +5,7 @@ use perdure_proto::{admin, api::workflowservice as ws};
 use perdure_rpc::{QueueName, TaskType, matching::DescribeQueue};
 
 use super::Admin;
+use crate::validate::task_queues::PARTITION_PREFIX;
 
 impl Admin {
     pub(super) async fn queue(
@@ -38,7 +39,7 @@ impl Admin {
 
 /// What is asked of a partition. By its own name it answers for itself alone, even the root.
 fn question(queue: &str, partition: u32, task_type: TaskType) -> ws::DescribeTaskQueueRequest {
-    let name = format!("/_sys/{queue}/{partition}");
+    let name = format!("{PARTITION_PREFIX}{queue}/{partition}");
     ws::DescribeTaskQueueRequest {
         task_queue: Some(perdure_proto::api::taskqueue::TaskQueue { name, ..Default::default() }),
         task_queue_type: task_type as i32,
