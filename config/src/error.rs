@@ -166,7 +166,7 @@ impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotServed { key, .. } => {
-                write!(f, "dynamic config key {key} has no effect: this server does not act on it")
+                write!(f, "dynamic config key {key} has no effect: {}", crate::unserved_keys::reason(key))
             }
             Self::UnknownKey { at, key, suggestion } => {
                 write!(f, "{at}unknown dynamic config key \"{key}\" has no effect{}", suggest(suggestion))

@@ -34,6 +34,7 @@ pub mod served;
 mod settings;
 pub mod static_config;
 mod template;
+mod unserved_keys;
 mod value;
 mod wrapped;
 

@@ -8,8 +8,9 @@ use perdure_kernel::{
     Limits,
     limits::RequestSettings,
     settings::{
-        ArchiveSettings, ConnectionSettings, DeletionRules, FrontendSettings, Group, JobSettings, ListSettings,
-        ListWrites, MemorySettings, Partitions, QueueSettings, RegistrySettings, RetrySettings,
+        ArchiveSettings, ClusterFrontendSettings, ConnectionSettings, DeletionRules, FrontendSettings, Group,
+        JobSettings, ListSettings, ListWrites, MemorySettings, NamespaceSettings, Partitions, QueueSettings,
+        RegistrySettings, StoreRates,
     },
 };
 
@@ -30,7 +31,9 @@ pub static SERVED: LazyLock<Vec<Served>> = LazyLock::new(|| {
         MemorySettings::keys(),
         ListSettings::keys(),
         ArchiveSettings::keys(),
-        RetrySettings::keys(),
+        NamespaceSettings::keys(),
+        StoreRates::keys(),
+        ClusterFrontendSettings::keys(),
     ]
     .concat()
 });
@@ -40,7 +43,16 @@ pub static SERVED: LazyLock<Vec<Served>> = LazyLock::new(|| {
 pub static FIXED: &[(&str, Value)] = &[
     ("frontend.enableServerVersionCheck", Value::Bool(false)),
     ("frontend.keepAlivePermitWithoutStream", Value::Bool(true)),
+    ("frontend.enablePrincipalPropagation", Value::Bool(false)),
+    ("frontend.enableTokenNamespaceEnforcement", Value::Bool(true)),
+    ("frontend.exposeAuthorizerErrors", Value::Bool(false)),
+    ("history.allowResetWithPendingChildren", Value::Bool(true)),
     ("history.cacheSizeBasedLimit", Value::Bool(true)),
+    ("history.enableDropRepeatedWorkflowTaskFailures", Value::Bool(false)),
+    ("history.enableUpdateCallbacks", Value::Bool(false)),
+    ("history.enableUpdateWithStartRetryOnClosedWorkflowAbort", Value::Bool(true)),
+    ("history.enableUpdateWithStartRetryableErrorOnClosedWorkflowAbort", Value::Bool(true)),
+    ("system.enableStickyQuery", Value::Bool(true)),
     // Reset points are rebuilt from the history, and must not depend on when.
     ("history.historyMaxAutoResetPoints", Value::Int(20)),
     ("system.forceSearchAttributesCacheRefreshOnRead", Value::Bool(true)),

@@ -62,6 +62,7 @@ pub(crate) struct OperationMetrics {
 pub(crate) struct Gate {
     namespace: String,
     pub(crate) rate: TokenBucket,
+    pub(crate) visibility_rate: TokenBucket,
     operations: [OnceLock<OperationMetrics>; Operation::COUNT],
     long_polls: [AtomicU32; Operation::COUNT],
 }
@@ -71,6 +72,7 @@ impl Gate {
         Self {
             namespace: namespace.to_owned(),
             rate: TokenBucket::default(),
+            visibility_rate: TokenBucket::default(),
             operations: array::from_fn(|_| OnceLock::new()),
             long_polls: array::from_fn(|_| AtomicU32::new(0)),
         }

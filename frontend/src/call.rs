@@ -13,7 +13,7 @@ use http::{Extensions, HeaderName};
 use perdure_archive::Archives;
 use perdure_kernel::{
     Clock, ErrorKind, Limits, Namespace, NamespaceId, Random, ServiceError, ServiceResult, Timestamp, random::SplitMix,
-    settings::RetrySettings, time::span_to_proto,
+    settings::NamespaceSettings, time::span_to_proto,
 };
 use perdure_persistence::VisibilityStore;
 use perdure_proto::api::{
@@ -75,9 +75,9 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// The defaults of retry policies in a call's namespace.
-    pub(crate) fn retries<T>(&self, call: &Call<T>) -> RetrySettings {
-        self.namespaces.retries(&call.caller.namespace.name)
+    /// The settings of a call's namespace.
+    pub(crate) fn namespace_settings<T>(&self, call: &Call<T>) -> NamespaceSettings {
+        self.namespaces.settings(&call.caller.namespace.name)
     }
 }
 
@@ -186,6 +186,11 @@ impl Shared {
             measure.recording.note(trace::NAMESPACE, &namespace.name);
         }
         if let Err(error) = measure.admit(namespace.as_deref(), &settings, now, &self.host_rate) {
+            return Err(measure.refuse(error));
+        }
+        if let Some(namespace) = namespace.as_ref().filter(|_| operation.reads_visibility())
+            && let Err(error) = measure.admit_visibility(&self.namespaces.settings(&namespace.name), now)
+        {
             return Err(measure.refuse(error));
         }
         match client_version::check(headers) {
@@ -371,6 +376,14 @@ impl Measure {
             return Err(rate_limited(ResourceExhaustedScope::System, "service rate limit exceeded"));
         }
         Ok(())
+    }
+
+    fn admit_visibility(&self, settings: &NamespaceSettings, now: Timestamp) -> ServiceResult<()> {
+        let rate = settings.visibility_rps;
+        if rate == 0 || self.gate.visibility_rate.take(now, rate as f64, settings.visibility_burst_ratio) {
+            return Ok(());
+        }
+        Err(rate_limited(ResourceExhaustedScope::Namespace, "namespace rate limit exceeded"))
     }
 
     /// The handler's result as the client gets it.

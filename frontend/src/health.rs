@@ -1,5 +1,8 @@
 //! gRPC health: what `grpc.health.v1.Health` answers for which service.
 
+use std::sync::Arc;
+
+use tokio::sync::Mutex;
 use tonic::codec::CompressionEncoding;
 use tonic_health::{
     ServingStatus,
@@ -16,12 +19,16 @@ const ADMIN_SERVICE: &str = "temporal.api.adminservice.v1.AdminService";
 
 /// Reports the services' health.
 #[derive(Clone, Debug)]
-pub(crate) struct Health(HealthReporter);
+pub(crate) struct Health {
+    reporter: HealthReporter,
+    /// Set for good when the server stops. Held while a status changes, so that `NOT_SERVING` is the last.
+    stopping: Arc<Mutex<bool>>,
+}
 
 impl Health {
     /// All are serving but WorkflowService.
     pub(crate) async fn new() -> Self {
-        let health = Self(HealthReporter::new());
+        let health = Self { reporter: HealthReporter::new(), stopping: Arc::default() };
         health.set(&[SERVER, OPERATOR_SERVICE, ADMIN_SERVICE], ServingStatus::Serving).await;
         health.set(&[WORKFLOW_SERVICE], ServingStatus::NotServing).await;
         health
@@ -29,12 +36,20 @@ impl Health {
 
     /// The gRPC service. Go clients compress its requests too.
     pub(crate) fn service(&self) -> HealthServer<HealthService> {
-        HealthServer::new(HealthService::from_health_reporter(self.0.clone()))
+        HealthServer::new(HealthService::from_health_reporter(self.reporter.clone()))
             .accept_compressed(CompressionEncoding::Gzip)
     }
 
     pub(crate) async fn set_serving(&self) {
-        self.set(&[SERVER, OPERATOR_SERVICE, ADMIN_SERVICE, WORKFLOW_SERVICE], ServingStatus::Serving).await;
+        let stopping = self.stopping.lock().await;
+        if !*stopping {
+            self.set(&[SERVER, OPERATOR_SERVICE, ADMIN_SERVICE, WORKFLOW_SERVICE], ServingStatus::Serving).await;
+        }
+    }
+
+    pub(crate) async fn set_stopping(&self) {
+        *self.stopping.lock().await = true;
+        self.set_not_serving().await;
     }
 
     pub(crate) async fn set_not_serving(&self) {
@@ -43,7 +58,7 @@ impl Health {
 
     async fn set(&self, services: &[&str], status: ServingStatus) {
         for service in services {
-            self.0.set_service_status(*service, status).await;
+            self.reporter.set_service_status(*service, status).await;
         }
     }
 }

@@ -45,6 +45,8 @@ enum Class {
     Starts,
     /// Waits for a worker or an event: its number in flight is bounded per namespace.
     Waits,
+    /// Queries the visibility store: it has a rate limit of its own.
+    Visibility,
 }
 
 operations! {
@@ -105,26 +107,26 @@ operations! {
     ListWorkflowRules = "ListWorkflowRules",
     TriggerWorkflowRule = "TriggerWorkflowRule",
     QueryWorkflow = "QueryWorkflow" (Waits),
-    ListOpenWorkflowExecutions = "ListOpenWorkflowExecutions",
-    ListClosedWorkflowExecutions = "ListClosedWorkflowExecutions",
-    ListWorkflowExecutions = "ListWorkflowExecutions",
-    ListArchivedWorkflowExecutions = "ListArchivedWorkflowExecutions",
-    ScanWorkflowExecutions = "ScanWorkflowExecutions",
-    CountWorkflowExecutions = "CountWorkflowExecutions",
-    ListActivityExecutions = "ListActivityExecutions",
-    CountActivityExecutions = "CountActivityExecutions",
+    ListOpenWorkflowExecutions = "ListOpenWorkflowExecutions" (Visibility),
+    ListClosedWorkflowExecutions = "ListClosedWorkflowExecutions" (Visibility),
+    ListWorkflowExecutions = "ListWorkflowExecutions" (Visibility),
+    ListArchivedWorkflowExecutions = "ListArchivedWorkflowExecutions" (Visibility),
+    ScanWorkflowExecutions = "ScanWorkflowExecutions" (Visibility),
+    CountWorkflowExecutions = "CountWorkflowExecutions" (Visibility),
+    ListActivityExecutions = "ListActivityExecutions" (Visibility),
+    CountActivityExecutions = "CountActivityExecutions" (Visibility),
     CreateSchedule = "CreateSchedule" (Starts),
     DescribeSchedule = "DescribeSchedule",
     UpdateSchedule = "UpdateSchedule",
     PatchSchedule = "PatchSchedule",
     ListScheduleMatchingTimes = "ListScheduleMatchingTimes",
     DeleteSchedule = "DeleteSchedule",
-    ListSchedules = "ListSchedules",
-    CountSchedules = "CountSchedules",
+    ListSchedules = "ListSchedules" (Visibility),
+    CountSchedules = "CountSchedules" (Visibility),
     StartBatchOperation = "StartBatchOperation" (Starts),
     StopBatchOperation = "StopBatchOperation",
     DescribeBatchOperation = "DescribeBatchOperation",
-    ListBatchOperations = "ListBatchOperations",
+    ListBatchOperations = "ListBatchOperations" (Visibility),
     AddSearchAttributes = "AddSearchAttributes",
     RemoveSearchAttributes = "RemoveSearchAttributes",
     RespondQueryTaskCompleted = "RespondQueryTaskCompleted",
@@ -158,6 +160,11 @@ impl Operation {
         self.class() == Class::Waits
     }
 
+    /// Whether it queries the visibility store.
+    pub(crate) fn reads_visibility(self) -> bool {
+        self.class() == Class::Visibility
+    }
+
     /// Whether a worker calls it with work in hand, and should go on trying.
     pub(crate) fn is_of_workers(self) -> bool {
         matches!(
@@ -183,7 +190,9 @@ impl Operation {
     pub(crate) fn namespace_states(self) -> &'static [NamespaceState] {
         match self.class() {
             Class::Starts => &[NamespaceState::Registered],
-            Class::Short | Class::Waits => &[NamespaceState::Registered, NamespaceState::Deprecated],
+            Class::Short | Class::Waits | Class::Visibility => {
+                &[NamespaceState::Registered, NamespaceState::Deprecated]
+            }
         }
     }
 }

@@ -163,7 +163,12 @@ impl Frontend {
         }
     }
 
-    /// Tells health checks that this server is going away. Requests are still answered.
+    /// Fails health checks for good, because this server is stopping. Requests are still answered.
+    pub async fn set_stopping(&self) {
+        self.health.set_stopping().await;
+    }
+
+    /// Fails health checks until [`Self::set_serving`]. Requests are still answered.
     pub async fn set_not_serving(&self) {
         self.health.set_not_serving().await;
     }
@@ -207,7 +212,7 @@ impl Frontend {
     /// are answered at once, and every client is told to make its next calls elsewhere. Ends when all have their
     /// answers and are gone, or after `limit`; says how many connections were left then.
     pub async fn leave(&self, limit: Duration) -> usize {
-        self.set_not_serving().await;
+        self.set_stopping().await;
         self.leaving().begin();
         match tokio::time::timeout(limit, self.leaving().ended()).await {
             Ok(()) => 0,

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use perdure_kernel::{
-    ServiceError, ServiceResult, VisibilityRecord, search_attributes::predefined_type, visibility::NAMESPACE_DIVISION,
+    ErrorKind, ServiceError, ServiceResult, VisibilityRecord, search_attributes::predefined_type,
+    visibility::NAMESPACE_DIVISION,
 };
 use perdure_persistence::{
     StoreError, StoreErrorKind,
@@ -24,6 +25,14 @@ use crate::{
 pub(crate) fn query(call: &Call<()>, archetype: Option<&ArchetypeNames>, text: &str) -> ServiceResult<Query> {
     let names = Names { custom: &call.caller.namespace.search_attributes, archetype };
     Query::parse(text, &names).map_err(|error| invalid(error.to_string()))
+}
+
+/// Rejects the listings that an operator can turn off.
+pub(crate) fn require_filters(shared: &Shared, call: &Call<()>) -> ServiceResult<()> {
+    if shared.namespace_settings(call).list_filters_disabled {
+        return Err(ServiceError::new(ErrorKind::PermissionDenied, "List is disabled on this namespace."));
+    }
+    Ok(())
 }
 
 /// A page of what passes, and the token of the next one. A size that is not given or too great is the

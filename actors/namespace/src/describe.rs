@@ -62,8 +62,6 @@ fn capabilities(limits: &Limits) -> Capabilities {
         poller_autoscaling: true,
         reported_problems_search_attribute: true,
         worker_poll_complete_on_shutdown: limits.cancel_polls_on_shutdown,
-        sync_update: true,
-        async_update: true,
         standalone_activities: limits.standalone_activities,
         standalone_activity_start_delay: limits.standalone_activities && limits.activity_start_delay,
         standalone_activity_operator_commands: limits.standalone_activities && limits.activity_operator_commands,

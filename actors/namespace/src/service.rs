@@ -10,12 +10,14 @@ use std::{
 use async_trait::async_trait;
 use perdure_archive::Archives;
 use perdure_kernel::{
-    ErrorKind, Namespace, NamespaceId, ServiceError, ServiceResult, settings::DeletionRules, settings::RetrySettings,
+    ErrorKind, Limits, Namespace, NamespaceId, ServiceError, ServiceResult,
+    settings::{DeletionRules, NamespaceSettings},
 };
 use perdure_persistence::{SharedStore, namespace::NamespaceRow};
 use perdure_proto::{
     api::{
-        enums::{IndexedValueType, NamespaceState},
+        enums::{IndexedValueType, NamespaceState, TaskQueueType},
+        namespace::NamespaceInfo,
         operatorservice as os,
         rules::WorkflowRule,
         workflowservice as ws,
@@ -104,8 +106,12 @@ pub struct Namespaces {
     reader: ActorRef<Msg>,
     /// Held by whoever reads a namespace for a call from another node.
     refreshing: Mutex<()>,
-    retries: Box<dyn Fn(&str) -> RetrySettings + Send + Sync>,
+    settings: Box<dyn Fn(&str) -> NamespaceSettings + Send + Sync>,
+    queue_limits: Option<QueueLimits>,
 }
+
+/// Limits by namespace name, task queue name and task queue type.
+type QueueLimits = Box<dyn Fn(&str, &str, TaskQueueType) -> Limits + Send + Sync>;
 
 impl fmt::Debug for Namespaces {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -114,10 +120,19 @@ impl fmt::Debug for Namespaces {
 }
 
 impl Namespaces {
-    /// Takes the defaults of retry policies from `source`, by the name of a namespace.
+    /// Takes each namespace's settings from `source`, by its name.
     #[must_use]
-    pub fn with_retries(self, source: impl Fn(&str) -> RetrySettings + Send + Sync + 'static) -> Self {
-        Self { retries: Box::new(source), ..self }
+    pub fn with_settings(self, source: impl Fn(&str) -> NamespaceSettings + Send + Sync + 'static) -> Self {
+        Self { settings: Box::new(source), ..self }
+    }
+
+    /// Takes the limits of single task queues from `source`, by namespace name, queue name and queue type.
+    #[must_use]
+    pub fn with_queue_limits(
+        self,
+        source: impl Fn(&str, &str, TaskQueueType) -> Limits + Send + Sync + 'static,
+    ) -> Self {
+        Self { queue_limits: Some(Box::new(source)), ..self }
     }
 
     /// Reads every namespace into the cache, makes sure of [`SYSTEM_NAMESPACE`], and spawns the actor.
@@ -150,7 +165,8 @@ impl Namespaces {
             client,
             reader,
             refreshing: Mutex::default(),
-            retries: Box::new(|_| RetrySettings::default()),
+            settings: Box::new(|_| NamespaceSettings::default()),
+            queue_limits: None,
         };
         namespaces.ensure_system().await?;
         Ok(namespaces)
@@ -244,7 +260,22 @@ impl Namespaces {
     fn shown(&self, row: &NamespaceRow) -> ServiceResult<(ws::DescribeNamespaceResponse, bool)> {
         let entry = self.shared.snapshots.entry(row, decode(row)?);
         let deleted = entry.namespace.state == NamespaceState::Deleted;
-        Ok((describe::described(&entry, &self.changes.settings), deleted))
+        Ok((self.described(&entry), deleted))
+    }
+
+    fn described(&self, entry: &Entry) -> ws::DescribeNamespaceResponse {
+        let mut described = describe::described(entry, &self.changes.settings);
+        self.add_switches(described.namespace_info.as_mut());
+        described
+    }
+
+    /// Adds the capabilities that the frontend enforces, by this node's configuration.
+    fn add_switches(&self, info: Option<&mut NamespaceInfo>) {
+        if let Some(NamespaceInfo { name, capabilities: Some(capabilities), .. }) = info {
+            let settings = self.settings(name);
+            capabilities.sync_update = settings.updates;
+            capabilities.async_update = settings.async_updates;
+        }
     }
 }
 
@@ -268,8 +299,12 @@ impl NamespaceSnapshots for Namespaces {
         self.shared.snapshots.by_id(id)
     }
 
-    fn retries(&self, name: &str) -> RetrySettings {
-        (self.retries)(name)
+    fn settings(&self, name: &str) -> NamespaceSettings {
+        (self.settings)(name)
+    }
+
+    fn queue_limits(&self, name: &str, queue: &str, kind: TaskQueueType) -> Option<Limits> {
+        self.queue_limits.as_ref().map(|source| source(name, queue, kind))
     }
 }
 
@@ -331,7 +366,7 @@ impl NamespaceService for Namespaces {
     async fn describe(&self, request: ws::DescribeNamespaceRequest) -> ServiceResult<ws::DescribeNamespaceResponse> {
         let ws::DescribeNamespaceRequest { namespace, id, weak_consistency } = &request;
         let entry = if *weak_consistency { self.cached(namespace, id)? } else { self.stored(namespace, id).await? };
-        Ok(describe::described(&entry, &self.changes.settings))
+        Ok(self.described(&entry))
     }
 
     async fn list(&self, request: ws::ListNamespacesRequest) -> ServiceResult<ws::ListNamespacesResponse> {
@@ -348,7 +383,9 @@ impl NamespaceService for Namespaces {
     }
 
     async fn update(&self, request: ws::UpdateNamespaceRequest) -> ServiceResult<ws::UpdateNamespaceResponse> {
-        let updated: Box<_> = self.client.ask(&request.namespace.clone(), Box::new(request)).await?;
+        let mut updated: Box<ws::UpdateNamespaceResponse> =
+            self.client.ask(&request.namespace.clone(), Box::new(request)).await?;
+        self.add_switches(updated.namespace_info.as_mut());
         Ok(*updated)
     }
 

@@ -3,8 +3,13 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
-use perdure_kernel::{Namespace, NamespaceId, ServiceResult, Timestamp, settings::RetrySettings};
-use perdure_proto::api::{enums::IndexedValueType, operatorservice as os, rules::WorkflowRule, workflowservice as ws};
+use perdure_kernel::{Limits, Namespace, NamespaceId, ServiceResult, Timestamp, settings::NamespaceSettings};
+use perdure_proto::api::{
+    enums::{IndexedValueType, TaskQueueType},
+    operatorservice as os,
+    rules::WorkflowRule,
+    workflowservice as ws,
+};
 
 /// A namespace that is being deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,9 +34,14 @@ pub trait NamespaceSnapshots: Send + Sync + 'static {
     /// The cached snapshot of an id; `None` when it is not cached. Never waits.
     fn by_id(&self, id: &NamespaceId) -> Option<Arc<Namespace>>;
 
-    /// The defaults of retry policies in the namespace of this name.
-    fn retries(&self, _name: &str) -> RetrySettings {
-        RetrySettings::default()
+    /// The settings of the namespace of this name, as they apply on this node.
+    fn settings(&self, _name: &str) -> NamespaceSettings {
+        NamespaceSettings::default()
+    }
+
+    /// The limits of a namespace as they apply to one of its task queues; `None` if no queue has limits of its own.
+    fn queue_limits(&self, _name: &str, _queue: &str, _kind: TaskQueueType) -> Option<Limits> {
+        None
     }
 }
 

@@ -58,7 +58,7 @@ settings! {
         /// Whether workers may tell about themselves.
         worker_heartbeats: bool = true, "frontend.WorkerHeartbeatsEnabled" (Namespace, Any);
         /// Fairness weights that may be set for a task queue.
-        fairness_weight_overrides_max: usize = 1000;
+        fairness_weight_overrides_max: usize = 1000, "matching.maxFairnessKeyWeightOverrides" (TaskQueue, Any);
         /// Whether a worker's polls end when it says that it shuts down.
         cancel_polls_on_shutdown: bool = false, "frontend.enableCancelWorkerPollsOnShutdown" (Namespace, Any);
         /// Longest id, name or type, in bytes.

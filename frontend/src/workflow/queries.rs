@@ -21,6 +21,9 @@ pub(super) async fn query_workflow(
     call: Call<()>,
     mut request: ws::QueryWorkflowRequest,
 ) -> ServiceResult<ws::QueryWorkflowResponse> {
+    if shared.namespace_settings(&call).queries_disallowed {
+        return Err(invalid("Queries are disabled on this namespace (system.disallowQuery)."));
+    }
     let to = address_of(&call, request.execution.as_ref())?;
     let query = request.query.as_ref().ok_or_else(|| invalid("WorkflowQuery is not set on request."))?;
     if query.query_type.is_empty() {

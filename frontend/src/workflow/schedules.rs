@@ -18,7 +18,7 @@ use super::starts::rules;
 use crate::{
     call::{Call, Shared},
     validate::{invalid, schedules as check},
-    visibility::{count, page, query, shown_attributes},
+    visibility::{count, page, query, require_filters, shown_attributes},
 };
 
 pub(super) async fn create_schedule(
@@ -105,6 +105,7 @@ pub(super) async fn list_schedules(
     request: ws::ListSchedulesRequest,
 ) -> ServiceResult<ws::ListSchedulesResponse> {
     require_enabled(&call)?;
+    require_filters(shared, &call)?;
     let query = schedule_query(&call, &request.query)?;
     let size = request.maximum_page_size;
     let (records, next_page_token) = page(shared, &call, &query, size, &request.next_page_token).await?;
@@ -118,6 +119,7 @@ pub(super) async fn count_schedules(
     request: ws::CountSchedulesRequest,
 ) -> ServiceResult<ws::CountSchedulesResponse> {
     require_enabled(&call)?;
+    require_filters(shared, &call)?;
     let query = schedule_query(&call, &request.query)?;
     let (count, _) = count(shared, &call, &query).await?;
     Ok(ws::CountSchedulesResponse { count, groups: Vec::new() })

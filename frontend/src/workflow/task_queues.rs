@@ -76,8 +76,11 @@ pub(super) async fn update_task_queue_config(
     call: Call<()>,
     request: ws::UpdateTaskQueueConfigRequest,
 ) -> ServiceResult<ws::UpdateTaskQueueConfigResponse> {
-    let overrides_max = call.limits().fairness_weight_overrides_max;
-    queue_config::check(&request, call.limits())?;
+    let of_queue =
+        shared.namespaces.queue_limits(&call.caller.namespace.name, &request.task_queue, request.task_queue_type());
+    let limits = of_queue.as_ref().unwrap_or(call.limits());
+    let overrides_max = limits.fairness_weight_overrides_max;
+    queue_config::check(&request, limits)?;
     if request.task_queue.starts_with(task_queues::PARTITION_PREFIX) {
         let text = format!(
             "task queue family name cannot have prefix {} {}",

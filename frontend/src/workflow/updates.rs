@@ -1,6 +1,6 @@
 //! Updates of workflows, alone and with a start.
 
-use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
+use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, settings::NamespaceSettings};
 use perdure_proto::api::{
     enums::UpdateWorkflowExecutionLifecycleStage as Stage,
     update::UpdateRef,
@@ -44,6 +44,7 @@ pub(super) async fn poll_workflow_execution_update(
     request: ws::PollWorkflowExecutionUpdateRequest,
 ) -> ServiceResult<ws::PollWorkflowExecutionUpdateResponse> {
     let update = request.update_ref.as_ref().ok_or_else(|| invalid("UpdateRef is not set on request."))?;
+    require_enabled(&shared.namespace_settings(&call))?;
     let execution = update.workflow_execution.as_ref();
     let (workflow_id, run_id) = execution.map_or(("", ""), |execution| (&execution.workflow_id, &execution.run_id));
     let to = Address::workflow(call.namespace_id(), workflow_id, run_id);
@@ -93,7 +94,7 @@ fn prepare_start(
 ) -> ServiceResult<()> {
     same_namespace(namespace, &request.namespace)?;
     let fresh_id = || shared.ids.uuid();
-    shared.retries(call).fill_workflow(&mut request.retry_policy);
+    shared.namespace_settings(call).fill_workflow_retries(&mut request.retry_policy);
     start::start(request, &rules(call, &fresh_id))?;
     if !request.cron_schedule.is_empty() {
         return Err(invalid("CronSchedule is not allowed."));
@@ -131,6 +132,14 @@ fn same_namespace(namespace: &str, of_operation: &str) -> ServiceResult<()> {
     Err(invalid("Operation namespace did not match request's namespace."))
 }
 
+fn require_enabled(settings: &NamespaceSettings) -> ServiceResult<()> {
+    if settings.updates {
+        return Ok(());
+    }
+    let text = "UpdateWorkflowExecution operation is disabled on this namespace.";
+    Err(ServiceError::new(ErrorKind::PermissionDenied, text))
+}
+
 /// Checks an update and gives it what it leaves out: an id, and the stage to wait for.
 fn prepare(shared: &Shared, call: &Call<()>, request: &mut ws::UpdateWorkflowExecutionRequest) -> ServiceResult<()> {
     ids::execution(request.workflow_execution.as_ref())?;
@@ -148,11 +157,17 @@ fn prepare(shared: &Shared, call: &Call<()>, request: &mut ws::UpdateWorkflowExe
     if input.name.is_empty() {
         return Err(invalid("Update name is not set on request."));
     }
+    let settings = shared.namespace_settings(call);
+    require_enabled(&settings)?;
     let policy = request.wait_policy.get_or_insert_default();
     match policy.lifecycle_stage() {
         Stage::Unspecified => policy.set_lifecycle_stage(Stage::Completed),
         Stage::Admitted => {
             let text = "UpdateWorkflowExecution issued asynchronously and waiting on update admitted is not supported.";
+            return Err(ServiceError::new(ErrorKind::PermissionDenied, text));
+        }
+        Stage::Accepted if !settings.async_updates => {
+            let text = "UpdateWorkflowExecution issued asynchronously and waiting on update accepted is disabled on this namespace.";
             return Err(ServiceError::new(ErrorKind::PermissionDenied, text));
         }
         Stage::Accepted | Stage::Completed => {}

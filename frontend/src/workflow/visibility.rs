@@ -22,7 +22,7 @@ use perdure_visibility::{
 use crate::{
     call::{Call, Shared},
     validate::invalid,
-    visibility::{count, page, query, shown_attributes},
+    visibility::{count, page, query, require_filters, shown_attributes},
 };
 
 pub(super) async fn list_workflow_executions(
@@ -66,6 +66,9 @@ pub(super) async fn list_open_workflow_executions(
 ) -> ServiceResult<ws::ListOpenWorkflowExecutionsResponse> {
     let mut all = vec![workflows_only(), status(Comparison::Equal, WorkflowExecutionStatus::Running.into())];
     all.extend(within(Field::StartTime, request.start_time_filter.as_ref())?);
+    if request.filters.is_some() {
+        require_filters(shared, &call)?;
+    }
     match &request.filters {
         Some(OpenFilters::ExecutionFilter(filter)) => all.push(of_execution(filter)),
         Some(OpenFilters::TypeFilter(filter)) => all.push(of_type(filter)),
@@ -84,6 +87,9 @@ pub(super) async fn list_closed_workflow_executions(
 ) -> ServiceResult<ws::ListClosedWorkflowExecutionsResponse> {
     let mut all = vec![workflows_only(), status(Comparison::NotEqual, WorkflowExecutionStatus::Running.into())];
     all.extend(within(Field::CloseTime, request.start_time_filter.as_ref())?);
+    if request.filters.is_some() {
+        require_filters(shared, &call)?;
+    }
     match &request.filters {
         Some(ClosedFilters::ExecutionFilter(filter)) => all.push(of_execution(filter)),
         Some(ClosedFilters::TypeFilter(filter)) => all.push(of_type(filter)),

@@ -4,6 +4,7 @@ use perdure_kernel::ServiceResult;
 use perdure_proto::{
     api::{
         command::{Command, command::Attributes},
+        enums::ParentClosePolicy,
         workflowservice as ws,
     },
     tokens,
@@ -33,24 +34,28 @@ pub(super) async fn respond_workflow_task_completed(
     let to = address_of(&call)?;
     shared.access.of_commands(&call.pass, &call.caller.namespace.name, &request.commands).await?;
     find_namespaces(shared, &call, &request.commands).await;
-    fill_retry_policies(shared, &call, &mut request.commands);
+    apply_settings(shared, &call, &mut request.commands);
     let request = Box::new(WithToken { token: call.token, request });
     shared.history.ask(to, call.caller, request, call.permit).await
 }
 
-fn fill_retry_policies(shared: &Shared, call: &Call<tokens::WorkflowTask>, commands: &mut [Command]) {
+/// Applies what the operator has set for the namespace.
+fn apply_settings(shared: &Shared, call: &Call<tokens::WorkflowTask>, commands: &mut [Command]) {
+    let own = shared.namespace_settings(call);
     for attributes in commands.iter_mut().filter_map(|command| command.attributes.as_mut()) {
         match attributes {
             Attributes::ScheduleActivityTaskCommandAttributes(activity) => {
-                shared.retries(call).fill_activity(&mut activity.retry_policy);
+                own.fill_activity_retries(&mut activity.retry_policy);
             }
             Attributes::StartChildWorkflowExecutionCommandAttributes(child) => {
-                let own = child.namespace.is_empty();
-                let retries = if own { shared.retries(call) } else { shared.namespaces.retries(&child.namespace) };
-                retries.fill_workflow(&mut child.retry_policy);
+                let other = (!child.namespace.is_empty()).then(|| shared.namespaces.settings(&child.namespace));
+                other.as_ref().unwrap_or(&own).fill_workflow_retries(&mut child.retry_policy);
+                if !own.parent_close_policy {
+                    child.set_parent_close_policy(ParentClosePolicy::Abandon);
+                }
             }
             Attributes::ContinueAsNewWorkflowExecutionCommandAttributes(next) => {
-                shared.retries(call).fill_workflow(&mut next.retry_policy);
+                own.fill_workflow_retries(&mut next.retry_policy);
             }
             _ => {}
         }

@@ -6,6 +6,7 @@
 mod fault;
 mod forward;
 mod metrics;
+mod rate;
 
 use std::{future::Future, sync::Arc};
 
@@ -13,6 +14,7 @@ use perdure_kernel::ShardId;
 
 pub use fault::{DelayFault, FaultConfigError, FaultInjection, FaultStore, Faults, MethodFaults, StoreFaults};
 pub use metrics::{MetricsStore, StoreMetrics};
+pub use rate::{CallClass, RateLimits, RateSource};
 
 use crate::{Operation, StoreResult};
 

@@ -1,24 +1,23 @@
 //! What all services of a node stand on: threads, stores, the cluster, namespaces.
 
-use std::{
-    net::SocketAddr,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
-};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use perdure_archive::Archives;
-use perdure_config::DynamicConfig;
+use perdure_config::{At, DynamicConfig};
 use perdure_execution::archetype::Registry;
-use perdure_kernel::{Clock, ErrorKind, Limits, ServiceError};
+use perdure_kernel::{Clock, ErrorKind, Limits, ServiceError, settings::NamespaceSettings};
 use perdure_membership::Service;
 use perdure_namespace::Namespaces;
+use perdure_persistence::{
+    SharedStore,
+    decorator::{CallClass, Decorated, RateLimits},
+};
 use perdure_runtime::{ActorSystem, Placement, SystemClock, TimeSkipper};
 
 use super::{
-    ClusterParts, Machine, Parts, Stores, failed,
+    ClusterParts, Machine, Parts, Stores,
+    census::Census,
+    failed,
     links::{Links, PeerParts},
     settings,
 };
@@ -45,7 +44,11 @@ pub(super) struct Ground {
     pub(super) time: Option<TimeSkipper>,
     /// Whether a namespace is there as soon as somebody names it.
     pub(super) any_namespace: bool,
+    /// Behind the operator's rate limits.
     pub(super) stores: Stores,
+    /// The main store behind the rate limit of background jobs.
+    pub(super) jobs_store: SharedStore,
+    pub(super) census: Arc<Census>,
     pub(super) archives: Arc<Archives>,
     /// What the store says of the cluster.
     pub(super) cluster: Cluster,
@@ -88,16 +91,20 @@ impl Ground {
             Links::new(&system, &cluster, &parts.stores.main, &archetypes, (peers, tls), parts.seed)
         };
         let links = peers.map(join).transpose()?.map(Arc::new);
-        let frontends = Arc::new(AtomicUsize::new(1));
-        let namespaces = Arc::new(namespaces(&system, parts, &frontends, links.as_deref()).await?);
+        let census = Arc::<Census>::default();
+        let rates = settings::store_rates(&parts.config, &census);
+        let stores = parts.stores.limited(&rates);
+        let jobs_store = Decorated::with(Arc::clone(&parts.stores.main), RateLimits::of_class(rates, CallClass::Jobs));
+        let namespaces = Arc::new(namespaces(&system, parts, &stores.main, &census, links.as_deref()).await?);
         let limited = Arc::downgrade(&namespaces);
         parts.config.on_change(move |_| limited.upgrade().map(|namespaces| namespaces.refresh_limits()).is_some());
         if let Some(links) = &links {
-            let told = Arc::clone(&namespaces);
+            let (told, census) = (Arc::clone(&namespaces), Arc::clone(&census));
             links.views().follow(&system, Placement::Thread(0), "namespaces' nodes", move |view| {
                 told.set_nodes(view.members().len());
-                let count = view.members().iter().filter(|member| member.runs(Service::Frontend)).count();
-                if frontends.swap(count, Ordering::Relaxed) != count {
+                let frontends = census.count(Service::Frontend);
+                census.update(view);
+                if census.count(Service::Frontend) != frontends {
                     told.refresh_limits();
                 }
             });
@@ -109,7 +116,9 @@ impl Ground {
             time,
             any_namespace: parts.time_skipping.is_some_and(|skipping| skipping.any_namespace),
             system,
-            stores: parts.stores.clone(),
+            stores,
+            jobs_store: Arc::new(jobs_store),
+            census,
             archives: Arc::clone(&parts.archives),
             cluster,
             told: parts.cluster.clone(),
@@ -124,20 +133,21 @@ impl Ground {
 async fn namespaces(
     system: &ActorSystem,
     parts: &Parts,
-    frontends: &Arc<AtomicUsize>,
+    store: &SharedStore,
+    census: &Arc<Census>,
     links: Option<&Links>,
 ) -> Result<Namespaces, StartError> {
     let config = &parts.config;
     let limits = {
-        let (config, frontends) = (config.clone(), Arc::clone(frontends));
+        let (config, census) = (config.clone(), Arc::clone(census));
         Arc::new(move |namespace: &str| {
             let settings = config.settings();
-            let requests = settings.request_limits(namespace, frontends.load(Ordering::Relaxed));
+            let requests = settings.request_limits(namespace, census.count(Service::Frontend));
             Limits { requests, ..settings.limits(namespace) }
         })
     };
     let options = perdure_namespace::Options {
-        store: Arc::clone(&parts.stores.main),
+        store: Arc::clone(store),
         settings: perdure_namespace::Settings::default(),
         limits,
         new_id: cluster::ids(parts.seed.rotate_left(49)),
@@ -148,8 +158,15 @@ async fn namespaces(
     };
     let namespaces =
         Namespaces::start(system, options).await.map_err(|error| failed("namespaces cannot be read", &error))?;
-    let config = config.clone();
-    let namespaces = namespaces.with_retries(move |name| config.settings().read(perdure_config::At::Namespace(name)));
+    let (of_queues, config, census) = (config.clone(), config.clone(), Arc::clone(census));
+    let namespaces = namespaces
+        .with_settings(move |name| {
+            let settings: NamespaceSettings = config.settings().read(At::Namespace(name));
+            settings.for_one_of(census.count(Service::Frontend))
+        })
+        .with_queue_limits(move |namespace, name, kind| {
+            of_queues.settings().read(At::TaskQueue { namespace, name, kind })
+        });
     let usual = parts.time_skipping.map_or(FIRST_RETENTION, |_| TEST_RETENTION);
     for (name, retention) in &parts.namespaces {
         namespaces.ensure(name, retention.unwrap_or(usual)).await.map_err(|error| refused(name, &error))?;

@@ -7,6 +7,7 @@
 //! there on all nodes come up the same way: the ground that services share, the services one by one
 //! (`services`), and the connections at last.
 
+mod census;
 mod facts;
 mod ground;
 mod http;
@@ -25,12 +26,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use perdure_config::DynamicConfig;
+use perdure_config::{At, DynamicConfig};
 use perdure_console::{Codec, Console};
 use perdure_execution::archetype::{Actor, Registry};
 use perdure_frontend::{Entrance, Frontend};
 use perdure_history::History;
 use perdure_kernel::ServiceResult;
+use perdure_kernel::settings::ClusterFrontendSettings;
 use perdure_membership::Service;
 use perdure_namespace::Namespaces;
 use perdure_persistence::{SeparateVisibility, SharedStore};
@@ -91,6 +93,7 @@ pub struct Node {
     node_tls: Option<Arc<ServerSide>>,
     /// The TLS of clients, browsers among them.
     client_tls: Option<Arc<ServerSide>>,
+    config: DynamicConfig,
 }
 
 impl fmt::Debug for Node {
@@ -160,7 +163,7 @@ impl Node {
                 Some(frontend)
             }
         };
-        let Ground { system, stores, namespaces, links, .. } = ground;
+        let Ground { system, stores, namespaces, links, config, .. } = ground;
         Ok(Self {
             system,
             store: stores.main,
@@ -172,6 +175,7 @@ impl Node {
             probed: Vec::new(),
             node_tls,
             client_tls,
+            config,
         })
     }
 
@@ -257,18 +261,23 @@ impl Node {
 
     /// Stops in order: what the node owns goes to others where there are any, clients are sent away with their answers,
     /// actors drained, database closed. What has not ended by `deadline` is cut off; nothing acknowledged is lost by
-    /// that.
+    /// that. `frontend.shutdownFailHealthCheckDuration` and `frontend.shutdownDrainDuration` extend the deadline.
     pub async fn stop(self, deadline: Duration) -> ShutdownReport {
-        let begun = Instant::now();
+        let settings: ClusterFrontendSettings = self.config.settings().read(At::Server);
         if let Some(frontend) = &self.frontend {
-            frontend.set_not_serving().await;
+            frontend.set_stopping().await;
+            if !settings.fail_health_check.is_zero() {
+                tokio::time::sleep(settings.fail_health_check).await;
+            }
         }
+        let begun = Instant::now();
+        let drain = settings.drain.max(deadline / 2);
         for service in &self.probed {
             service.end().await;
         }
         let clients = async {
             match &self.frontend {
-                Some(frontend) => frontend.leave(deadline / 2).await,
+                Some(frontend) => frontend.leave(drain).await,
                 None => 0,
             }
         };
@@ -277,7 +286,7 @@ impl Node {
             Some(links) => drop(tokio::join!(clients, links.hand_over(&self.history, deadline / 2))),
             None => drop(clients.await),
         }
-        let report = self.system.shutdown(deadline.saturating_sub(begun.elapsed())).await;
+        let report = self.system.shutdown(drain.saturating_add(deadline / 2).saturating_sub(begun.elapsed())).await;
         self.store.close().await;
         report
     }

@@ -9,7 +9,10 @@ use std::{
 use perdure_archive::Archives;
 use perdure_config::DynamicConfig;
 use perdure_execution::archetype::Registry;
-use perdure_persistence::{SeparateVisibility, SharedStore, VisibilityStore};
+use perdure_persistence::{
+    SeparateVisibility, SharedStore, VisibilityStore,
+    decorator::{Decorated, RateLimits, RateSource},
+};
 use perdure_proto::api::enums::IndexedValueType;
 use perdure_runtime::ActorSystem;
 
@@ -114,6 +117,15 @@ impl ClusterParts {
 }
 
 impl Stores {
+    /// The same stores behind rate limits.
+    pub(super) fn limited(&self, rates: &RateSource) -> Self {
+        let limits = || RateLimits::new(Arc::clone(rates));
+        Self {
+            main: Arc::new(Decorated::with(Arc::clone(&self.main), limits())),
+            lists: self.lists.clone().map(|lists| Arc::new(Decorated::with(lists, limits())) as _),
+        }
+    }
+
     /// Answers lists and counts.
     pub(super) fn listing(&self) -> Arc<dyn VisibilityStore> {
         match &self.lists {

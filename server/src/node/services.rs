@@ -94,7 +94,7 @@ pub(super) fn jobs(ground: &Ground, history: HistoryClient) -> Arc<dyn JobServic
     Arc::new(Jobs::start(
         &ground.system,
         JobsParts {
-            store: Arc::clone(&ground.stores.main),
+            store: Arc::clone(&ground.jobs_store),
             lists: ground.stores.lists.is_none(),
             history,
             namespaces: ground.namespaces.clone(),
@@ -133,7 +133,7 @@ pub(super) async fn frontend(
             failover_version_increment: told.failover_increment,
         },
         clock: Arc::clone(&ground.clock),
-        settings: settings::frontend(&ground.config),
+        settings: settings::frontend(&ground.config, &ground.census),
         permits: Permits::new("frontend requests", REQUESTS_MAX),
         jobs,
         node: facts::source(&ground.system, matching),

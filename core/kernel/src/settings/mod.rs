@@ -6,16 +6,18 @@
 mod frontend;
 mod jobs;
 mod lists;
+mod namespace;
+mod node;
 mod queue;
-mod retries;
 
 use std::time::Duration;
 
 pub use frontend::{ConnectionSettings, FrontendSettings};
 pub use jobs::{ArchiveSettings, DeletionRules, JobSettings, MemorySettings};
 pub use lists::{ListSettings, ListWrites};
+pub use namespace::NamespaceSettings;
+pub use node::{ClusterFrontendSettings, StoreRates, share_of};
 pub use queue::{Partitions, QueueSettings, RegistrySettings};
-pub use retries::RetrySettings;
 
 use crate::{AllowedAddresses, retry_policy::RetryDefaults};
 

@@ -76,7 +76,7 @@ impl Shard {
         };
         match errand {
             Errand::Start(mut request) => {
-                self.parts.namespaces.retries(&caller.namespace.name).fill_workflow(&mut request.retry_policy);
+                self.parts.namespaces.settings(&caller.namespace.name).fill_workflow_retries(&mut request.retry_policy);
                 let heard = |result: ServiceResult<ws::StartWorkflowExecutionResponse>| {
                     Heard::Started(result.map(|started| started.first_execution_run_id))
                 };
