@@ -7,13 +7,13 @@ use perdure_kernel::{
 };
 use perdure_persistence::{
     StoreError, StoreErrorKind,
-    visibility::{Page, Position},
+    visibility::{Ordered, Page, Position},
 };
 use perdure_proto::{
     api::common::{Payload, SearchAttributes},
     tokens::VisibilityPage,
 };
-use perdure_visibility::{ArchetypeNames, GroupBy, Names, Query};
+use perdure_visibility::{ArchetypeNames, GroupBy, Names, OrderBy, Query};
 use prost::Message;
 
 use crate::{
@@ -44,12 +44,45 @@ pub(crate) async fn page(
     size: i32,
     token: &Bytes,
 ) -> ServiceResult<(Vec<VisibilityRecord>, Bytes)> {
-    let max = call.limits().visibility_page_size_max;
-    let size = usize::try_from(size).ok().filter(|size| (1..=max).contains(size)).unwrap_or(max);
+    let size = page_size(call, size);
     let after = read_token(token)?;
     let page = shared.visibility.list_visibility(call.namespace_id(), query, after.as_ref(), size).await;
     let Page { records, next } = page.map_err(|error| failed(&error))?;
     Ok((records, next.map(write_token).unwrap_or_default()))
+}
+
+/// Like [`page`], for the text of a query, which may have an `ORDER BY` if the operator allows it.
+pub(crate) async fn search(
+    shared: &Shared,
+    call: &Call<()>,
+    (archetype, text): (Option<&ArchetypeNames>, &str),
+    size: i32,
+    token: &Bytes,
+) -> ServiceResult<(Vec<VisibilityRecord>, Bytes)> {
+    if shared.namespace_settings(call).order_by_disabled {
+        return page(shared, call, &query(call, archetype, text)?, size, token).await;
+    }
+    let names = Names { custom: &call.caller.namespace.search_attributes, archetype };
+    let (query, order) = Query::parse_ordered(text, &names).map_err(|error| invalid(error.to_string()))?;
+    if order.is_empty() {
+        return page(shared, call, &query, size, token).await;
+    }
+    let page =
+        shared.visibility.list_visibility_ordered(call.namespace_id(), &query, &order, token, page_size(call, size));
+    match page.await.map_err(|error| failed(&error))? {
+        Ordered::Page(records, next) => Ok((records, next)),
+        Ordered::InvalidToken => Err(invalid_token()),
+        Ordered::Unsupported => Err(invalid(OrderBy::unsupported().to_string())),
+    }
+}
+
+fn page_size(call: &Call<()>, asked: i32) -> usize {
+    let max = call.limits().visibility_page_size_max;
+    usize::try_from(asked).ok().filter(|size| (1..=max).contains(size)).unwrap_or(max)
+}
+
+fn invalid_token() -> ServiceError {
+    invalid("Invalid NextPageToken.")
 }
 
 /// How many pass, and by group when the query groups: the group's value and its count.
@@ -116,7 +149,7 @@ fn read_token(token: &Bytes) -> ServiceResult<Option<Position>> {
     if token.is_empty() {
         return Ok(None);
     }
-    let page = VisibilityPage::decode(token.clone()).map_err(|_not_ours| invalid("Invalid NextPageToken."))?;
+    let page = VisibilityPage::decode(token.clone()).map_err(|_not_ours| invalid_token())?;
     Ok(Some(page.into()))
 }
 

@@ -6,9 +6,10 @@
 use std::{borrow::Borrow, cmp::Reverse, collections::HashSet, sync::Arc};
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use perdure_kernel::{NamespaceId, Timestamp, VisibilityRecord};
 use perdure_proto::tokens::VisibilityPage;
-use perdure_visibility::{GroupBy, Query, SortKey};
+use perdure_visibility::{GroupBy, OrderBy, Query, SortKey};
 
 use crate::StoreResult;
 
@@ -111,6 +112,17 @@ pub fn open_section<R: Borrow<VisibilityRecord>>(open: Vec<R>, closed_since: Vec
     records.into_iter().filter(|record| known.insert(record.borrow().key.clone())).take(limit).collect()
 }
 
+/// The result of a listing with an `ORDER BY`.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Ordered {
+    /// Records, and the token of the next page, which is empty if this one is not full.
+    Page(Vec<VisibilityRecord>, Bytes),
+    /// The token does not belong to a listing in this order.
+    InvalidToken,
+    /// The store has one order only.
+    Unsupported,
+}
+
 /// Reads of visibility. Every query is about one namespace.
 #[async_trait]
 pub trait VisibilityStore: Send + Sync + 'static {
@@ -124,6 +136,19 @@ pub trait VisibilityStore: Send + Sync + 'static {
         after: Option<&Position>,
         limit: usize,
     ) -> StoreResult<Page>;
+
+    /// Records that pass the query's filter, in the given order and then by run id, descending. `token` is empty for the first
+    /// page. A record whose values change between pages may be seen twice or not at all.
+    async fn list_visibility_ordered(
+        &self,
+        _namespace: &NamespaceId,
+        _query: &Query,
+        _order: &[OrderBy],
+        _token: &[u8],
+        _limit: usize,
+    ) -> StoreResult<Ordered> {
+        Ok(Ordered::Unsupported)
+    }
 
     /// How many records pass the query's filter.
     async fn count_visibility(&self, namespace: &NamespaceId, query: &Query) -> StoreResult<u64>;

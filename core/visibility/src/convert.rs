@@ -3,14 +3,14 @@
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
 use crate::{
-    Comparison, Field, Filter, GroupBy, Kind, Names, Query, QueryError, Scalar,
+    Comparison, Field, Filter, GroupBy, Kind, Names, OrderBy, Query, QueryError, Scalar,
     dialect::{self, NOT_STARTS_WITH, STARTS_WITH, compares},
     literal::{self, Literal, go_quoted},
     syntax, text,
 };
 
-/// A query as a tree.
-pub(crate) fn query(text: &str, names: &Names<'_>) -> Result<Query, QueryError> {
+/// A query as a tree, and its `ORDER BY`.
+pub(crate) fn query(text: &str, names: &Names<'_>) -> Result<(Query, Vec<OrderBy>), QueryError> {
     let parsed = syntax::parse(text.trim())?;
     if parsed.has_limit {
         return Err(QueryError::unsupported("'LIMIT' clause"));
@@ -18,12 +18,11 @@ pub(crate) fn query(text: &str, names: &Names<'_>) -> Result<Query, QueryError> 
     let mut converter = Converter { names, saw_division: false };
     let filter = parsed.condition.as_ref().map(|condition| converter.condition(condition)).transpose()?;
     let group_by = converter.group_by(&parsed.group_by)?;
-    for by in &parsed.order_by {
-        converter.column(by)?;
-    }
-    if !parsed.order_by.is_empty() {
-        return Err(QueryError::unsupported("'ORDER BY' clause"));
-    }
+    let order_by = parsed
+        .order_by
+        .iter()
+        .map(|(by, descending)| Ok(OrderBy { field: converter.column(by)?.field, descending: *descending }));
+    let order_by = order_by.collect::<Result<_, QueryError>>()?;
     // A query that does not say which division it is about means the one of its kind of execution.
     let division = (!converter.saw_division).then(|| match names.archetype {
         None => Filter::IsNull { field: Field::division(), negated: false },
@@ -41,7 +40,7 @@ pub(crate) fn query(text: &str, names: &Names<'_>) -> Result<Query, QueryError> 
         (Some(division), Some(filter)) => Some(Filter::All(vec![division, filter])),
         (division, filter) => division.or(filter),
     };
-    Ok(Query { filter, group_by })
+    Ok((Query { filter, group_by }, order_by))
 }
 
 struct Converter<'a> {

@@ -1,6 +1,6 @@
 //! The tree.
 
-use crate::{Field, Names, QueryError, convert};
+use crate::{Field, Kind, Names, QueryError, convert};
 
 /// A parsed query.
 #[derive(Clone, Debug, PartialEq)]
@@ -10,6 +10,22 @@ pub struct Query {
     pub filter: Option<Filter>,
     /// By what a count is grouped. Lists take no notice of it.
     pub group_by: Option<GroupBy>,
+}
+
+/// One field of an `ORDER BY`. Records without a value come last in both directions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OrderBy {
+    /// The field: any but a text.
+    pub field: Field,
+    /// Whether the greatest value comes first.
+    pub descending: bool,
+}
+
+impl OrderBy {
+    /// The error where `ORDER BY` is turned off, or the store cannot serve it.
+    pub fn unsupported() -> QueryError {
+        QueryError::unsupported("'ORDER BY' clause")
+    }
 }
 
 /// A condition. Comparisons with an absent value are neither true nor false, as in SQL; a record passes
@@ -166,7 +182,21 @@ pub enum GroupBy {
 impl Query {
     /// Parses a query, with its leading and trailing blanks.
     pub fn parse(text: &str, names: &Names<'_>) -> Result<Self, QueryError> {
-        convert::query(text, names)
+        let (query, order_by) = convert::query(text, names)?;
+        if order_by.is_empty() { Ok(query) } else { Err(OrderBy::unsupported()) }
+    }
+
+    /// Like [`Self::parse`], for a query that may have an `ORDER BY`.
+    ///
+    /// # Errors
+    ///
+    /// As there; or it orders by a text.
+    pub fn parse_ordered(text: &str, names: &Names<'_>) -> Result<(Self, Vec<OrderBy>), QueryError> {
+        let (query, order_by) = convert::query(text, names)?;
+        if order_by.iter().any(|by| by.field.kind() == Kind::Text) {
+            return Err(QueryError::unsupported("unable to sort by search attribute type Text"));
+        }
+        Ok((query, order_by))
     }
 
     /// The one division that records must be of, when the filter demands one at its top: `Some(None)` for

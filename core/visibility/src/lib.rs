@@ -26,5 +26,5 @@ pub mod text;
 
 pub use error::QueryError;
 pub use field::{ArchetypeNames, Attribute, Field, Kind, Names};
-pub use filter::{Comparison, Filter, GroupBy, Query, Scalar};
+pub use filter::{Comparison, Filter, GroupBy, OrderBy, Query, Scalar};
 pub use order::SortKey;

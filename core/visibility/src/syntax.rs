@@ -36,7 +36,8 @@ const WHERE: usize = "where ".len();
 pub(crate) struct Parsed {
     pub(crate) condition: Option<Expr>,
     pub(crate) group_by: Vec<Expr>,
-    pub(crate) order_by: Vec<Expr>,
+    /// With `true` for descending.
+    pub(crate) order_by: Vec<(Expr, bool)>,
     pub(crate) has_limit: bool,
 }
 
@@ -88,8 +89,7 @@ fn parts(parser: &mut Parser<'_>, is_tail: bool) -> Result<Parsed, ParserError> 
         parser.expect_keyword(Keyword::BY)?;
         parsed.order_by = parser.parse_comma_separated(|parser| {
             let by = parser.parse_expr()?;
-            let _ = parser.parse_keyword(Keyword::ASC) || parser.parse_keyword(Keyword::DESC);
-            Ok(by)
+            Ok((by, !parser.parse_keyword(Keyword::ASC) && parser.parse_keyword(Keyword::DESC)))
         })?;
     }
     if parser.parse_keyword(Keyword::LIMIT) {

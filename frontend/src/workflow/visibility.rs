@@ -22,7 +22,7 @@ use perdure_visibility::{
 use crate::{
     call::{Call, Shared},
     validate::invalid,
-    visibility::{count, page, query, require_filters, shown_attributes},
+    visibility::{count, page, query, require_filters, search, shown_attributes},
 };
 
 pub(super) async fn list_workflow_executions(
@@ -30,9 +30,9 @@ pub(super) async fn list_workflow_executions(
     call: Call<()>,
     request: ws::ListWorkflowExecutionsRequest,
 ) -> ServiceResult<ws::ListWorkflowExecutionsResponse> {
-    let query = query(&call, None, &request.query)?;
-    let (executions, next_page_token) =
-        workflows(shared, &call, &query, request.page_size, &request.next_page_token).await?;
+    let (records, next_page_token) =
+        search(shared, &call, (None, &request.query), request.page_size, &request.next_page_token).await?;
+    let executions = records.iter().map(|record| workflow(&call, record)).collect();
     Ok(ws::ListWorkflowExecutionsResponse { executions, next_page_token })
 }
 
@@ -41,9 +41,9 @@ pub(super) async fn scan_workflow_executions(
     call: Call<()>,
     request: ws::ScanWorkflowExecutionsRequest,
 ) -> ServiceResult<ws::ScanWorkflowExecutionsResponse> {
-    let query = query(&call, None, &request.query)?;
-    let (executions, next_page_token) =
-        workflows(shared, &call, &query, request.page_size, &request.next_page_token).await?;
+    let (records, next_page_token) =
+        search(shared, &call, (None, &request.query), request.page_size, &request.next_page_token).await?;
+    let executions = records.iter().map(|record| workflow(&call, record)).collect();
     Ok(ws::ScanWorkflowExecutionsResponse { executions, next_page_token })
 }
 
@@ -117,8 +117,8 @@ pub(super) async fn list_activity_executions(
     call: Call<()>,
     request: ws::ListActivityExecutionsRequest,
 ) -> ServiceResult<ws::ListActivityExecutionsResponse> {
-    let query = query(&call, Some(&ArchetypeNames::ACTIVITY), &request.query)?;
-    let (records, next_page_token) = page(shared, &call, &query, request.page_size, &request.next_page_token).await?;
+    let query = (Some(&ArchetypeNames::ACTIVITY), request.query.as_str());
+    let (records, next_page_token) = search(shared, &call, query, request.page_size, &request.next_page_token).await?;
     let executions = records.iter().map(|record| activity(&call, record)).collect();
     Ok(ws::ListActivityExecutionsResponse { executions, next_page_token })
 }

@@ -129,7 +129,7 @@ pub(crate) fn early(name: &str) -> String {
 }
 
 /// A field as a mapping defines it.
-fn definition(kind: Kind) -> Value {
+pub(crate) fn definition(kind: Kind) -> Value {
     json!({"type": match kind {
         Kind::Bool => "boolean",
         Kind::Datetime => "date_nanos",

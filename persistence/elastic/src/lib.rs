@@ -13,6 +13,7 @@ mod index;
 mod list;
 mod open;
 mod options;
+mod ordered;
 mod range;
 mod record;
 mod signing;

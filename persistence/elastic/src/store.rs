@@ -18,9 +18,9 @@ use perdure_kernel::{Clock, ExecutionKey, NamespaceId, Timestamp, VisibilityReco
 use perdure_persistence::{
     MaintenanceStore, Operation, StoreErrorKind, StoreResult, VisibilityChange, VisibilityStore, VisibilityWriter,
     maintenance::Remains,
-    visibility::{Page, Position, Snapshot},
+    visibility::{Ordered, Page, Position, Snapshot},
 };
-use perdure_visibility::{Field, Filter, GroupBy, Query};
+use perdure_visibility::{Field, Filter, GroupBy, OrderBy, Query};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -31,7 +31,7 @@ use crate::{
     list::{self, PAGE_MAX, Section},
     open::ElasticOpenError,
     options::{ElasticOptions, Refresh},
-    record,
+    ordered, record,
 };
 
 /// How long writes rely on the fields as they were read. An index that was deleted and made anew lacks those of attributes.
@@ -91,13 +91,14 @@ impl ElasticStore {
     }
 
     /// The fields, with those of the query if the index has them.
-    async fn fields_for(&self, operation: Operation, query: &Query) -> StoreResult<Arc<Fields>> {
+    async fn fields_for(&self, operation: Operation, query: &Query, order: &[OrderBy]) -> StoreResult<Arc<Fields>> {
         let fields = self.fields.load_full();
         let is_there = |field: &Field| match field {
             Field::Attribute(attribute) => fields.searched(&attribute.name, attribute.kind).is_there,
             _ => true,
         };
-        if query.filter.iter().flat_map(|filter| filter.fields()).all(is_there) {
+        if query.filter.iter().flat_map(|filter| filter.fields()).chain(order.iter().map(|by| &by.field)).all(is_there)
+        {
             return Ok(fields);
         }
         // Another node may have added them.
@@ -222,7 +223,7 @@ impl VisibilityStore for ElasticStore {
         if limit == 0 {
             return Ok(Page::default());
         }
-        let fields = self.fields_for(operation, query).await?;
+        let fields = self.fields_for(operation, query, &[]).await?;
         let admits_open = query.filter.as_ref().is_none_or(Filter::admits_open);
         let query = list::query(namespace, query, &fields);
         let newest_close = match after {
@@ -259,9 +260,28 @@ impl VisibilityStore for ElasticStore {
         Ok(Page::of_sections(open, closed, limit, Snapshot { closes: 0, newest_close }))
     }
 
+    async fn list_visibility_ordered(
+        &self,
+        namespace: &NamespaceId,
+        query: &Query,
+        order: &[OrderBy],
+        token: &[u8],
+        limit: usize,
+    ) -> StoreResult<Ordered> {
+        let operation = Operation::ListVisibility;
+        let limit = limit.min(PAGE_MAX);
+        let fields = self.fields_for(operation, query, order).await?;
+        let Some(search) = ordered::search(list::query(namespace, query, &fields), order, &fields, token, limit) else {
+            return Ok(Ordered::InvalidToken);
+        };
+        let answer = self.search(operation, &search).await?;
+        let records = list::hits(&answer).filter_map(|document| record::record(document, &fields));
+        Ok(Ordered::Page(records.collect(), ordered::next_token(&answer, limit)))
+    }
+
     async fn count_visibility(&self, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {
         let operation = Operation::CountVisibility;
-        let fields = self.fields_for(operation, query).await?;
+        let fields = self.fields_for(operation, query, &[]).await?;
         let query = list::query(namespace, query, &fields).query();
         let answer = self.search(operation, &json!({"size": 0, "track_total_hits": true, "query": query})).await?;
         Ok(answer["hits"]["total"]["value"].as_u64().unwrap_or_default())
@@ -274,7 +294,7 @@ impl VisibilityStore for ElasticStore {
         by: &GroupBy,
     ) -> StoreResult<Vec<(String, u64)>> {
         let operation = Operation::CountVisibilityGroups;
-        let fields = self.fields_for(operation, query).await?;
+        let fields = self.fields_for(operation, query, &[]).await?;
         let body = list::groups(list::query(namespace, query, &fields), by, &fields);
         Ok(list::counted(&self.search(operation, &body).await?, by))
     }

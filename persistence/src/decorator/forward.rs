@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 use perdure_kernel::{BusinessKey, ExecutionKey, NamespaceId, ShardId, Timestamp, VisibilityRecord};
-use perdure_visibility::{GroupBy, Query};
+use perdure_visibility::{GroupBy, OrderBy, Query};
 
 use super::{Decorated, Interceptor};
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
         Direction, ExecutionPage, HistoryBatch, ImmediateBatch, ShardCommit, ShardLease, StoredExecution, TimerRow,
     },
     task_queue::{BacklogSummary, BacklogTask, QueueKey, QueueLease, TaskPosition},
-    visibility::{Page, Position},
+    visibility::{Ordered, Page, Position},
 };
 
 #[async_trait]
@@ -183,6 +183,18 @@ impl<S: VisibilityStore + ?Sized, I: Interceptor> VisibilityStore for Decorated<
         limit: usize,
     ) -> StoreResult<Page> {
         let call = self.inner.list_visibility(namespace, query, after, limit);
+        self.interceptor.around(Operation::ListVisibility, call).await
+    }
+
+    async fn list_visibility_ordered(
+        &self,
+        namespace: &NamespaceId,
+        query: &Query,
+        order: &[OrderBy],
+        token: &[u8],
+        limit: usize,
+    ) -> StoreResult<Ordered> {
+        let call = self.inner.list_visibility_ordered(namespace, query, order, token, limit);
         self.interceptor.around(Operation::ListVisibility, call).await
     }
 

@@ -10,9 +10,9 @@ use perdure_kernel::{
 };
 use perdure_persistence::{
     SeparateVisibility, SharedStore, StoreResult, VisibilityChange, VisibilityStore, VisibilityWriter,
-    visibility::{Page, Position},
+    visibility::{Ordered, Page, Position},
 };
-use perdure_visibility::{GroupBy, Query};
+use perdure_visibility::{GroupBy, OrderBy, Query};
 
 /// Writes to one of two stores or to both, and reads from one: as the dynamic configuration says now.
 pub(super) struct TwoLists {
@@ -62,6 +62,17 @@ impl VisibilityStore for TwoLists {
         limit: usize,
     ) -> StoreResult<Page> {
         self.read_from(namespace).await?.list_visibility(namespace, query, after, limit).await
+    }
+
+    async fn list_visibility_ordered(
+        &self,
+        namespace: &NamespaceId,
+        query: &Query,
+        order: &[OrderBy],
+        token: &[u8],
+        limit: usize,
+    ) -> StoreResult<Ordered> {
+        self.read_from(namespace).await?.list_visibility_ordered(namespace, query, order, token, limit).await
     }
 
     async fn count_visibility(&self, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {

@@ -26,6 +26,8 @@ settings! {
         async_updates: bool = true, "frontend.enableUpdateWorkflowExecutionAsyncAccepted" (Namespace, Any);
         /// Whether schedule listings and the filters of `ListOpenWorkflowExecutions` and `ListClosedWorkflowExecutions` are rejected.
         list_filters_disabled: bool = false, "frontend.disableListVisibilityByFilter" (Namespace, Any);
+        /// Whether `ORDER BY` is rejected. Only Elasticsearch and OpenSearch can serve it.
+        order_by_disabled: bool = true, "system.visibilityDisableOrderByClause" (Namespace, Any);
         /// Visibility requests per second that one frontend serves for a namespace. 0 is no limit; Temporal's default is 10.
         visibility_rps: usize = 0, "frontend.namespaceRPS.visibility" (Namespace, Any);
         /// Visibility requests per second that all frontends together serve for a namespace. 0: `frontend.namespaceRPS.visibility` applies.

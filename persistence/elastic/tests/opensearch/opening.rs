@@ -1,14 +1,17 @@
 //! What opening an index makes of what it finds.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
+use bytes::Bytes;
 use perdure_kernel::{
     ExecutionKey, NamespaceId, Timestamp, VisibilityRecord, clock::ManualClock, search_attributes::keyword,
 };
-use perdure_persistence::{MaintenanceStore, StoreErrorKind, VisibilityChange, VisibilityStore, VisibilityWriter};
+use perdure_persistence::{
+    MaintenanceStore, StoreErrorKind, VisibilityChange, VisibilityStore, VisibilityWriter, visibility::Ordered,
+};
 use perdure_persistence_elastic::{Address, ElasticOpenError, ElasticOptions, ElasticStore};
-use perdure_proto::api::enums::WorkflowExecutionStatus;
-use perdure_visibility::Query;
+use perdure_proto::api::enums::{IndexedValueType, WorkflowExecutionStatus};
+use perdure_visibility::{Names, Query};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -181,4 +184,61 @@ async fn calls_go_to_servers_that_answer() {
     ask(server, "DELETE", &format!("/{}", options.index), &Value::Null).await;
     let error = store.count_visibility(&namespace, &query).await.unwrap_err();
     assert_eq!(error.kind, StoreErrorKind::Unavailable, "{error}");
+}
+
+#[tokio::test]
+async fn pages_follow_an_order_by_and_end_with_missing_values() {
+    let Some(server) = Server::find() else { return };
+    let store = ElasticStore::open(server.options(), clock()).await.unwrap();
+    let namespace = NamespaceId::from("ns");
+    let custom: BTreeMap<_, _> = [
+        ("Colour", IndexedValueType::Keyword),
+        ("Share", IndexedValueType::Double),
+        ("Due", IndexedValueType::Datetime),
+        ("Unused", IndexedValueType::Int),
+    ]
+    .map(|(name, kind)| (name.to_owned(), kind))
+    .into();
+    let rows = [("a", Some(2)), ("b", None), ("c", Some(1)), ("d", Some(2)), ("e", None), ("f", Some(3))];
+    let puts = rows.map(|(run_id, value): (&str, Option<i32>)| {
+        let mut record = VisibilityRecord { key: ExecutionKey::workflow(&namespace, "order", run_id), ..order() };
+        let values = value.map(|n| {
+            [
+                ("Colour", "Keyword", format!("\"c{n}\"")),
+                ("Share", "Double", format!("{n}.5")),
+                ("Due", "Datetime", format!("\"202{n}-01-01T00:00:00.000000001Z\"")),
+            ]
+        });
+        for (name, kind, json) in values.into_iter().flatten() {
+            let mut payload = keyword("");
+            payload.metadata.insert("type".to_owned(), kind.into());
+            payload.data = json.into();
+            Arc::make_mut(&mut record.search_attributes).indexed_fields.insert(name.to_owned(), payload);
+        }
+        VisibilityChange::Put { record: Box::new(record), version: 1 }
+    });
+    store.write_visibility(puts.into()).await.unwrap();
+    let parse = |text: &str| Query::parse_ordered(text, &Names { custom: &custom, archetype: None }).unwrap();
+    let listed = async |text: &str| {
+        let ((query, order), mut token, mut runs) = (parse(text), Bytes::new(), String::new());
+        loop {
+            let page = store.list_visibility_ordered(&namespace, &query, &order, &token, 1).await.unwrap();
+            let Ordered::Page(records, next) = page else { panic!("{text}: {page:?} after {token:?}") };
+            runs.extend(records.iter().map(|record| &*record.key.run_id));
+            token = next;
+            if token.is_empty() {
+                return runs;
+            }
+        }
+    };
+    for name in ["Colour", "Share", "Due"] {
+        assert_eq!(listed(&format!("ORDER BY {name}")).await, "cdafeb", "{name}");
+        assert_eq!(listed(&format!("ORDER BY {name} DESC, RunId")).await, "fadcbe", "{name}");
+    }
+    assert_eq!(listed("Share > 2 ORDER BY Unused, CloseTime DESC, ExecutionStatus").await, "fda");
+    let (query, order) = parse("ORDER BY Share");
+    for token in ["{", "[1]", "[{}, \"a\"]"] {
+        let page = store.list_visibility_ordered(&namespace, &query, &order, token.as_bytes(), 1).await;
+        assert_eq!(page.unwrap(), Ordered::InvalidToken);
+    }
 }
