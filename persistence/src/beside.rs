@@ -60,6 +60,17 @@ pub struct ListsBeside {
     shards: Mutex<HashMap<ShardId, Arc<Turn<Held>>>>,
 }
 
+/// What a write does with the rows that are there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    /// Replaces older ones.
+    Write,
+    /// Replaces those of the same version too.
+    Rewrite,
+    /// Deletes them, with their versions.
+    Forget,
+}
+
 /// A shard of lists as this node knows it.
 #[derive(Debug, Default)]
 struct Held {
@@ -113,7 +124,23 @@ impl ListsBeside {
         Self { store, map: ShardMap::uniform(shards), owner: owner.into(), clock, shards: Mutex::default() }
     }
 
-    async fn write(&self, id: ShardId, changes: &BTreeMap<&ExecutionKey, Newest<'_>>) -> StoreResult<()> {
+    async fn write_all(&self, changes: &[VisibilityChange], mode: Mode) -> StoreResult<()> {
+        let mut shards: BTreeMap<ShardId, BTreeMap<&ExecutionKey, Newest<'_>>> = BTreeMap::new();
+        for change in changes {
+            let of_shard = shards.entry(self.map.shard_of(&change.key().business)).or_default();
+            let (newest, change) = (of_shard.entry(change.key()), Newest::of(change));
+            let newest = newest.or_insert(change);
+            if change.version() > newest.version() {
+                *newest = change;
+            }
+        }
+        for (id, changes) in shards {
+            self.write(id, &changes, mode).await?;
+        }
+        Ok(())
+    }
+
+    async fn write(&self, id: ShardId, changes: &BTreeMap<&ExecutionKey, Newest<'_>>, mode: Mode) -> StoreResult<()> {
         let held = {
             let mut shards = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(shards.entry(id).or_default())
@@ -132,7 +159,7 @@ impl ListsBeside {
             };
             let now = self.clock.now();
             let known = last.is_none().then_some(&held.known);
-            let mut commit = self.commit(ShardCommit::new(id, range_id), changes, known, now).await?;
+            let mut commit = self.commit(ShardCommit::new(id, range_id), changes, (known, mode), now).await?;
             let forgets = now >= held.forgets_at;
             if forgets {
                 self.forget(&mut commit, changes, now).await?;
@@ -140,7 +167,10 @@ impl ListsBeside {
             match self.store.commit(commit).await {
                 Ok(()) => {
                     held.range_id = Some(range_id);
-                    held.known.learn(changes, now);
+                    match mode {
+                        Mode::Write | Mode::Rewrite => held.known.learn(changes, now),
+                        Mode::Forget => held.known = Known::new(now),
+                    }
                     if forgets {
                         held.forgets_at = now + REMOVED_KEPT / 10;
                     }
@@ -163,16 +193,21 @@ impl ListsBeside {
         &self,
         mut commit: ShardCommit,
         changes: &BTreeMap<&ExecutionKey, Newest<'_>>,
-        known: Option<&Known>,
+        (known, mode): (Option<&Known>, Mode),
         now: Timestamp,
     ) -> StoreResult<ShardCommit> {
         for (key, newest) in changes {
+            if mode == Mode::Forget {
+                commit.executions.push(ExecutionWrite { key: (*key).clone(), op: ExecutionOp::Delete, current: None });
+                continue;
+            }
             let there = match known.and_then(|known| known.version(key, *newest)) {
                 Some(there) => there,
                 None => self.store.load_execution(commit.shard, key).await?.map(|run| run.version),
             };
             let version = newest.version();
-            if there.is_some_and(|there| there >= version) {
+            let rewrites = mode == Mode::Rewrite && newest.record().is_some();
+            if there.is_some_and(|there| there > version || (there == version && !rewrites)) {
                 continue;
             }
             let visibility = newest
@@ -266,19 +301,25 @@ impl VisibilityWriter for ListsBeside {
             let left = beat - self.clock.now().as_nanos().rem_euclid(beat);
             tokio::time::sleep(Duration::from_nanos(left.unsigned_abs())).await;
         }
-        let mut shards: BTreeMap<ShardId, BTreeMap<&ExecutionKey, Newest<'_>>> = BTreeMap::new();
-        for change in &changes {
-            let of_shard = shards.entry(self.map.shard_of(&change.key().business)).or_default();
-            let (newest, change) = (of_shard.entry(change.key()), Newest::of(change));
-            let newest = newest.or_insert(change);
-            if change.version() > newest.version() {
-                *newest = change;
-            }
+        self.write_all(&changes, Mode::Write).await
+    }
+
+    async fn rewrite_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
+        self.write_all(&changes, Mode::Rewrite).await
+    }
+
+    async fn forget_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<Duration> {
+        let removals: Vec<_> = runs.iter().map(|key| VisibilityChange::Remove { key: key.clone() }).collect();
+        self.write_all(&removals, Mode::Forget).await.map(|()| Duration::ZERO)
+    }
+
+    async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {
+        let mut versions = Vec::with_capacity(runs.len());
+        for key in runs {
+            let row = self.store.load_execution(self.map.shard_of(&key.business), key).await?;
+            versions.push(row.map(|row| row.version).filter(|version| *version != REMOVED));
         }
-        for (id, changes) in shards {
-            self.write(id, &changes).await?;
-        }
-        Ok(())
+        Ok(versions)
     }
 
     fn visibility_backend(&self) -> &'static str {

@@ -4,6 +4,8 @@
 //! own (another database, Elasticsearch, OpenSearch) is written through this trait by the visibility queue of
 //! each shard, after the commit that changed what lists show.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 use perdure_kernel::{ExecutionKey, VisibilityRecord};
 
@@ -53,6 +55,18 @@ pub trait VisibilityWriter: Send + Sync + 'static {
     /// After an error each of them may have been applied or not: all are given again, in this or in other
     /// company.
     async fn write_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()>;
+
+    /// Like [`Self::write_visibility`], but a put also replaces a row of the same version. For rebuilds: an earlier release, or
+    /// the database before a restore, may have made another row of that version.
+    async fn rewrite_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
+        self.write_visibility(changes).await
+    }
+
+    /// Deletes the rows of these runs and forgets their versions, so that puts of lower versions apply again. Returns how long
+    /// that takes. A store that reports [versions](Self::visibility_versions) must implement it.
+    async fn forget_visibility(&self, _runs: &[ExecutionKey]) -> StoreResult<Duration> {
+        Ok(Duration::ZERO)
+    }
 
     /// The versions of the rows of these runs, in their order; `None` where there is no row, or the store does not tell.
     async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {

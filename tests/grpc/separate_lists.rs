@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, future::Future, sync::Arc};
 
-use perdure_kernel::ShardMap;
+use perdure_kernel::{ShardMap, VisibilityRecord};
 use perdure_persistence::{
     NamespaceStore, Operation, StoreResult, VisibilityChange, VisibilityStore, VisibilityWriter,
     decorator::{Decorated, FaultInjection, Faults, Interceptor, MethodFaults, StoreFaults},
@@ -119,9 +119,13 @@ async fn lists_are_made_anew_from_the_store() {
     }
 
     // As after a restore of the main database.
-    let newer = VisibilityChange::Put { record: Box::new(expected[0].clone()), version: 1000 };
-    lists.write_visibility(vec![newer]).await.unwrap();
-    let refusal = rebuild.run(|_| ()).await.unwrap_err();
-    assert!(refusal.message.starts_with("the index is newer than the database"), "{refusal}");
+    let wrong = |index: usize, version| {
+        let record = VisibilityRecord { type_name: "of the lost future".to_owned(), ..expected[index].clone() };
+        VisibilityChange::Put { record: Box::new(record), version }
+    };
+    let same = lists.visibility_versions(&[expected[1].key.clone()]).await.unwrap()[0].unwrap();
+    lists.rewrite_visibility(vec![wrong(0, 1000), wrong(1, same)]).await.unwrap();
+    assert_eq!(rebuild.run(|_| ()).await.unwrap(), Rebuilt { runs: 25, rows: 25, unreadable: 0, removed: 0 });
+    assert_eq!(listed(&lists).await, expected);
     server.stop().await;
 }

@@ -68,23 +68,22 @@ impl Rebuild {
     ///
     /// # Errors
     ///
-    /// One of the stores fails, and goes on doing so, or the lists are newer than the main store. What was written until then stays.
+    /// One of the stores keeps failing, or keeps rows that are newer than their runs. What was written until then stays.
     pub async fn run(&self, mut progress: impl FnMut(&Rebuilt)) -> StoreResult<Rebuilt> {
-        let mut rebuilt = Rebuilt::default();
         let mut pace = Pace::new(self.rate);
-        for shard in self.shard_map.shards() {
-            let mut walk = Walk::new(shard, None);
-            loop {
-                let keys = walk.next(&self.store, PAGE).await?;
-                if keys.is_empty() {
-                    break;
-                }
-                for _ in &keys {
-                    pace.step().await;
-                }
-                self.put(shard, keys, &mut rebuilt).await?;
-                progress(&rebuilt);
+        let (mut rebuilt, forgotten) = self.put_all(&mut pace, &mut progress).await?;
+        if let Some(wait) = forgotten {
+            tracing::warn!(
+                ?wait,
+                "rows were newer than their runs, as after a restore; they are deleted and written again"
+            );
+            tokio::time::sleep(wait).await;
+            let (again, forgotten) = self.put_all(&mut pace, &mut progress).await?;
+            if forgotten.is_some() {
+                let text = "the index stays newer than the database; is another cluster writing to it?";
+                return Err(StoreError::new(StoreErrorKind::Conflict, Operation::WriteVisibility.name(), text));
             }
+            rebuilt = again;
         }
         let mut after: Option<NamespaceId> = None;
         loop {
@@ -97,7 +96,40 @@ impl Rebuild {
         }
     }
 
-    async fn put(&self, shard: ShardId, keys: Vec<ExecutionKey>, rebuilt: &mut Rebuilt) -> StoreResult<()> {
+    /// Writes a row for each run. If it had to delete rows instead, it also returns how long the store takes to forget them.
+    async fn put_all(
+        &self,
+        pace: &mut Pace,
+        progress: &mut impl FnMut(&Rebuilt),
+    ) -> StoreResult<(Rebuilt, Option<Duration>)> {
+        let (mut rebuilt, mut forgotten) = (Rebuilt::default(), None);
+        for shard in self.shard_map.shards() {
+            let mut walk = Walk::new(shard, None);
+            loop {
+                let keys = walk.next(&self.store, PAGE).await?;
+                if keys.is_empty() {
+                    break;
+                }
+                for _ in &keys {
+                    pace.step().await;
+                }
+                let ahead = self.put(shard, keys, &mut rebuilt).await?;
+                if !ahead.is_empty() {
+                    forgotten = forgotten.max(Some(self.lists.forget_visibility(&ahead).await?));
+                }
+                progress(&rebuilt);
+            }
+        }
+        Ok((rebuilt, forgotten))
+    }
+
+    /// Returns the runs whose rows are newer than they are: the database has been set back, and no write replaces those rows.
+    async fn put(
+        &self,
+        shard: ShardId,
+        keys: Vec<ExecutionKey>,
+        rebuilt: &mut Rebuilt,
+    ) -> StoreResult<Vec<ExecutionKey>> {
         let runs = stream::iter(keys).map(async |key| {
             let run = self.store.load_execution(shard, &key).await?;
             StoreResult::Ok((key, run))
@@ -125,27 +157,16 @@ impl Rebuild {
         let keys: Vec<ExecutionKey> = changes.iter().map(|change| change.key().clone()).collect();
         self.write(changes).await?;
         let found = self.lists.visibility_versions(&keys).await?;
-        for ((key, written), found) in keys.iter().zip(written).zip(found) {
-            if found > Some(written) {
-                self.refuse_if_ahead(shard, key, found).await?;
+        let mut ahead = Vec::new();
+        for ((key, written), found) in keys.into_iter().zip(written).zip(found) {
+            // A running cluster may have changed both since the run was read.
+            if found > Some(written)
+                && self.store.load_execution(shard, &key).await?.is_some_and(|run| found > Some(run.version))
+            {
+                ahead.push(key);
             }
         }
-        Ok(())
-    }
-
-    /// Rows are made from stored runs. One that is newer than its run is of a database that has been set back since, and no write
-    /// replaces it: an index never takes a lower version.
-    async fn refuse_if_ahead(&self, shard: ShardId, key: &ExecutionKey, row: Option<i64>) -> StoreResult<()> {
-        match self.store.load_execution(shard, key).await? {
-            Some(run) if row > Some(run.version) => {
-                let text = format!(
-                    "the index is newer than the database, as after a restore (run {} of {:?}); delete the index",
-                    key.run_id, key.business.business_id
-                );
-                Err(StoreError::new(StoreErrorKind::Conflict, Operation::WriteVisibility.name(), text))
-            }
-            Some(_) | None => Ok(()),
-        }
+        Ok(ahead)
     }
 
     /// Removes rows without a run: runs that were removed while nobody told these lists.
@@ -188,7 +209,7 @@ impl Rebuild {
         let mut tries = 0;
         loop {
             tries += 1;
-            let Err(error) = self.lists.write_visibility(changes.clone()).await else { return Ok(()) };
+            let Err(error) = self.lists.rewrite_visibility(changes.clone()).await else { return Ok(()) };
             let passes = error.kind.may_pass() || error.kind == StoreErrorKind::OutcomeUnknown;
             if !passes || tries == TRIES {
                 return Err(error);

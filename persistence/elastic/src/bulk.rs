@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use http::StatusCode;
+use perdure_kernel::ExecutionKey;
 use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult, VisibilityChange};
 use serde_json::{Value, json};
 
@@ -13,13 +14,30 @@ const BYTES_MAX: usize = 16 << 20;
 /// Version of a run that was removed: nothing is newer.
 const REMOVED: i64 = i64::MAX;
 
+/// Which documents a write replaces.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Replaces {
+    Older,
+    OlderAndEqual,
+}
+
+/// The body of a request that deletes documents whatever their versions.
+pub(crate) fn deletions(runs: &[ExecutionKey]) -> Bytes {
+    let lines = runs.iter().map(|run| json!({"delete": {"_id": record::id(run)}}).to_string() + "\n");
+    lines.collect::<String>().into()
+}
+
 /// Changes as the bodies of requests.
-pub(crate) fn bodies(changes: &[VisibilityChange], fields: &Fields) -> Vec<Bytes> {
+pub(crate) fn bodies(changes: &[VisibilityChange], fields: &Fields, replaces: Replaces) -> Vec<Bytes> {
+    let version_type = match replaces {
+        Replaces::Older => "external",
+        Replaces::OlderAndEqual => "external_gte",
+    };
     let mut bodies = Vec::new();
     let mut body = String::new();
     for change in changes {
         let about =
-            |version: i64| json!({"_id": record::id(change.key()), "version": version, "version_type": "external"});
+            |version: i64| json!({"_id": record::id(change.key()), "version": version, "version_type": version_type});
         let lines = match change {
             VisibilityChange::Put { record, version } => {
                 format!("{}\n{}\n", json!({"index": about(*version)}), record::document(record, fields))
@@ -62,7 +80,7 @@ pub(crate) fn done(answer: &Value) -> StoreResult<()> {
 
 #[cfg(test)]
 mod tests {
-    use perdure_kernel::{ExecutionKey, NamespaceId};
+    use perdure_kernel::NamespaceId;
 
     use super::*;
 
@@ -71,7 +89,7 @@ mod tests {
         let run_id = "r".repeat(1 << 20);
         let key = |n: usize| ExecutionKey::workflow(&NamespaceId::from("ns"), &n.to_string(), &run_id);
         let changes: Vec<VisibilityChange> = (0..40).map(|n| VisibilityChange::Remove { key: key(n) }).collect();
-        let bodies = bodies(&changes, &Fields::default());
+        let bodies = bodies(&changes, &Fields::default(), Replaces::Older);
         assert!(bodies.len() > 2 && bodies.iter().all(|body| body.len() <= BYTES_MAX));
         let lines = bodies.iter().map(|body| body.iter().filter(|byte| **byte == b'\n').count());
         assert_eq!(lines.sum::<usize>(), 40);

@@ -14,7 +14,7 @@ use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use bytes::Bytes;
 use http::Method;
-use perdure_kernel::{Clock, ExecutionKey, NamespaceId, Timestamp, VisibilityRecord};
+use perdure_kernel::{Clock, ExecutionKey, NamespaceId, Timestamp, VisibilityRecord, go_duration};
 use perdure_persistence::{
     MaintenanceStore, Operation, StoreErrorKind, StoreResult, VisibilityChange, VisibilityStore, VisibilityWriter,
     maintenance::Remains,
@@ -24,7 +24,7 @@ use perdure_visibility::{Field, Filter, GroupBy, OrderBy, Query};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    bulk,
+    bulk::{self, Replaces},
     client::{Client, Form},
     fields::Fields,
     index::{self, Index},
@@ -36,6 +36,12 @@ use crate::{
 
 /// How long writes rely on the fields as they were read. An index that was deleted and made anew lacks those of attributes.
 const FIELDS_AGE_MAX: Duration = Duration::from_secs(1);
+
+/// The default of `index.gc_deletes`.
+const GC_DELETES_DEFAULT: Duration = Duration::from_secs(60);
+
+/// Servers measure that time with a clock that they advance five times a second.
+const SERVER_CLOCK_STEP: Duration = Duration::from_secs(1);
 
 /// Lists in an index of Elasticsearch or OpenSearch.
 pub struct ElasticStore {
@@ -155,6 +161,14 @@ impl ElasticStore {
         Ok(answer.map_err(|failure| failure.of(operation))?.checked(operation)?["docs"].take())
     }
 
+    async fn write(&self, changes: &[VisibilityChange], replaces: Replaces) -> StoreResult<()> {
+        let fields = self.fields_to_write(changes).await?;
+        for body in bulk::bodies(changes, &fields, replaces) {
+            self.bulk(body).await?;
+        }
+        Ok(())
+    }
+
     async fn bulk(&self, body: Bytes) -> StoreResult<()> {
         let operation = Operation::WriteVisibility;
         let refresh = match self.refresh {
@@ -192,11 +206,31 @@ fn lacking(changes: &[VisibilityChange], fields: &Fields) -> Map<String, Value> 
 #[async_trait]
 impl VisibilityWriter for ElasticStore {
     async fn write_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
-        let fields = self.fields_to_write(&changes).await?;
-        for body in bulk::bodies(&changes, &fields) {
-            self.bulk(body).await?;
+        self.write(&changes, Replaces::Older).await
+    }
+
+    async fn rewrite_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
+        self.write(&changes, Replaces::OlderAndEqual).await
+    }
+
+    /// The server remembers the version of a deleted document for `index.gc_deletes`.
+    async fn forget_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<Duration> {
+        if runs.is_empty() {
+            return Ok(Duration::ZERO);
         }
-        Ok(())
+        self.bulk(bulk::deletions(runs)).await?;
+        let operation = Operation::RemoveVisibility;
+        let path = format!("/{}/_settings/index.gc_deletes?flat_settings=true", self.index);
+        let answer = self.client.send(Method::GET, &path, Form::Json, Bytes::new()).await;
+        let answer = answer.map_err(|failure| failure.of(operation))?.checked(operation)?;
+        // Under the name of the index, which an alias hides.
+        let set = answer
+            .as_object()
+            .into_iter()
+            .flatten()
+            .find_map(|(_, index)| index["settings"]["index.gc_deletes"].as_str());
+        let set = set.and_then(go_duration::parse_with_days).and_then(|nanos| u64::try_from(nanos).ok());
+        Ok(set.map_or(GC_DELETES_DEFAULT, Duration::from_nanos) + SERVER_CLOCK_STEP)
     }
 
     async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {

@@ -208,6 +208,7 @@ macro_rules! visibility_writer_suite {
             visibility_writer::a_removed_run_stays_away,
             visibility_writer::changes_may_be_made_again,
             visibility_writer::racing_writes_leave_the_newest,
+            visibility_writer::rows_can_be_rebuilt,
             visibility_writer::pages_hold_while_runs_close,
             visibility_writer::filters_of_written_rows_mean_what_the_evaluator_says,
         );

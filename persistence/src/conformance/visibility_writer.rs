@@ -116,6 +116,27 @@ pub async fn racing_writes_leave_the_newest(store: Separate) {
     assert_eq!(list(&store, "").await, expected);
 }
 
+/// What a rebuild needs of a store that reports versions: equal ones are replaced, and higher ones can be forgotten.
+pub async fn rows_can_be_rebuilt(store: Separate) {
+    let (running, other) = (open(key(1), 1), open(key(2), 2));
+    let done = closed(running.clone(), Completed, 5);
+    write(&store, vec![put(&running, 7), put(&other, 7)]).await;
+    let runs = [key(1)];
+    if store.visibility_versions(&runs).await.unwrap() == [None] {
+        return;
+    }
+    store.rewrite_visibility(vec![put(&done, 7)]).await.unwrap();
+    store.rewrite_visibility(vec![put(&running, 6)]).await.unwrap();
+    assert_eq!(list(&store, "").await, [other.clone(), done]);
+    let wait = store.forget_visibility(&runs).await.unwrap();
+    assert_eq!(list(&store, "").await, std::slice::from_ref(&other));
+    assert_eq!(store.visibility_versions(&runs).await.unwrap(), [None]);
+    if wait.is_zero() {
+        write(&store, vec![put(&running, 1)]).await;
+        assert_eq!(list(&store, "").await, [other, running]);
+    }
+}
+
 /// A run that closes between two pages stays where it was: each is seen once. One that starts meanwhile is seen once at most.
 pub async fn pages_hold_while_runs_close(store: Separate) {
     const RUNS: u64 = 40;

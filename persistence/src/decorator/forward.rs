@@ -1,5 +1,7 @@
 //! Forwards every store call through an interceptor.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 use perdure_kernel::{BusinessKey, ExecutionKey, NamespaceId, ShardId, Timestamp, VisibilityRecord};
@@ -236,6 +238,14 @@ impl<S: MaintenanceStore + ?Sized, I: Interceptor> MaintenanceStore for Decorate
 impl<S: VisibilityWriter + ?Sized, I: Interceptor> VisibilityWriter for Decorated<S, I> {
     async fn write_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
         self.interceptor.around(Operation::WriteVisibility, self.inner.write_visibility(changes)).await
+    }
+
+    async fn rewrite_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
+        self.interceptor.around(Operation::WriteVisibility, self.inner.rewrite_visibility(changes)).await
+    }
+
+    async fn forget_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<Duration> {
+        self.interceptor.around(Operation::RemoveVisibility, self.inner.forget_visibility(runs)).await
     }
 
     async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {

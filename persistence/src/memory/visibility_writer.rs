@@ -1,6 +1,9 @@
 //! The in-memory store as a visibility store beside another database.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::{
+    collections::{BTreeSet, HashMap, VecDeque},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use perdure_kernel::ExecutionKey;
@@ -45,9 +48,8 @@ impl Written {
     }
 }
 
-#[async_trait]
-impl VisibilityWriter for MemoryStore {
-    async fn write_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
+impl MemoryStore {
+    fn write_rows(&self, changes: Vec<VisibilityChange>, replaces_equal: bool) -> StoreResult<()> {
         self.check_open(Operation::WriteVisibility)?;
         // Held together: what decides and what is shown do not part.
         let mut written = lock(&self.written);
@@ -55,7 +57,8 @@ impl VisibilityWriter for MemoryStore {
         for change in changes {
             match change {
                 VisibilityChange::Put { record, version } => {
-                    if written.put(&record.key, version) {
+                    let is_equal = || written.versions.get(&record.key) == Some(&version);
+                    if (replaces_equal && is_equal()) || written.put(&record.key, version) {
                         visibility.put(record.into());
                     }
                 }
@@ -66,6 +69,27 @@ impl VisibilityWriter for MemoryStore {
             }
         }
         Ok(())
+    }
+}
+
+#[async_trait]
+impl VisibilityWriter for MemoryStore {
+    async fn write_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
+        self.write_rows(changes, false)
+    }
+
+    async fn rewrite_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
+        self.write_rows(changes, true)
+    }
+
+    async fn forget_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<Duration> {
+        let mut written = lock(&self.written);
+        let mut visibility = lock(&self.visibility);
+        for run in runs {
+            written.versions.remove(run);
+            visibility.remove(run);
+        }
+        Ok(Duration::ZERO)
     }
 
     async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {

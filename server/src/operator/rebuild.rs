@@ -20,14 +20,14 @@ Examples:
   The one that persistence.secondaryVisibilityStore names, before lists are read from it:
       perdure visibility rebuild --config-file production.yaml --secondary
 
-The cluster may run meanwhile, with this configuration or the one before it. What is newer in the lists stays, so the
-command can be run again at any time.
+The cluster may run meanwhile, with this configuration or the one before it. The command can be run again at any
+time. After a restore of the main database it replaces the rows that are newer than their runs, in a second pass.
 
 Exit codes:
   0  lists show what the database holds
   1  some runs cannot be read
   2  bad flag or configuration
-  4  the database or the lists cannot be reached, or the index is newer than the database
+  4  the database or the lists cannot be reached
   5  the database or the index is another program's";
 
 /// How often progress is told.

@@ -242,3 +242,19 @@ async fn pages_follow_an_order_by_and_end_with_missing_values() {
         assert_eq!(page.unwrap(), Ordered::InvalidToken);
     }
 }
+
+#[tokio::test]
+async fn a_forgotten_document_takes_a_lower_version_after_the_time_that_the_store_names() {
+    let Some(server) = Server::find() else { return };
+    let options = server.options();
+    let store = ElasticStore::open(options.clone(), clock()).await.unwrap();
+    ask(server, "PUT", &format!("/{}/_settings", options.index), &json!({"index.gc_deletes": "10ms"})).await;
+    let (put, runs) = (|version| vec![VisibilityChange::Put { record: Box::new(order()), version }], [order().key]);
+    store.write_visibility(put(1000)).await.unwrap();
+    let wait = store.forget_visibility(&runs).await.unwrap();
+    assert_eq!(wait, std::time::Duration::from_millis(1010));
+    // That this wait suffices is what is tested.
+    tokio::time::sleep(wait).await;
+    store.rewrite_visibility(put(3)).await.unwrap();
+    assert_eq!(store.visibility_versions(&runs).await.unwrap(), [Some(3)]);
+}
