@@ -2,11 +2,19 @@
 
 use std::sync::Arc;
 
-use perdure_kernel::{ExecutionKey, ShardId};
-use perdure_persistence::{SharedStore, memory::MemoryStore};
+use perdure_kernel::{ExecutionKey, ShardId, VisibilityRecord, search_attributes::keyword};
+use perdure_persistence::{
+    MaintenanceStore, Operation, SharedStore, StoreResult, VisibilityChange, VisibilityWriter,
+    decorator::{Decorated, Interceptor},
+    memory::MemoryStore,
+    shard::ShardCommit,
+};
 use perdure_proto::{
     admin::{self, check_database_response::Part},
-    api::workflowservice as ws,
+    api::{
+        common::SearchAttributes, enums::IndexedValueType, operatorservice::AddSearchAttributesRequest,
+        workflowservice as ws,
+    },
 };
 use tonic::Code;
 
@@ -73,6 +81,85 @@ async fn a_database_is_checked_and_set_right() {
     let unknown = admin::CheckDatabaseRequest { namespace: "nowhere".to_owned(), ..Default::default() };
     let refusal = server.admin().check_database(unknown).await.map(drop);
     refused(refusal, Code::NotFound, "NamespaceNotFoundFailure", "Namespace nowhere is not found.");
+    server.stop().await;
+}
+
+/// Keeps a store open when its server stops.
+struct StaysOpen;
+
+impl Interceptor for StaysOpen {
+    async fn around<T: Send>(&self, _: Operation, call: impl Future<Output = StoreResult<T>> + Send) -> StoreResult<T> {
+        call.await
+    }
+
+    async fn close(&self, _inner: impl Future<Output = ()> + Send) {}
+}
+
+/// A server on a store with a workflow task, an activity and a standalone activity that wait for workers.
+async fn waiting_for_workers(store: &SharedStore) -> (Flow, Flow, Solo) {
+    let server = Server::over(Arc::new(Decorated::with(Arc::clone(store), StaysOpen)), &[]).await;
+    let (fresh, begun, solo) = (Flow::new(&server), Flow::new(&server), Solo::new(&server));
+    fresh.start().await;
+    begun.begin(vec![schedule(activity("a", &begun.queue, 1))]).await;
+    solo.begin().await;
+    assert_eq!(check(&server, admin::CheckDatabaseRequest::default()).await.0, []);
+    server.stop().await;
+    (fresh, begun, solo)
+}
+
+#[tokio::test]
+async fn runs_whose_tasks_are_lost_are_found_and_get_them_again() {
+    let store: SharedStore = Arc::new(MemoryStore::new());
+    let (fresh, begun, solo) = waiting_for_workers(&store).await;
+    for queue in store.list_queues(&runs(&store).await[0].business.namespace_id).await.unwrap() {
+        store.delete_queue(&queue).await.unwrap();
+    }
+    for shard in (1..=4).map(ShardId) {
+        let range_id = store.acquire_shard(shard, "test").await.unwrap().range_id;
+        let immediate_ack = store.read_immediate(shard, 0, 1000).await.unwrap().last().map(|row| row.last_id + 1);
+        store.commit(ShardCommit { immediate_ack, ..ShardCommit::new(shard, range_id) }).await.unwrap();
+    }
+
+    let server = Server::over(store, &[]).await;
+    for repair in [false, true] {
+        let (findings, _) = check(&server, admin::CheckDatabaseRequest { repair, ..Default::default() }).await;
+        let found: Vec<_> = findings.iter().map(|finding| (finding.problem.as_str(), finding.repaired)).collect();
+        assert_eq!(found, [("task_missing", repair); 3]);
+    }
+    assert_eq!(check(&server, admin::CheckDatabaseRequest::default()).await.0, []);
+    Flow { rpc: server.rpc(), ..fresh }.task().await;
+    Flow { rpc: server.rpc(), ..begun }.activity().await;
+    Solo { rpc: server.rpc(), ..solo }.task().await;
+    server.stop().await;
+}
+
+/// Release 41bf351 indexed a value by the label in its payload.
+#[tokio::test]
+async fn a_row_that_is_indexed_by_the_clients_label_is_repaired() {
+    let store = Arc::new(MemoryStore::new());
+    let server = Server::over(Arc::clone(&store) as _, &[]).await;
+    let search_attributes = [("Colour".to_owned(), IndexedValueType::Keyword.into())].into();
+    let register = AddSearchAttributesRequest { namespace: NAMESPACE.to_owned(), search_attributes };
+    server.operator().add_search_attributes(register).await.unwrap();
+    let mut red = keyword("red");
+    red.metadata.insert("type".to_owned(), "Text".into());
+    let labelled = SearchAttributes { indexed_fields: [("Colour".to_owned(), red)].into() };
+    let start = ws::StartWorkflowExecutionRequest {
+        search_attributes: Some(labelled.clone()),
+        ..Flow::new(&server).start_request()
+    };
+    server.rpc().start_workflow_execution(start).await.unwrap();
+    let row = store.scan_visibility(None, 1).await.unwrap().remove(0);
+    let record = Box::new(VisibilityRecord { search_attributes: Arc::new(labelled), ..row });
+    store.write_visibility(vec![VisibilityChange::Put { record, version: 1 }]).await.unwrap();
+    let found = async || {
+        let query =
+            ws::CountWorkflowExecutionsRequest { namespace: NAMESPACE.to_owned(), query: "Colour = 'red'".to_owned() };
+        server.rpc().count_workflow_executions(query).await.unwrap().into_inner().count
+    };
+    assert_eq!(found().await, 0);
+    let (findings, _) = check(&server, admin::CheckDatabaseRequest { repair: true, ..Default::default() }).await;
+    assert_eq!((findings[0].problem.as_str(), findings[0].repaired, found().await), ("shown_wrongly", true, 1));
     server.stop().await;
 }
 

@@ -15,7 +15,7 @@ use prost::Message;
 use crate::{
     archetype::{ItemName, Registry},
     items,
-    workflow::visibility_record,
+    workflow::{NewTask, visibility_record},
 };
 
 /// What a run's record says must be stored beside it.
@@ -175,6 +175,23 @@ pub fn expect(
         wake: row(actor.wake_at, actor.wake_id),
         shown,
     })
+}
+
+/// The tasks that a stored run has enqueued and no worker has taken; none for a run that cannot be read.
+pub fn undelivered_tasks(
+    registry: &Registry,
+    key: &ExecutionKey,
+    record: &Bytes,
+    items: Vec<(ItemName, Bytes)>,
+) -> Vec<NewTask> {
+    if key.business.archetype == Archetype::WORKFLOW {
+        return items::decode(key.clone(), record, items).map(|state| state.undelivered_tasks()).unwrap_or_default();
+    }
+    let stored = registry.machine(key.business.archetype).zip(records::Actor::decode(record.clone()).ok());
+    let tasks = stored.and_then(|(machine, actor)| {
+        Some(machine.undelivered_tasks(&machine.restore(key.clone(), actor.record, items).ok()?))
+    });
+    tasks.unwrap_or_default()
 }
 
 fn row(at: i64, id: i64) -> Option<(Timestamp, i64)> {

@@ -5,6 +5,7 @@ mod check;
 mod lists;
 mod rows;
 mod runs;
+mod tasks;
 
 pub use check::{Check, Mender};
 pub use lists::ListsCheck;

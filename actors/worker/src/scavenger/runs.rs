@@ -8,7 +8,10 @@ use perdure_persistence::{
 };
 use perdure_rpc::jobs::{Finding, Outcome};
 
-use super::check::{Check, PAGE, Tally};
+use super::{
+    check::{Check, PAGE, Tally},
+    tasks::TaskSearch,
+};
 use crate::{expected::expected, pace::Pace, walk::Walk};
 
 /// How often a run is looked at that changes meanwhile.
@@ -29,6 +32,7 @@ enum Look {
 
 impl Check {
     pub(super) async fn runs(&self, tally: &mut Tally, pace: &mut Pace) -> StoreResult<()> {
+        let mut tasks = TaskSearch::default();
         for shard in self.shard_map.shards() {
             let mut walk = Walk::new(shard, self.scope.namespace.as_ref());
             loop {
@@ -38,17 +42,24 @@ impl Check {
                 }
                 for key in &keys {
                     pace.step().await;
-                    self.check_run(shard, key, tally).await?;
+                    self.check_run(shard, key, &mut tasks, tally).await?;
                 }
+                self.find_missing_tasks(&mut tasks, false, tally, pace).await?;
             }
         }
-        Ok(())
+        self.find_missing_tasks(&mut tasks, true, tally, pace).await
     }
 
-    async fn check_run(&self, shard: ShardId, key: &ExecutionKey, tally: &mut Tally) -> StoreResult<()> {
+    async fn check_run(
+        &self,
+        shard: ShardId,
+        key: &ExecutionKey,
+        tasks: &mut TaskSearch,
+        tally: &mut Tally,
+    ) -> StoreResult<()> {
         tally.summary.runs += 1;
         metrics::counter!("scavenger_validation_requests").increment(1);
-        let problems = match self.look(shard, key).await? {
+        let problems = match self.look(shard, key, Some(tasks)).await? {
             Look::Well => return Ok(()),
             Look::Unsettled => {
                 tally.summary.unsettled += 1;
@@ -80,7 +91,7 @@ impl Check {
     /// Sets a run right, and looks whether it is.
     async fn mend(&self, shard: ShardId, key: &ExecutionKey, mender: &dyn super::Mender) -> Result<(), String> {
         mender.mend(key).await.map_err(|error| error.message.to_string())?;
-        match self.look(shard, key).await {
+        match self.look(shard, key, None).await {
             Ok(Look::Well | Look::Unsettled) => Ok(()),
             Ok(Look::Wrong(problems)) if !problems.iter().any(Problem::is_mendable) => Ok(()),
             Ok(Look::Wrong(_)) => Err("it is as it was after its shard has written it anew".to_owned()),
@@ -89,9 +100,12 @@ impl Check {
     }
 
     /// Looks at a run until it stood still meanwhile.
-    async fn look(&self, shard: ShardId, key: &ExecutionKey) -> StoreResult<Look> {
+    async fn look(&self, shard: ShardId, key: &ExecutionKey, mut tasks: Option<&mut TaskSearch>) -> StoreResult<Look> {
         for _ in 0..LOOKS_MAX {
             let Some(stored) = self.store.load_execution(shard, key).await? else { return Ok(Look::Well) };
+            if let Some(tasks) = tasks.take() {
+                self.note_tasks(tasks, shard, key, &stored);
+            }
             let version = stored.version;
             let problems = self.compare(shard, key, stored).await?;
             if problems.is_empty() {

@@ -219,6 +219,11 @@ impl Machine for Activities {
         matches!(task, NewTask::Activity(task) if run.awaits(task.attempt, task.stamp))
     }
 
+    fn undelivered_tasks(&self, run: &ActivityState) -> Vec<NewTask> {
+        let is_due = run.status() == records::ActivityStatus::Scheduled && !run.attempt.waits_for_retry;
+        is_due.then(|| run.task()).into_iter().collect()
+    }
+
     fn pending(&self, run: &ActivityState) -> Pending {
         run.pending()
     }

@@ -15,7 +15,7 @@ use perdure_proto::{
 };
 use prost::Message;
 
-use crate::{archetype::ItemName, items::Damaged};
+use crate::{archetype::ItemName, items::Damaged, workflow::NewTask};
 
 /// A run of a standalone activity. Cheap to clone: what can be large is shared.
 #[derive(Clone, Debug, PartialEq)]
@@ -70,6 +70,19 @@ impl ActivityState {
     /// Whether this attempt waits for a worker.
     pub(super) fn awaits(&self, attempt: i32, stamp: i32) -> bool {
         self.status() == ActivityStatus::Scheduled && self.attempt.stamp == stamp && self.attempt.attempt == attempt
+    }
+
+    /// The task of the present attempt.
+    pub(super) fn task(&self) -> NewTask {
+        let to_start = self.timeout(|options| options.schedule_to_start_timeout.as_ref());
+        NewTask::Activity(records::DispatchActivityTask {
+            scheduled_event_id: 0,
+            stamp: self.attempt.stamp,
+            attempt: self.attempt.attempt,
+            task_queue: self.task_queue().to_owned(),
+            schedule_to_start: i64::try_from(to_start.as_nanos()).unwrap_or(i64::MAX),
+            priority: self.scheduled.attributes.as_ref().and_then(|options| options.priority.clone()),
+        })
     }
 
     /// Whether it has ended.

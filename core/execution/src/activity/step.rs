@@ -103,16 +103,7 @@ impl<'a, 'e> Step<'a, 'e> {
     /// Hands the present attempt to matching.
     pub(super) fn dispatch(&mut self) {
         self.attempt().waits_for_retry = false;
-        let (attempt, options) = (&self.state.attempt, self.state.scheduled.attributes.as_ref());
-        let to_start = self.state.timeout(|options| options.schedule_to_start_timeout.as_ref());
-        self.tasks.push(NewTask::Activity(records::DispatchActivityTask {
-            scheduled_event_id: 0,
-            stamp: attempt.stamp,
-            attempt: attempt.attempt,
-            task_queue: self.state.task_queue().to_owned(),
-            schedule_to_start: i64::try_from(to_start.as_nanos()).unwrap_or(i64::MAX),
-            priority: options.and_then(|options| options.priority.clone()),
-        }));
+        self.tasks.push(self.state.task());
     }
 
     /// `at`, or the end of the start delay while no worker ever had the activity.

@@ -58,6 +58,11 @@ pub trait AnyMachine: Send + Sync + 'static {
     /// See [`Machine::awaits_worker`].
     fn awaits_worker(&self, run: &AnyState, task: &NewTask) -> bool;
 
+    /// See [`Machine::undelivered_tasks`].
+    fn undelivered_tasks(&self, _run: &AnyState) -> Vec<NewTask> {
+        Vec::new()
+    }
+
     /// See [`Machine::pending`].
     fn pending(&self, run: &AnyState) -> Pending;
 
@@ -150,6 +155,10 @@ impl<M: Machine> AnyMachine for Erased<M> {
 
     fn awaits_worker(&self, run: &AnyState, task: &NewTask) -> bool {
         run.downcast_ref().is_some_and(|run| self.0.awaits_worker(run, task))
+    }
+
+    fn undelivered_tasks(&self, run: &AnyState) -> Vec<NewTask> {
+        run.downcast_ref().map(|run| self.0.undelivered_tasks(run)).unwrap_or_default()
     }
 
     fn pending(&self, run: &AnyState) -> Pending {

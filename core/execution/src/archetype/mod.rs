@@ -80,6 +80,12 @@ pub trait Machine: Send + Sync + 'static {
         true
     }
 
+    /// The tasks that the run has enqueued and no worker has taken. A database check looks for them, and its repair enqueues
+    /// them again.
+    fn undelivered_tasks(&self, _run: &Self::State) -> Vec<NewTask> {
+        Vec::new()
+    }
+
     /// What a run waits for, for a server that skips the time in which nothing happens.
     fn pending(&self, run: &Self::State) -> Pending {
         self.wake_at(run).map_or(Pending::Nothing, Pending::Time)

@@ -86,20 +86,7 @@ impl Draft<'_, '_> {
 
     /// Hands the present attempt to matching, unless the run's pause holds it: the end of the pause does it then.
     pub(crate) fn dispatch_activity(&mut self, id: i64) {
-        let (Some(activity), Some(attempt)) = (self.state.activities.get(&id), self.state.attempt(id)) else { return };
-        if attempt.held {
-            return;
-        }
-        let options = in_force(activity, attempt);
-        let priority = self.state.priority_of(options.priority);
-        self.tasks.push(NewTask::Activity(records::DispatchActivityTask {
-            scheduled_event_id: id,
-            stamp: attempt.stamp,
-            attempt: attempt.attempt,
-            task_queue: options.task_queue.to_owned(),
-            schedule_to_start: as_nanos(span(options.schedule_to_start)),
-            priority,
-        }));
+        self.tasks.extend(self.state.activity_task(id));
     }
 
     /// Voids what matching has of the present attempt, if a worker could still take it. Says whether one could.
@@ -256,4 +243,20 @@ pub(crate) fn next_attempt_at(attempt: &records::ActivityAttempt) -> Option<Time
 /// The wait before it, for describe.
 pub(crate) fn current_retry_interval(attempt: &records::ActivityAttempt) -> Option<std::time::Duration> {
     attempt.waits_for_retry.then(|| nanos(attempt.retry_interval))
+}
+
+impl WorkflowState {
+    /// The task of an activity's present attempt; `None` while the run's pause holds it.
+    pub(crate) fn activity_task(&self, id: i64) -> Option<NewTask> {
+        let (activity, attempt) = (self.activities.get(&id)?, self.attempt(id).filter(|attempt| !attempt.held)?);
+        let options = in_force(activity, attempt);
+        Some(NewTask::Activity(records::DispatchActivityTask {
+            scheduled_event_id: id,
+            stamp: attempt.stamp,
+            attempt: attempt.attempt,
+            task_queue: options.task_queue.to_owned(),
+            schedule_to_start: as_nanos(span(options.schedule_to_start)),
+            priority: self.priority_of(options.priority),
+        }))
+    }
 }

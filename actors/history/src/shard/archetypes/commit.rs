@@ -81,7 +81,7 @@ impl Shard {
         self.stage_archetype_run(executions, index, Writes::default(), Staged::new(key, after));
     }
 
-    /// Writes a run's row of lists and its wake-up anew.
+    /// Rewrites a run's visibility record, its timer and its undelivered tasks.
     pub(in crate::shard) fn mend_archetype_run(
         &mut self,
         key: &BusinessKey,
@@ -89,11 +89,13 @@ impl Shard {
         index: usize,
         after: AfterCommit,
     ) {
-        executions.archetype_runs[index].wake = (Timestamp::EPOCH, 0);
+        let run = &mut executions.archetype_runs[index];
+        run.wake = (Timestamp::EPOCH, 0);
+        let tasks = self.machine(key).map(|machine| machine.undelivered_tasks(&run.state)).unwrap_or_default();
         self.stage_archetype_run(
             executions,
             index,
-            Writes { shown: true, ..Writes::default() },
+            Writes { shown: true, tasks, ..Writes::default() },
             Staged::new(key, after),
         );
     }

@@ -33,7 +33,7 @@ impl Shard {
         self.conclude(target, decision, decided, |()| true, ctx);
     }
 
-    /// Writes a run's row of lists and its wake-up anew.
+    /// Rewrites a run's visibility record, its timer and its undelivered tasks. Of two copies of a task only one can start.
     pub(in crate::shard) fn mend_run(&mut self, at: Place<'_>, ask: Ask<MendRun, ()>) {
         let Some((Target { key, executions, index, .. }, ask)) = at.run_for(ask) else { return };
         let after: AfterCommit = Box::new(move |_, result: ServiceResult<()>, _| ask.reply.send(result));
@@ -43,7 +43,8 @@ impl Shard {
         let run = &mut executions.runs[index];
         run.unsaved.shown = Some(true);
         run.state.volatile.run.wake_at = 0;
-        self.stage(key, executions, index, Vec::new(), None, after);
+        let tasks = run.state.undelivered_tasks();
+        self.stage(key, executions, index, tasks, None, after);
     }
 
     /// The shard as it stands.
