@@ -260,7 +260,7 @@ mod tests {
     #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
     use std::time::Duration;
 
-    use perdure_execution::completion::{Completion, Outcome};
+    use perdure_execution::completion::{Completion, Outcome, Source};
     use perdure_kernel::Timestamp;
     use perdure_proto::api::common::{callback, link};
     use tokio::{
@@ -303,7 +303,7 @@ mod tests {
                 outcome: Outcome::Succeeded(None),
                 start_time: Timestamp::EPOCH,
                 close_time: Timestamp::EPOCH,
-                link: link::WorkflowEvent::default(),
+                link: Source::Workflow(link::WorkflowEvent::default()),
             },
             timeout: Duration::from_secs(30),
         };

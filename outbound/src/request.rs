@@ -5,7 +5,7 @@ use std::fmt::Write;
 use base64::{Engine, engine::general_purpose};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri, header};
-use perdure_execution::completion::{Completion, Outcome};
+use perdure_execution::completion::{Completion, Outcome, Source};
 use perdure_kernel::Timestamp;
 use perdure_proto::api::{
     common::{callback, link},
@@ -62,7 +62,11 @@ pub(crate) fn build(callback: &callback::Nexus, completion: &Completion) -> Resu
     otherwise(header::USER_AGENT, USER_AGENT.to_owned());
     otherwise(START_TIME, http_date(completion.start_time));
     otherwise(CLOSE_TIME, rfc3339(completion.close_time));
-    otherwise(LINK, link_header(&completion.link));
+    let link = match &completion.link {
+        Source::Workflow(event) => link_header(event),
+        Source::Activity(activity) => activity_link_header(activity),
+    };
+    otherwise(LINK, link);
     let (url, credentials) = without_credentials(&callback.url);
     if let Some(credentials) = credentials {
         otherwise(header::AUTHORIZATION, format!("Basic {}", general_purpose::STANDARD.encode(credentials)));
@@ -151,6 +155,13 @@ pub(crate) fn fraction(nanos: u32) -> String {
     }
 }
 
+fn activity_link_header(to: &link::Activity) -> String {
+    let [namespace, id, run_id] = [&to.namespace, &to.activity_id, &to.run_id].map(|part| escaped(part, PATH));
+    format!(
+        "<temporal:///namespaces/{namespace}/activities/{id}/{run_id}/details>; type=\"temporal.api.common.v1.Link.Activity\""
+    )
+}
+
 /// A link to an event, as the header carries it.
 fn link_header(to: &link::WorkflowEvent) -> String {
     let path = format!(
@@ -224,12 +235,12 @@ mod tests {
         Completion {
             start_time: Timestamp::from_nanos(1_795_309_073_566_200_079),
             close_time: Timestamp::from_nanos(1_795_309_073_581_353_551),
-            link: link::WorkflowEvent {
+            link: Source::Workflow(link::WorkflowEvent {
                 namespace: "default".to_owned(),
                 workflow_id: "a/ä b".to_owned(),
                 run_id: "r".to_owned(),
                 reference: Some(link::workflow_event::Reference::EventRef(reference)),
-            },
+            }),
             outcome,
         }
     }

@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use perdure_proto::api::{
     common::{
-        Callback, callback,
+        self, Callback, callback,
         link::{self, workflow_event::Reference},
     },
-    enums::{CallbackState, EventType, WorkflowIdConflictPolicy},
+    enums::{ActivityIdConflictPolicy, CallbackState, EventType, WorkflowIdConflictPolicy},
     history::history_event::Attributes,
     workflow::{CallbackInfo, OnConflictOptions},
-    workflowservice::SignalWorkflowExecutionRequest,
+    workflowservice::{ResetWorkflowExecutionRequest, SignalWorkflowExecutionRequest, StartActivityExecutionRequest},
 };
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
@@ -254,5 +254,47 @@ async fn callbacks_go_only_where_they_may() {
         vec![Callback { variant: Some(callback::Variant::Nexus(nexus)), ..Default::default() }];
     let text = "invalid url: url does not match any configured callback address: https://elsewhere/";
     refused(server.rpc().start_workflow_execution(request).await, Code::InvalidArgument, "", text);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_standalone_activity_calls_back_until_it_is_heard() {
+    let server =
+        Server::with(&[("activity.enableCallbacks", "true"), ("callback.retryPolicy.initialInterval", r#""10ms""#)])
+            .await;
+    let mut sink = Sink::new(&["503 Service Unavailable\r\ncontent-length: 0\r\nconnection: close", OK]).await;
+    let solo = Solo::new(&server);
+    let start = |request_id: &str| StartActivityExecutionRequest {
+        request_id: request_id.to_owned(),
+        completion_callbacks: vec![sink.callback(&format!("/{request_id}"))],
+        id_conflict_policy: ActivityIdConflictPolicy::UseExisting.into(),
+        on_conflict_options: Some(common::OnConflictOptions {
+            attach_request_id: true,
+            attach_completion_callbacks: true,
+            attach_links: false,
+        }),
+        ..solo.request()
+    };
+    let run_id = solo.start(start("first")).await.unwrap().run_id;
+    for repeated in ["first", "second", "second"] {
+        solo.start(start(repeated)).await.unwrap();
+    }
+    let states = async || -> Vec<_> {
+        let callbacks = solo.describe(solo.describe_request()).await.unwrap().callbacks;
+        callbacks.into_iter().map(|callback| callback.info.unwrap().state()).collect()
+    };
+    assert_eq!(states().await, [CallbackState::Standby; 2]);
+    solo.complete(&solo.task().await).await.unwrap();
+    let seen = [sink.next().await, sink.next().await, sink.next().await];
+    let mut delivered = [&seen[1].path, &seen[2].path];
+    delivered.sort();
+    assert_eq!(delivered, ["/first", "/second"]);
+    assert_eq!(seen[0].headers["nexus-operation-state"], "succeeded");
+    let link = format!(
+        "<temporal:///namespaces/default/activities/{}/{run_id}/details>; type=\"temporal.api.common.v1.Link.Activity\"",
+        solo.id
+    );
+    assert_eq!(seen[0].headers["nexus-link"], link);
+    while states().await != [CallbackState::Succeeded; 2] {}
     server.stop().await;
 }

@@ -15,10 +15,19 @@ pub struct Completion {
     pub start_time: Timestamp,
     /// When it closed.
     pub close_time: Timestamp,
-    /// The event that the callback came with.
-    pub link: link::WorkflowEvent,
+    /// Where the receiver finds the execution.
+    pub link: Source,
     /// What came of it.
     pub outcome: Outcome,
+}
+
+/// The execution that a completion is about.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Source {
+    /// A workflow, by the event that the callback came with.
+    Workflow(link::WorkflowEvent),
+    /// A standalone activity.
+    Activity(link::Activity),
 }
 
 /// What came of an execution.

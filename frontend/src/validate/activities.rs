@@ -1,14 +1,19 @@
 //! Requests about standalone activities.
 
 use perdure_execution::activity;
-use perdure_kernel::{Limits, Namespace, ServiceResult, retry_policy};
+use perdure_kernel::{Limits, Namespace, ServiceResult, retry_policy, settings::NamespaceSettings};
 use perdure_proto::api::workflowservice as ws;
 use prost::Message;
 
-use super::{blobs, durations, ids::is_uuid, invalid, links, priorities, task_queues};
+use super::{blobs, callbacks, durations, ids::is_uuid, invalid, priorities, task_queues};
 
 /// Checks a start and fills in its defaults. It has a request id.
-pub(crate) fn start(request: &mut ws::StartActivityExecutionRequest, namespace: &Namespace) -> ServiceResult<()> {
+pub(crate) fn start(
+    request: &mut ws::StartActivityExecutionRequest,
+    namespace: &Namespace,
+    settings: &NamespaceSettings,
+) -> ServiceResult<()> {
+    settings.fill_activity_retries(&mut request.retry_policy);
     let limits = &namespace.limits;
     duration("StartDelay", request.start_delay.as_mut(), limits)?;
     let delayed = request.start_delay.is_some_and(|delay| delay.seconds > 0 || delay.nanos > 0);
@@ -51,10 +56,11 @@ pub(crate) fn start(request: &mut ws::StartActivityExecutionRequest, namespace: 
         bounded("details", size(metadata.details.as_ref()), limits.user_metadata_details_size_max)?;
     }
     perdure_kernel::search_attributes::check(request.search_attributes.as_ref(), namespace)?;
-    if !request.completion_callbacks.is_empty() {
+    if !request.completion_callbacks.is_empty() && !settings.activity_callbacks {
         return Err(invalid("completion callbacks are not enabled for this namespace"));
     }
-    links::check(&request.links, limits)?;
+    callbacks::check(&mut request.completion_callbacks, limits)?;
+    callbacks::check_links(&mut request.links, &request.completion_callbacks, limits)?;
     on_conflict(request)?;
     activity::check_policies(request)
 }

@@ -18,8 +18,7 @@ pub(super) async fn start_activity_execution(
 ) -> ServiceResult<ws::StartActivityExecutionResponse> {
     require_enabled(&call)?;
     fill_request_id(&mut request.request_id, shared);
-    shared.namespace_settings(&call).fill_activity_retries(&mut request.retry_policy);
-    check::start(&mut request, &call.caller.namespace)?;
+    check::start(&mut request, &call.caller.namespace, &shared.namespace_settings(&call))?;
     let id = request.activity_id.clone();
     let answer: Box<_> = ask(shared, call, id, String::new(), Input::Start(Box::new(request))).await?;
     Ok(*answer)

@@ -1,6 +1,7 @@
 //! Completion callbacks on their way out.
 
 use perdure_execution::completion::Outcome;
+use perdure_execution::completion::Source;
 use perdure_outbound::Undelivered;
 use perdure_persistence::{Operation, StoreErrorKind};
 use perdure_proto::api::{
@@ -51,7 +52,7 @@ fn a_callback_is_delivered_and_its_outcome_recorded() {
         assert_eq!(seen.iter().map(|request| &*request.callback.url).collect::<Vec<_>>(), ["http://a/1", "http://b/2"]);
         let Outcome::Failed(failure) = &seen[0].completion.outcome else { panic!("{seen:?}") };
         assert_eq!(failure.message, "operation terminated");
-        assert_eq!(seen[0].completion.link.namespace, "tests");
+        assert!(matches!(&seen[0].completion.link, Source::Workflow(link) if link.namespace == "tests"));
         for shown in shown(&node, "order").await {
             assert_eq!((shown.state(), shown.attempt), (CallbackState::Succeeded, 1));
         }

@@ -53,7 +53,7 @@ pub(super) fn describe(
         input: options.filter(|_| request.include_input).and_then(|options| options.input.clone()),
         outcome: outcome.map(|outcome| (**outcome).clone()),
         long_poll_token: watch.encode_to_vec().into(),
-        callbacks: Vec::new(),
+        callbacks: run.described_callbacks(),
     };
     Ok(Verdict::Reply(Reply::Described(Box::new(description))))
 }
@@ -114,7 +114,7 @@ fn info(run: &ActivityState, request: &DescribeActivityExecutionRequest, now: Ti
         total_heartbeat_count: record.heartbeats,
         sdk_name: record.sdk_name.clone(),
         sdk_version: record.sdk_version.clone(),
-        start_delay: Some(span_to_proto(run.start_delay())),
+        start_delay: (!record.start_delay_unset).then(|| span_to_proto(run.start_delay())),
         execution_time: listed.execution_time,
         ..Default::default()
     }

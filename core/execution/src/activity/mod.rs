@@ -5,6 +5,7 @@
 //! record and a few items.
 
 mod attempt;
+mod callbacks;
 mod describe;
 mod end;
 mod forms;
@@ -215,7 +216,6 @@ impl Machine for Activities {
     }
 
     fn awaits_worker(&self, run: &ActivityState, task: &NewTask) -> bool {
-        // It has no others.
         matches!(task, NewTask::Activity(task) if run.awaits(task.attempt, task.stamp))
     }
 

@@ -21,6 +21,7 @@ impl Step<'_, '_> {
         let other_queue = queue != self.state.task_queue();
         let delay = span(options.start_delay.as_ref());
         self.state.record.start_delay = i64::try_from(delay.as_nanos()).unwrap_or(i64::MAX);
+        self.state.record.start_delay_unset &= options.start_delay.is_none();
         let first_dispatch = Timestamp::from_nanos(self.state.record.scheduled_time) + delay;
         self.row_changed |= other_queue || first_dispatch != due;
         let scheduled = self.scheduled();

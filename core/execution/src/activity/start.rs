@@ -85,20 +85,29 @@ pub(super) fn decide(
     }
 }
 
-/// The activity that is there is the answer; the request may leave its links with it.
+/// The activity that is there is the answer; the request may leave its links and callbacks with it.
 fn existing(run: &ActivityState, request: &StartActivityExecutionRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
     let reply = started(&run.key, false, env);
-    let attaches = request.on_conflict_options.is_some_and(|options| options.attach_links);
-    if !attaches || request.links.is_empty() || run.links.request_ids.contains(&request.request_id) {
+    let (options, request_id) = (request.on_conflict_options.unwrap_or_default(), &request.request_id);
+    let callbacks = options.attach_completion_callbacks
+        && !request.completion_callbacks.is_empty()
+        && !run.has_callbacks_of(request_id);
+    let links = options.attach_links && !request.links.is_empty() && !run.links.request_ids.contains(request_id);
+    if !callbacks && !links {
         return Ok(Verdict::Reply(reply));
     }
-    if run.is_closed() {
-        return Err(ServiceError::failed_precondition("cannot attach links to a closed activity"));
-    }
-    require_room(run.links.links.len(), request, env)?;
     let mut step = Step::new(run, env);
-    step.links().request_ids.push(request.request_id.clone());
-    step.links().links.extend_from_slice(&request.links);
+    if callbacks {
+        step.attach_callbacks(request_id, &request.completion_callbacks)?;
+    }
+    if links {
+        if run.is_closed() {
+            return Err(ServiceError::failed_precondition("cannot attach links to a closed activity"));
+        }
+        require_room(run.links.links.len(), request, step.env)?;
+        step.links().request_ids.push(request_id.clone());
+        step.links().links.extend_from_slice(&request.links);
+    }
     Ok(step.finish(reply))
 }
 
@@ -120,6 +129,7 @@ fn begin(key: &BusinessKey, request: &StartActivityExecutionRequest, env: &mut E
     let reply = started(&state.key, true, env);
     let mut step = Step::new(&state, env);
     step.touch_all();
+    step.attach_callbacks(&request.request_id, &request.completion_callbacks)?;
     let attempt = step.attempt();
     attempt.attempt = 1;
     attempt.stamp = 1;
@@ -138,6 +148,7 @@ fn new_state(key: ExecutionKey, request: &StartActivityExecutionRequest, env: &E
         record: records::Activity {
             scheduled_time: now.as_nanos(),
             start_delay: i64::try_from(delay.as_nanos()).unwrap_or(i64::MAX),
+            start_delay_unset: request.start_delay.is_none(),
             ..Default::default()
         },
         start: Arc::default(),
@@ -160,7 +171,7 @@ fn new_state(key: ExecutionKey, request: &StartActivityExecutionRequest, env: &E
             }),
         }),
         attempt: Arc::default(),
-        links: Arc::new(records::ActivityLinks { links, request_ids }),
+        links: Arc::new(records::ActivityLinks { links, request_ids, callbacks: Vec::new() }),
         outcome: None,
     };
     let mut attributes = request.search_attributes.clone();

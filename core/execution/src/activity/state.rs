@@ -30,7 +30,7 @@ pub struct ActivityState {
     pub scheduled: Arc<records::ScheduledActivity>,
     /// The present attempt, or the last one.
     pub attempt: Arc<records::ActivityAttempt>,
-    /// Its links.
+    /// Its links and completion callbacks.
     pub links: Arc<records::ActivityLinks>,
     /// How it ended, once it has.
     pub outcome: Option<Arc<ActivityExecutionOutcome>>,
@@ -216,7 +216,7 @@ pub(super) fn encode_item(state: &ActivityState, kind: u16) -> Option<Bytes> {
         Item::Start => state.start.encode_to_vec(),
         Item::Scheduled => state.scheduled.encode_to_vec(),
         Item::Attempt => state.attempt.encode_to_vec(),
-        Item::Links if state.links.links.is_empty() => return None,
+        Item::Links if state.links.links.is_empty() && state.links.callbacks.is_empty() => return None,
         Item::Links => state.links.encode_to_vec(),
         Item::Outcome => state.outcome.as_ref()?.encode_to_vec(),
     };

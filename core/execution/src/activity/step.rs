@@ -29,7 +29,7 @@ pub(super) struct Step<'a, 'e> {
     pub(super) env: &'a mut Env<'e>,
     pub(super) state: ActivityState,
     items: BTreeSet<Item>,
-    tasks: Vec<NewTask>,
+    pub(super) tasks: Vec<NewTask>,
     /// The status that clients saw before.
     shown_before: ActivityExecutionStatus,
     /// Whether something else changed that lists show.
@@ -58,7 +58,7 @@ impl<'a, 'e> Step<'a, 'e> {
         Arc::make_mut(&mut self.state.scheduled)
     }
 
-    /// The links, to be changed.
+    /// The links and callbacks, to be changed.
     pub(super) fn links(&mut self) -> &mut records::ActivityLinks {
         self.items.insert(Item::Links);
         Arc::make_mut(&mut self.state.links)
@@ -220,6 +220,7 @@ impl<'a, 'e> Step<'a, 'e> {
         self.state.outcome = Some(Arc::new(outcome));
         self.items.insert(Item::Outcome);
         self.state.record.delete_at = self.env.deletion_time().as_nanos();
+        self.schedule_callbacks();
     }
 }
 

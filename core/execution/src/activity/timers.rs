@@ -33,10 +33,11 @@ impl ActivityState {
         }
     }
 
-    /// The earliest deadline. One that is paused has only that of the whole; one that is closed, its deletion.
+    /// The earliest deadline. One that is paused has only that of the whole; one that is closed, its callbacks and its deletion.
     pub fn next_deadline(&self) -> Option<(Timestamp, Deadline)> {
         if self.is_closed() {
-            return Some((Timestamp::from_nanos(self.record.delete_at), Deadline::Delete));
+            let retry = self.next_callback_retry().map(|at| (at, Deadline::Callbacks));
+            return retry.into_iter().chain([(Timestamp::from_nanos(self.record.delete_at), Deadline::Delete)]).min();
         }
         let paused = self.status() == ActivityStatus::Paused;
         let counts = |deadline: &Deadline| match deadline {
@@ -72,6 +73,7 @@ pub(super) fn wake(run: &ActivityState, env: &mut Env<'_>) -> Verdict<ActivitySt
             return step.finish_unseen(());
         }
         Deadline::ActivityTimeout(_, timeout) => step.time_out(timeout),
+        Deadline::Callbacks => step.schedule_callbacks(),
         Deadline::FirstTask
         | Deadline::Timer(_)
         | Deadline::TaskScheduleToStart
@@ -79,7 +81,6 @@ pub(super) fn wake(run: &ActivityState, env: &mut Env<'_>) -> Verdict<ActivitySt
         | Deadline::FastForward
         | Deadline::Run
         | Deadline::AskParent
-        | Deadline::Callbacks
         | Deadline::Archive
         | Deadline::Delete => return Verdict::Remove(()),
     }

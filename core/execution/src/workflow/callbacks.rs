@@ -1,33 +1,24 @@
 //! Completion callbacks: who waits for a run's end, and how far telling them is.
 //!
-//! A callback stands by until its trigger, is then scheduled, and backs off between tries until it has
-//! succeeded or failed for good. Continue-as-new and retry hand callbacks that stand by to the next run.
+//! Continue-as-new and retry hand callbacks that stand by to the next run.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use perdure_kernel::{Timestamp, backoff};
+use perdure_kernel::Timestamp;
 use perdure_proto::{
     api::{
         common::{Callback, link},
-        enums::{CallbackState, EventType, RetryState},
-        failure::{ApplicationFailureInfo, Failure, failure::FailureInfo},
+        enums::{EventType, RetryState},
         history::{HistoryEvent, WorkflowExecutionOptionsUpdatedEventAttributes, history_event::Attributes},
     },
     records,
 };
 
-use super::{
-    change::{Change, NewTask},
-    draft::Draft,
-    state::WorkflowState,
+use super::{change::Change, draft::Draft, state::WorkflowState};
+use crate::{
+    completion::{Completion, Outcome, Source},
+    delivery,
 };
-use crate::completion::{Completion, Outcome};
-
-/// Share of a wait between tries that jitter may take away.
-const RETRY_JITTER: f64 = 0.2;
-
-/// Bytes kept of what went wrong with a try.
-const FAILURE_TEXT_MAX: usize = 4096;
 
 /// Names a callback of a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -116,7 +107,7 @@ impl WorkflowState {
     /// Where a callback goes, when it is scheduled and `attempt` tries have ended.
     pub fn callback_to_deliver(&self, id: &CallbackId, attempt: i32) -> Option<&Callback> {
         let progress = self.volatile.callbacks.get(id)?;
-        let wanted = progress.state() == CallbackState::Scheduled && progress.attempt == attempt;
+        let wanted = delivery::is_in_flight(progress, attempt);
         self.callbacks.get(id).filter(|_| wanted)?.callback.as_ref()
     }
 
@@ -136,12 +127,12 @@ impl WorkflowState {
         Some(Completion {
             start_time: Timestamp::from_nanos(self.record.start_time),
             close_time: close.event_time.as_ref().map(Timestamp::from_proto).unwrap_or_default(),
-            link: link::WorkflowEvent {
+            link: Source::Workflow(link::WorkflowEvent {
                 namespace: namespace.to_owned(),
                 workflow_id: self.workflow_id().to_owned(),
                 run_id: self.run_id().to_owned(),
                 reference: Some(reference),
-            },
+            }),
             outcome: Outcome::of_close(close.attributes.as_ref()?)?,
         })
     }
@@ -186,40 +177,12 @@ impl Draft<'_, '_> {
     /// Takes note of how a try ended.
     pub(crate) fn callback_tried(&mut self, id: &CallbackId, delivery: Delivery) {
         let Some(before) = self.state.volatile.callbacks.get(id) else { return };
-        let mut progress = records::CallbackProgress {
-            attempt: before.attempt + 1,
-            last_attempt_complete_time: self.now().as_nanos(),
-            ..Default::default()
-        };
-        match delivery {
-            Delivery::Succeeded => progress.set_state(CallbackState::Succeeded),
-            Delivery::Retry(text) => {
-                progress.set_state(CallbackState::BackingOff);
-                progress.last_attempt_failure = Some(failure(text, false));
-                progress.next_attempt_time = (self.now() + self.callback_backoff(progress.attempt)).as_nanos();
-            }
-            Delivery::Failed(text) => {
-                progress.set_state(CallbackState::Failed);
-                progress.last_attempt_failure = Some(failure(text, true));
-            }
-        }
+        let progress = delivery::after_attempt(before.attempt, delivery, self.now(), self.env);
         self.change(Change::Callback { id: id.clone(), progress: Arc::new(progress) });
     }
 
-    fn callback_backoff(&mut self, attempt: i32) -> Duration {
-        let limits = self.env.limits();
-        let (initial, max) = (limits.callback_retry_interval_initial, limits.callback_retry_interval_max);
-        backoff::jitter_down(backoff::exponential(initial, 2.0, max, attempt), RETRY_JITTER, self.env.random)
-    }
-
     fn deliver_callback(&mut self, id: &CallbackId, mut progress: records::CallbackProgress) {
-        progress.set_state(CallbackState::Scheduled);
-        progress.next_attempt_time = 0;
-        self.tasks.push(NewTask::Callback(records::DeliverCallback {
-            request_id: id.request_id.clone(),
-            index: id.index,
-            attempt: progress.attempt,
-        }));
+        self.tasks.push(delivery::schedule(id, &mut progress));
         self.change(Change::Callback { id: id.clone(), progress: Arc::new(progress) });
     }
 }
@@ -233,10 +196,4 @@ fn carries_on(close: &Attributes) -> bool {
         Attributes::WorkflowExecutionTimedOutEventAttributes(close) => close.retry_state() == RetryState::InProgress,
         _ => false,
     }
-}
-
-fn failure(mut text: String, non_retryable: bool) -> Failure {
-    text.truncate(text.floor_char_boundary(FAILURE_TEXT_MAX));
-    let info = ApplicationFailureInfo { non_retryable, ..Default::default() };
-    Failure { message: text, failure_info: Some(FailureInfo::ApplicationFailureInfo(info)), ..Default::default() }
 }

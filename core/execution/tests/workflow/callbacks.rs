@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use perdure_execution::completion::Source;
 use perdure_execution::{
     completion::Outcome,
     workflow::{
@@ -204,9 +205,12 @@ fn what_is_told_of_each_end() {
         let close = kit.events.last().unwrap().clone();
         let of = |id| kit.state.completion(&id, "space", &close).unwrap();
         let (first, second) = (of(id("", 0)), of(id("r", 0)));
-        assert_eq!((first.link.namespace.as_str(), first.link.run_id.as_str()), ("space", "run-1"), "{name}");
-        assert!(matches!(first.link.reference, Some(Reference::EventRef(event)) if event.event_id == 1));
-        assert!(matches!(second.link.reference, Some(Reference::RequestIdRef(request)) if request.request_id == "r"));
+        let (Source::Workflow(by_event), Source::Workflow(by_request)) = (&first.link, &second.link) else {
+            panic!("{name}")
+        };
+        assert_eq!((by_event.namespace.as_str(), by_event.run_id.as_str()), ("space", "run-1"), "{name}");
+        assert!(matches!(by_event.reference, Some(Reference::EventRef(event)) if event.event_id == 1));
+        assert!(matches!(&by_request.reference, Some(Reference::RequestIdRef(request)) if request.request_id == "r"));
         assert_eq!(first.outcome, second.outcome);
         first.outcome
     };

@@ -18,6 +18,8 @@ settings! {
         workflow_retries: RetryDefaults = RetryDefaults::default(), "history.defaultWorkflowRetryPolicy" (Namespace, Any);
         /// Whether new child workflows keep their parent close policy. If not, they get `ABANDON`.
         parent_close_policy: bool = true, "history.enableParentClosePolicy" (Namespace, Any);
+        /// Whether standalone activities may have completion callbacks.
+        activity_callbacks: bool = false, "activity.enableCallbacks" (Namespace, Any);
         /// Whether workflow queries are rejected.
         queries_disallowed: bool = false, "system.disallowQuery" (Namespace, Any);
         /// Whether workflow updates are accepted.

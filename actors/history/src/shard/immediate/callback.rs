@@ -11,10 +11,14 @@ use std::{
 
 use perdure_execution::{
     Env,
+    activity::ActivityState,
+    archetype::Transition,
+    completion::Completion,
     workflow::{CallbackId, WorkflowState, callbacks::Delivery, calls::callback_tried},
 };
-use perdure_kernel::{BusinessKey, CallbackUrl, Namespace};
+use perdure_kernel::{BusinessKey, CallbackUrl, ShardId};
 use perdure_outbound::{CallbackRequest, Undelivered};
+use perdure_persistence::SharedStore;
 use perdure_proto::{
     api::{
         common::{Callback, callback},
@@ -58,14 +62,51 @@ struct Lane {
     waiting: VecDeque<i64>,
 }
 
-/// A call that is about to be made.
-struct Call {
-    state: WorkflowState,
-    close: EventRange,
-    id: CallbackId,
-    callback: callback::Nexus,
-    namespace: Arc<Namespace>,
-    destination: String,
+/// Where the report of a callback comes from.
+enum Report {
+    /// A workflow's closing event, which may have to be read from the store.
+    Workflow(Box<WorkflowState>, EventRange),
+    Ready(Box<Completion>),
+}
+
+impl Report {
+    async fn read(self, id: &CallbackId, namespace: &str, store: &SharedStore, shard: ShardId) -> Option<Completion> {
+        let (state, close) = match self {
+            Self::Ready(completion) => return Some(*completion),
+            Self::Workflow(state, close) => (state, close),
+        };
+        match close.read(store, shard, &state.key).await {
+            Ok(events) => state.completion(id, namespace, events.first()?),
+            Err(error) => {
+                let (workflow_id, run_id) = (state.workflow_id(), state.run_id());
+                let text = "the end of a run cannot be read for its callback; trying again";
+                tracing::warn!(%shard, workflow_id, run_id, %error, "{text}");
+                None
+            }
+        }
+    }
+}
+
+impl AtWork<'_> {
+    fn activity(&self) -> Option<&ActivityState> {
+        self.executions.archetype_runs.get(self.index)?.state.downcast_ref()
+    }
+
+    fn callback_to_deliver(&self, id: &CallbackId, attempt: i32) -> Option<&Callback> {
+        match self.activity() {
+            Some(activity) => activity.callback_to_deliver(id, attempt),
+            None => self.executions.runs.get(self.index)?.state.callback_to_deliver(id, attempt),
+        }
+    }
+
+    fn report(&self, namespace: &str) -> Option<Report> {
+        if let Some(activity) = self.activity() {
+            return Some(Report::Ready(Box::new(activity.completion(namespace)?)));
+        }
+        let run = self.executions.runs.get(self.index)?;
+        let close_event = run.state.record.close_event_id;
+        Some(Report::Workflow(Box::new(run.state.clone()), run.events(close_event, close_event + 1)))
+    }
 }
 
 impl Deliveries {
@@ -103,6 +144,13 @@ impl Shard {
         let id = CallbackId { request_id: wanted.request_id, index: wanted.index };
         match heard {
             None => self.deliver(&at, id, wanted.attempt, ctx),
+            Some(Heard::Delivered(delivery)) if at.activity().is_some() => {
+                let Some(caller) = self.task_caller(at.id, &at.key.namespace_id, ctx) else { return };
+                let mut env = Env { now: ctx.time_of_day(), namespace: &caller.namespace, random: &mut self.random };
+                let transition =
+                    at.activity().and_then(|activity| activity.callback_tried(&id, wanted.attempt, delivery, &mut env));
+                self.record_in_archetype_run(at, transition.map(Transition::erase));
+            }
             Some(Heard::Delivered(delivery)) => {
                 let attempt = wanted.attempt;
                 let decide = |state: &WorkflowState, env: &mut Env<'_>| {
@@ -118,8 +166,7 @@ impl Shard {
     /// Begins to deliver a callback, unless its task is stale.
     fn deliver(&mut self, at: &AtWork<'_>, id: CallbackId, attempt: i32, ctx: &mut Ctx<Self>) {
         let (task, key) = (at.id, at.key);
-        let Some(run) = at.executions.runs.get(at.index) else { return self.ledger.immediate.finish(task) };
-        let wanted = run.state.callback_to_deliver(&id, attempt).and_then(|callback| callback.variant.clone());
+        let wanted = at.callback_to_deliver(&id, attempt).and_then(|callback| callback.variant.clone());
         let nexus = match wanted {
             Some(callback::Variant::Nexus(nexus)) => nexus,
             Some(callback::Variant::Internal(watch)) => return self.tell_schedule(at, watch.data, ctx),
@@ -127,6 +174,7 @@ impl Shard {
         };
         let Some(caller) = self.task_caller(task, &key.namespace_id, ctx) else { return };
         let namespace = caller.namespace;
+        let Some(report) = at.report(&namespace.name) else { return self.ledger.immediate.finish(task) };
         let destination = destination_of(key, &nexus.url);
         let ticket = match self.parts.destinations.enter(&destination, ctx.now()) {
             Admission::Go(ticket) => ticket,
@@ -144,39 +192,20 @@ impl Shard {
             }
         };
         self.deliveries.lanes.entry(destination.clone()).or_default().calls += 1;
-        let close_event = run.state.record.close_event_id;
-        let call = Call {
-            close: run.events(close_event, close_event + 1),
-            state: run.state.clone(),
-            id,
-            callback: nexus,
-            namespace,
-            destination: destination.1.clone(),
-        };
-        let key = run.state.key.clone();
+        let place = destination.1.clone();
         let (sender, store, shard, epoch) =
             (Arc::clone(&self.parts.callbacks), self.parts.store.clone(), self.parts.id, self.epoch);
         let stopping = self.deliveries.stopping();
         let work = async move {
-            let request = match call.close.read(&store, shard, &key).await {
-                Ok(events) => events.first().and_then(|close| {
-                    let completion = call.state.completion(&call.id, &call.namespace.name, close)?;
-                    Some(CallbackRequest { callback: call.callback, completion, timeout: REQUEST_TIMEOUT })
-                }),
-                Err(error) => {
-                    let (workflow_id, run_id) = (&*key.business.business_id, &*key.run_id);
-                    let text = "the end of a run cannot be read for its callback; trying again";
-                    tracing::warn!(%shard, workflow_id, run_id, %error, "{text}");
-                    None
-                }
-            };
+            let completion = report.read(&id, &namespace.name, &store, shard).await?;
+            let request = CallbackRequest { callback: nexus, completion, timeout: REQUEST_TIMEOUT };
             let began = tokio::time::Instant::now();
             let outcome = tokio::select! {
                 biased;
-                outcome = sender.send(request?) => outcome,
+                outcome = sender.send(request) => outcome,
                 () = stopping => return None,
             };
-            measure(&call.namespace.name, &call.destination, &outcome, began.elapsed());
+            measure(&namespace.name, &place, &outcome, began.elapsed());
             Some(outcome)
         };
         ctx.spawn_io(work, move |outcome| {

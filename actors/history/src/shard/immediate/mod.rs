@@ -23,6 +23,7 @@ use std::{sync::Arc, time::Duration};
 
 use perdure_execution::{
     Env,
+    archetype::{AnyState, Transition},
     workflow::{Decision, NewTask, WorkflowState, limits},
 };
 use perdure_kernel::{BusinessKey, ExecutionKey, Namespace, NamespaceId, ServiceResult, Timestamp, error::Retry};
@@ -231,6 +232,18 @@ impl Shard {
             }
         });
         self.commit(key, executions, index, transition, after, ctx);
+    }
+
+    /// Like [`Self::record_heard`], for a run of another archetype whose machine has decided.
+    fn record_in_archetype_run(&mut self, at: AtWork<'_>, transition: Option<Transition<AnyState>>) {
+        let AtWork { id, key, executions, index } = at;
+        let Some(transition) = transition else { return self.ledger.immediate.finish(id) };
+        let after: AfterCommit = Box::new(move |shard, result, _| {
+            if result.is_ok() {
+                shard.ledger.immediate.finish(id);
+            }
+        });
+        self.change_archetype_run(key, executions, index, transition, after);
     }
 
     /// A caller on behalf of a namespace. When that is not known here, the task is tried again later.

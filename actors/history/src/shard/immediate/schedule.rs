@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use perdure_execution::{
     Env,
+    archetype::Transition,
     schedule::{Errand, Input, Outcome, ScheduleState, closing, refusal},
     workflow::callbacks::Delivery,
 };
@@ -21,9 +22,7 @@ use perdure_runtime::Ctx;
 use prost::Message;
 
 use super::AtWork;
-use crate::shard::{
-    Shard, commit::AfterCommit, ledger::immediate::execution_key, memory::job::Heard, message::ShardMsg,
-};
+use crate::shard::{Shard, ledger::immediate::execution_key, memory::job::Heard, message::ShardMsg};
 
 /// How long after the end of a run its news may be on their way to its schedule.
 const NEWS_TIME: Duration = Duration::from_secs(60);
@@ -59,13 +58,7 @@ impl Shard {
         };
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let transition = outcome.and_then(|outcome| schedule.heard(task.action_id, outcome, &mut env));
-        let Some(transition) = transition else { return self.ledger.immediate.finish(id) };
-        let after: AfterCommit = Box::new(move |shard, result, _| {
-            if result.is_ok() {
-                shard.ledger.immediate.finish(id);
-            }
-        });
-        self.change_archetype_run(key, executions, index, transition.erase(), after);
+        self.record_in_archetype_run(AtWork { id, key, executions, index }, transition.map(Transition::erase));
     }
 
     fn send_errand(&self, id: i64, errand: Errand, caller: Caller, ctx: &Ctx<Self>) {
