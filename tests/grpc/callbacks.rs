@@ -298,3 +298,28 @@ async fn a_standalone_activity_calls_back_until_it_is_heard() {
     while states().await != [CallbackState::Succeeded; 2] {}
     server.stop().await;
 }
+
+#[tokio::test]
+async fn a_reset_to_an_earlier_workflow_reports_the_end_of_the_current_one() {
+    let server = Server::start().await;
+    let mut sink = Sink::new(&[OK]).await;
+    let flow = Flow::new(&server);
+    let earlier = flow.begin(vec![complete("done")]).await;
+    let mut request = flow.start_request();
+    request.request_id = unique("again");
+    request.completion_callbacks = vec![sink.callback("/current")];
+    server.rpc().start_workflow_execution(request).await.unwrap();
+    let reset = ResetWorkflowExecutionRequest {
+        namespace: NAMESPACE.to_owned(),
+        workflow_execution: Some(common::WorkflowExecution { workflow_id: flow.id.clone(), run_id: earlier }),
+        workflow_task_finish_event_id: 4,
+        request_id: unique("reset"),
+        ..Default::default()
+    };
+    server.rpc().reset_workflow_execution(reset).await.unwrap();
+    let seen = sink.next().await;
+    assert_eq!((&*seen.path, &*seen.headers["nexus-operation-state"]), ("/current", "failed"));
+    assert!(seen.body.contains("operation terminated"), "{}", seen.body);
+    assert_eq!(flow.describe().await.callbacks, []);
+    server.stop().await;
+}

@@ -1,6 +1,6 @@
 //! Somebody wants a workflow to go on from an earlier point.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use perdure_kernel::{ExecutionKey, ServiceError, ServiceResult};
 use perdure_proto::api::{
@@ -8,6 +8,8 @@ use perdure_proto::api::{
     workflow::{PostResetOperation, post_reset_operation::Variant},
     workflowservice::ResetWorkflowExecutionRequest,
 };
+use perdure_proto::records::CompletionCallback;
+use prost::Message;
 
 use crate::{
     Env,
@@ -95,26 +97,41 @@ pub fn decide(
     let is_base = |state: &WorkflowState| state.run_id() == base.run_id();
     let base_is_current = current.is_some_and(is_base);
 
-    let mut draft = Draft::new(base, env);
-    draft.state.volatile.run.reset_run_id.clone_from(&run_id);
-    if base_is_current && base.is_open() {
-        draft.give_way(&request.reason);
-    }
-    let mut base_transition = draft.finish(Durability::BeforeReply);
-    let mut current_transition = None;
-    if let Some(current) = current.filter(|current| !is_base(current) && current.is_open()) {
-        let mut draft = Draft::new(current, env);
-        draft.give_way(&request.reason);
-        current_transition = Some(draft.finish(Durability::BeforeReply));
-    }
+    let other = current.filter(|current| !is_base(current) && current.is_open());
+    let end = |orphaned: &dyn Fn(&CompletionCallback) -> bool, env: &mut Env<'_>| {
+        let mut draft = Draft::new(base, env);
+        draft.state.volatile.run.reset_run_id.clone_from(&run_id);
+        if base_is_current && base.is_open() {
+            draft.give_way(&request.reason, orphaned);
+        }
+        let of_base = draft.finish(Durability::BeforeReply);
+        let of_other = other.map(|other| {
+            let mut draft = Draft::new(other, env);
+            draft.give_way(&request.reason, orphaned);
+            draft.finish(Durability::BeforeReply)
+        });
+        (of_base, of_other)
+    };
+    let (mut base_transition, mut current_transition) = end(&|_| false, env);
     let ended = current_transition.as_ref().unwrap_or(&base_transition);
     let last: Vec<_> = ended.events().filter(|_| fork.reaches_current).cloned().collect();
 
     let key = ExecutionKey { business: base.key.business.clone(), run_id: run_id.as_str().into() };
     let new_run = make(base, key, request, &fork, &last, env)?;
+    // Which callbacks the new run takes over is known only now. Nobody else will ever complete the others.
+    let taken: BTreeSet<_> = new_run.state.callbacks.values().map(|callback| destination(callback)).collect();
+    let orphaned = |callback: &CompletionCallback| !taken.contains(&destination(callback));
+    if ended.state.callbacks.values().any(|callback| orphaned(callback)) {
+        (base_transition, current_transition) = end(&orphaned, env);
+    }
     let closed = current_transition.as_mut().unwrap_or(&mut base_transition);
     closed.successor = Some(Box::new(new_run));
     Ok(Reset { run_id, base: base_transition, current: current_transition })
+}
+
+/// What a callback is recognised by in another run: continue-as-new gives it a new id.
+fn destination(callback: &CompletionCallback) -> Option<Vec<u8>> {
+    callback.callback.as_ref().map(Message::encode_to_vec)
 }
 
 /// The new run. `last` are the events with which the current run ended.
@@ -148,10 +165,11 @@ fn make(
 }
 
 impl Draft<'_, '_> {
-    /// Ends the run because a reset takes its place.
-    fn give_way(&mut self, reason: &str) {
+    /// Ends the run because a reset takes its place. Only its `orphaned` callbacks report that.
+    fn give_way(&mut self, reason: &str, orphaned: &dyn Fn(&CompletionCallback) -> bool) {
         self.state.volatile.run.was_reset = true;
         self.terminate(reason, None, RESETTER_IDENTITY, Vec::new());
+        self.schedule_callbacks(orphaned);
     }
 
     fn operate(&mut self, operation: &PostResetOperation) -> ServiceResult<()> {
