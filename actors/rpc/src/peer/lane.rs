@@ -72,7 +72,7 @@ pub(super) struct Lane {
 
 struct State {
     phase: Phase,
-    /// The peer has left the view: the connection ends with its last call.
+    /// The peer has left the view: the connection ends with its last call and its last delivery report.
     retired: bool,
     /// Id of the last call that was accepted here, and of the last one that was written.
     last: u64,
@@ -80,6 +80,8 @@ struct State {
     waiting: VecDeque<Call>,
     waiting_bytes: usize,
     trips: BTreeMap<u64, Box<dyn Trip>>,
+    /// Answers whose delivery the peer has not been told of yet. If the connection ended, it would send them to other workers.
+    unreported: usize,
     writer: Option<Waker>,
 }
 
@@ -102,6 +104,7 @@ impl Lane {
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             trips: BTreeMap::new(),
+            unreported: 0,
             writer: None,
         };
         (Arc::new(Self { state: Mutex::new(state), words }), said)
@@ -165,7 +168,10 @@ impl Lane {
             Some(from_owner::Message::Answer(Answer { id, outcome, must_arrive })) => {
                 // Dropped where nobody waits for the answer any more.
                 let delivery = if must_arrive { self.delivery(id) } else { Delivery::careless() };
-                let trip = self.change(|state| state.trips.remove(&id));
+                let trip = self.change(|state| {
+                    state.unreported += usize::from(must_arrive);
+                    state.trips.remove(&id)
+                });
                 if let Some(trip) = trip {
                     trip.end(end_of(outcome, delivery));
                 }
@@ -223,7 +229,7 @@ impl Lane {
                 }
             }
         }
-        if state.phase == Phase::Closed || (state.retired && state.trips.is_empty()) {
+        if state.phase == Phase::Closed || (state.retired && state.trips.is_empty() && state.unreported == 0) {
             state.phase = Phase::Closed;
             return Poll::Ready(None);
         }
@@ -272,6 +278,7 @@ impl Stream for Outbound {
                 Word::Cancel(id) if self.lane.cancel(id) => return say(from_caller::Message::Cancel(id)),
                 Word::Cancel(_) => {}
                 Word::Arrival(id, fate) => {
+                    lock(&self.lane.state).unreported -= 1;
                     return say(from_caller::Message::Arrival(Arrival { id, lost: fate == Fate::Lost }));
                 }
             }

@@ -362,6 +362,22 @@ fn the_owner_of_an_answer_that_must_arrive_hears_what_became_of_it() {
 }
 
 #[test]
+fn a_member_that_has_gone_still_hears_that_its_task_arrived() {
+    run(async {
+        let (_network, a, b) = two();
+        let queue = QueueName::normal(&NamespaceId::from(NAMESPACE), "orders", TaskType::Activity);
+        let (a, mut b, stays) = if b.owns(&queue, &BOTH) { (a, b, "a:1") } else { (b, a, "b:1") };
+        let (told, fates) = mpsc::channel();
+        let mut answer = poll(&a, &mut b, &queue, &told).await;
+        a.sees(&[stays]);
+        settle().await;
+        answer.try_take().unwrap().unwrap().unwrap();
+        settle().await;
+        assert_eq!(fates.try_recv(), Ok(Fate::Arrived));
+    });
+}
+
+#[test]
 fn a_member_that_has_gone_is_let_go_after_its_last_answer() {
     run(async {
         let (_network, a, mut b) = two();
