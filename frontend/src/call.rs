@@ -2,6 +2,7 @@
 
 use std::{
     any::Any,
+    collections::HashSet,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -13,10 +14,11 @@ use http::{Extensions, HeaderName};
 use perdure_archive::Archives;
 use perdure_kernel::{
     Clock, ErrorKind, Limits, Namespace, NamespaceId, Random, ServiceError, ServiceResult, Timestamp, random::SplitMix,
-    settings::NamespaceSettings, time::span_to_proto,
+    settings::NamespaceSettings, time::span_to_proto, time_skipping::TEST_EXECUTION_TIMEOUT,
 };
 use perdure_persistence::VisibilityStore;
 use perdure_proto::api::{
+    common::RetryPolicy,
     enums::{NamespaceState, ResourceExhaustedCause, ResourceExhaustedScope},
     workflowservice as ws,
 };
@@ -25,6 +27,7 @@ use perdure_rpc::{
     trace::{self, Parent, Recording},
 };
 use perdure_runtime::{Permit, Permits};
+use tokio::sync::Mutex;
 use tonic::{Request, Response, Status, metadata::MetadataMap};
 
 use crate::{
@@ -36,7 +39,7 @@ use crate::{
     operations::Operation,
     scope::{Scope, Scoped},
     status,
-    test_service::TestTime,
+    test_service::{TEST_ATTRIBUTES, TestTime},
     unread::Unread,
     waits::Outcome,
 };
@@ -69,12 +72,28 @@ pub(crate) struct Shared {
     pub(crate) unread: Option<Unread>,
     /// On a test server.
     pub(crate) test: Option<TestTime>,
+    /// The namespaces that a test server has given its search attributes.
+    pub(crate) prepared_for_tests: Mutex<HashSet<NamespaceId>>,
     pub(crate) access: Arc<Access>,
     /// Stands in for the namespace of calls that have none.
     pub(crate) no_namespace: Arc<Namespace>,
 }
 
 impl Shared {
+    /// Fills in what a client's start leaves to the server.
+    pub(crate) fn fill_start<T>(
+        &self,
+        call: &Call<T>,
+        retries: &mut Option<RetryPolicy>,
+        execution_timeout: &mut Option<perdure_proto::Duration>,
+    ) {
+        self.namespace_settings(call).fill_workflow_retries(retries);
+        let is_test_server = self.test.as_ref().is_some_and(|test| test.any_namespace.is_some());
+        if is_test_server && execution_timeout.unwrap_or_default() == perdure_proto::Duration::default() {
+            *execution_timeout = Some(span_to_proto(TEST_EXECUTION_TIMEOUT));
+        }
+    }
+
     /// The settings of a call's namespace.
     pub(crate) fn namespace_settings<T>(&self, call: &Call<T>) -> NamespaceSettings {
         self.namespaces.settings(&call.caller.namespace.name)
@@ -267,11 +286,26 @@ impl Shared {
     }
 
     pub(crate) async fn by_name(&self, name: &str) -> ServiceResult<Arc<Namespace>> {
-        match (self.namespaces.by_name(name), &self.test) {
-            (Some(namespace), _) => Ok(namespace),
-            (None, Some(TestTime { any_namespace: Some(retention), .. })) => self.found_or_made(name, *retention).await,
-            (None, _) => self.namespaces.resolve(name).await,
+        if let Some(TestTime { any_namespace: Some(retention), .. }) = &self.test {
+            return self.test_namespace(name, *retention).await;
         }
+        match self.namespaces.by_name(name) {
+            Some(namespace) => Ok(namespace),
+            None => self.namespaces.resolve(name).await,
+        }
+    }
+
+    /// A namespace of a test server, which gets the usual search attributes when it is first named.
+    async fn test_namespace(&self, name: &str, retention: Duration) -> ServiceResult<Arc<Namespace>> {
+        let mut prepared = self.prepared_for_tests.lock().await;
+        let namespace = self.found_or_made(name, retention).await?;
+        if namespace.state != NamespaceState::Registered || !prepared.insert(namespace.id.clone()) {
+            return Ok(namespace);
+        }
+        self.namespaces
+            .add_attributes(name, TEST_ATTRIBUTES.map(|(name, kind)| (name.to_owned(), kind)).into())
+            .await?;
+        self.namespaces.resolve(name).await
     }
 
     /// The namespace of a name, made when there is none.

@@ -108,6 +108,7 @@ impl Frontend {
         let test = parts.test.as_ref().map(|test| Test { time: test.time.clone(), leaving: leaving.clone() });
         let shared = Arc::new(Shared {
             access: Arc::clone(&access),
+            prepared_for_tests: tokio::sync::Mutex::default(),
             history: parts.history,
             matching: parts.matching,
             namespaces: parts.namespaces,

@@ -3,6 +3,7 @@
 use std::{future::Future, time::Duration};
 
 use perdure_kernel::{Clock, Timestamp, time::span, time_skipping::NotLocked};
+use perdure_proto::api::enums::IndexedValueType;
 use perdure_proto::temporal::api::testservice::v1::{
     GetCurrentTimeResponse, LockTimeSkippingRequest, LockTimeSkippingResponse, SleepRequest, SleepResponse,
     SleepUntilRequest, UnlockTimeSkippingRequest, UnlockTimeSkippingResponse, test_service_server::TestService,
@@ -11,6 +12,17 @@ use perdure_runtime::TimeSkipper;
 use tonic::{Request, Response, Status};
 
 use crate::connections::Leaving;
+
+/// The search attributes that Temporal's test server has without registration.
+pub(crate) const TEST_ATTRIBUTES: [(&str, IndexedValueType); 7] = [
+    ("CustomBoolField", IndexedValueType::Bool),
+    ("CustomDatetimeField", IndexedValueType::Datetime),
+    ("CustomDoubleField", IndexedValueType::Double),
+    ("CustomIntField", IndexedValueType::Int),
+    ("CustomKeywordField", IndexedValueType::Keyword),
+    ("CustomStringField", IndexedValueType::Text),
+    ("CustomTextField", IndexedValueType::Text),
+];
 
 /// What a test server does otherwise.
 #[derive(Clone, Debug)]

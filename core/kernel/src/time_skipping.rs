@@ -3,7 +3,10 @@
 //! Executions say what they wait for ([`Pending`]). A lock is never taken and given back for a piece of their work: what
 //! holds the clock follows from their state, so nothing is left of it when they close, time out or lose their worker.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use crate::{ExecutionKey, ShardId, Timestamp};
 
@@ -12,11 +15,40 @@ use crate::{ExecutionKey, ShardId, Timestamp};
 pub enum Pending {
     /// Somebody is at work for it, or is to be: a worker, another execution, the store. Time goes on as it does.
     Work,
+    /// Activities that workers have or are to get, and nothing else. Each holds the clock like a lock, which a test can
+    /// release from inside the activity.
+    Activities {
+        /// How many.
+        count: usize,
+        /// The next instant that the execution waits for.
+        next: Option<Timestamp>,
+    },
     /// This instant, if nothing happens before.
     Time(Timestamp),
     /// Nothing that time brings.
     Nothing,
 }
+
+impl Pending {
+    /// The instant that is waited for.
+    fn instant(self) -> Option<Timestamp> {
+        match self {
+            Self::Time(at) => Some(at),
+            Self::Activities { next, .. } => next,
+            Self::Work | Self::Nothing => None,
+        }
+    }
+
+    fn activities(self) -> i64 {
+        match self {
+            Self::Activities { count, .. } => i64::try_from(count).unwrap_or(0),
+            Self::Work | Self::Time(_) | Self::Nothing => 0,
+        }
+    }
+}
+
+/// The execution timeout that Temporal's test server gives a workflow without one.
+pub const TEST_EXECUTION_TIMEOUT: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// Who has something pending.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +73,9 @@ pub struct SleeperId(u64);
 /// As large as what it is told of: one entry for each run that waits, one for each call under way.
 #[derive(Debug, Default)]
 pub struct TimeSkipping {
-    locks: u64,
+    /// Locks of clients. Negative while they have released those of activities.
+    locks: i64,
+    activities: i64,
     /// Calls of clients that are being worked on.
     calls: u64,
     /// All that have something pending.
@@ -58,7 +92,7 @@ pub struct TimeSkipping {
 impl TimeSkipping {
     /// With so many locks held.
     pub fn new(locks: u64) -> Self {
-        Self { locks, ..Self::default() }
+        Self { locks: i64::try_from(locks).unwrap_or(i64::MAX), ..Self::default() }
     }
 
     /// Takes a lock.
@@ -72,8 +106,15 @@ impl TimeSkipping {
     ///
     /// None is held. Nothing changed.
     pub fn unlock(&mut self) -> Result<(), NotLocked> {
-        self.locks = self.locks.checked_sub(1).ok_or(NotLocked)?;
+        if !self.is_locked() {
+            return Err(NotLocked);
+        }
+        self.locks -= 1;
         Ok(())
+    }
+
+    fn is_locked(&self) -> bool {
+        self.locks.saturating_add(self.activities) > 0
     }
 
     /// A client's call begins that time has to wait for.
@@ -88,20 +129,18 @@ impl TimeSkipping {
 
     /// Notes what somebody has pending, in place of what he had before.
     pub fn note(&mut self, party: Party, pending: Pending) {
-        let before = match pending {
-            Pending::Nothing => self.pending.remove(&party),
-            Pending::Work | Pending::Time(_) => self.pending.insert(party.clone(), pending),
+        let before = if pending == Pending::Nothing {
+            self.pending.remove(&party)
+        } else {
+            self.pending.insert(party.clone(), pending)
         };
-        match before {
-            Some(Pending::Work) => self.at_work -= 1,
-            Some(Pending::Time(at)) => drop(self.due.remove(&(at, party.clone()))),
-            Some(Pending::Nothing) | None => {}
+        let before = before.unwrap_or(Pending::Nothing);
+        self.at_work = self.at_work + usize::from(pending == Pending::Work) - usize::from(before == Pending::Work);
+        self.activities += pending.activities() - before.activities();
+        if let Some(at) = before.instant() {
+            self.due.remove(&(at, party.clone()));
         }
-        match pending {
-            Pending::Work => self.at_work += 1,
-            Pending::Time(at) => drop(self.due.insert((at, party))),
-            Pending::Nothing => {}
-        }
+        self.due.extend(pending.instant().map(|at| (at, party)));
     }
 
     /// Somebody sleeps until an instant. If he `locks`, he takes a lock as he wakes: time does not go beyond.
@@ -131,7 +170,7 @@ impl TimeSkipping {
             && *until <= now
             && let Some((_, locks)) = self.sleepers.pop_first()
         {
-            self.locks = self.locks.saturating_add(u64::from(locks));
+            self.locks = self.locks.saturating_add(i64::from(locks));
             woke = true;
         }
         woke
@@ -139,7 +178,7 @@ impl TimeSkipping {
 
     /// Where the clock, which shows `now`, may jump to. Not while somebody is due who has not been heard of since.
     pub fn jump(&self, now: Timestamp) -> Option<Timestamp> {
-        if self.locks > 0 || self.calls > 0 || self.at_work > 0 {
+        if self.is_locked() || self.calls > 0 || self.at_work > 0 {
             return None;
         }
         let due = self.due.first().map(|(at, _)| *at);
@@ -161,6 +200,22 @@ mod tests {
 
     fn run(id: &str) -> Party {
         Party::Run(ExecutionKey::workflow(&NamespaceId::from("ns"), id, "run"))
+    }
+
+    #[test]
+    fn an_activity_can_release_its_own_hold_on_the_clock() {
+        let mut time = TimeSkipping::new(0);
+        time.note(run("a"), Pending::Activities { count: 1, next: Some(at(20)) });
+        assert_eq!(time.jump(at(1)), None);
+        time.unlock().unwrap();
+        time.sleep(at(50), true);
+        assert_eq!((time.unlock(), time.jump(at(1))), (Err(NotLocked), Some(at(20))));
+        time.note(run("a"), Pending::Activities { count: 2, next: Some(at(90)) });
+        assert_eq!(time.jump(at(20)), None, "the second does not sleep");
+        time.note(run("a"), Pending::Activities { count: 1, next: Some(at(90)) });
+        assert_eq!(time.jump(at(20)), Some(at(50)));
+        assert!(time.wake(at(50)));
+        assert_eq!(time.jump(at(50)), None);
     }
 
     #[test]

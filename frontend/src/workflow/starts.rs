@@ -16,7 +16,7 @@ pub(super) async fn start_workflow_execution(
 ) -> ServiceResult<ws::StartWorkflowExecutionResponse> {
     let mut request = Box::new(request);
     let fresh_id = || shared.ids.uuid();
-    shared.namespace_settings(&call).fill_workflow_retries(&mut request.retry_policy);
+    shared.fill_start(&call, &mut request.retry_policy, &mut request.workflow_execution_timeout);
     start::start(&mut request, &rules(&call, &fresh_id))?;
     let to = Address::workflow(call.namespace_id(), &request.workflow_id, "");
     shared.history.ask(to, call.caller, request, call.permit).await
@@ -29,7 +29,7 @@ pub(super) async fn signal_with_start_workflow_execution(
 ) -> ServiceResult<ws::SignalWithStartWorkflowExecutionResponse> {
     let mut request = Box::new(request);
     let fresh_id = || shared.ids.uuid();
-    shared.namespace_settings(&call).fill_workflow_retries(&mut request.retry_policy);
+    shared.fill_start(&call, &mut request.retry_policy, &mut request.workflow_execution_timeout);
     start::signal_with_start(&mut request, &rules(&call, &fresh_id))?;
     let to = Address::workflow(call.namespace_id(), &request.workflow_id, "");
     shared.history.ask(to, call.caller, request, call.permit).await

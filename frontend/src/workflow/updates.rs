@@ -94,7 +94,7 @@ fn prepare_start(
 ) -> ServiceResult<()> {
     same_namespace(namespace, &request.namespace)?;
     let fresh_id = || shared.ids.uuid();
-    shared.namespace_settings(call).fill_workflow_retries(&mut request.retry_policy);
+    shared.fill_start(call, &mut request.retry_policy, &mut request.workflow_execution_timeout);
     start::start(request, &rules(call, &fresh_id))?;
     if !request.cron_schedule.is_empty() {
         return Err(invalid("CronSchedule is not allowed."));

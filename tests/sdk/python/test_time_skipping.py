@@ -14,7 +14,12 @@ from datetime import timedelta
 import pytest
 from temporalio import activity, workflow
 from temporalio.client import WorkflowFailureError
-from temporalio.common import RetryPolicy
+from temporalio.common import (
+    RetryPolicy,
+    SearchAttributeKey,
+    SearchAttributePair,
+    TypedSearchAttributes,
+)
 from temporalio.exceptions import ApplicationError, TimeoutError
 from temporalio.testing import WorkflowEnvironment
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
@@ -123,6 +128,18 @@ class Endless:
         await workflow.wait_condition(lambda: False)
 
 
+@workflow.defn
+class Reminding:
+    @workflow.run
+    async def run(self) -> int:
+        slow = workflow.start_activity("slow", start_to_close_timeout=HOUR * 72)
+        reminders = 0
+        while not (await workflow.wait([slow], timeout=20 * 3600))[0]:
+            reminders += 1
+        await slow
+        return reminders
+
+
 def skipping(test):
     """Runs a test with an environment and its worker."""
 
@@ -133,11 +150,16 @@ def skipping(test):
             test_server_existing_path=binary, runtime=server.runtime()
         )
         async with await environment as env:
+
+            @activity.defn
+            async def slow() -> None:
+                await env.sleep(HOUR * 48)
+
             worker = Worker(
                 env.client,
                 task_queue=QUEUE,
-                workflows=[Sleeper, Retrying, Parent, Impatient, Patient, Endless],
-                activities=[third_time_lucky, work],
+                workflows=[Sleeper, Retrying, Parent, Impatient, Patient, Endless, Reminding],
+                activities=[third_time_lucky, work, slow],
                 workflow_runner=UnsandboxedWorkflowRunner(),
             )
             async with worker:
@@ -233,3 +255,22 @@ async def test_workflows_side_by_side_end_in_the_order_of_their_clock(env):
     closed = [(await handle.describe()).close_time for handle in handles]
     for count, at in zip(days, closed, strict=True):
         assert timedelta(days=count) <= at - began < timedelta(days=count, hours=1)
+
+
+@skipping
+async def test_a_mock_activity_sleeps_for_days(env):
+    assert await (await start(env, Reminding.run)).result() == 2
+
+
+@skipping
+async def test_a_workflow_that_nobody_signals_times_out_once_somebody_waits_for_it(env):
+    began = await env.get_current_time()
+    key = SearchAttributeKey.for_keyword("CustomKeywordField")
+    attributes = TypedSearchAttributes([SearchAttributePair(key, "endless")])
+    endless = await start(env, Endless.run, search_attributes=attributes)
+    await (await start(env, Sleeper.run, 1)).result()
+    assert await passed(env, began) < HOUR * 25
+    with pytest.raises(WorkflowFailureError) as failed:
+        await endless.result()
+    assert isinstance(failed.value.cause, TimeoutError)
+    assert YEAR * 10 <= await passed(env, began) < YEAR * 10 + HOUR

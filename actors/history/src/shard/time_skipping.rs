@@ -41,7 +41,10 @@ impl Shard {
         let Some(news) = &mut self.news else { return };
         let pending = |own: Pending| if executions.is_busy() { Pending::Work } else { own };
         for run in &executions.runs {
-            news.changed.push((Party::Run(run.state.key.clone()), pending(run.state.pending())));
+            // The clock ends in 2262: workflows that a test has left open must not cost ten years each.
+            let is_abandoned = run.watchers.is_empty() && run.state.waits_for_test_timeout();
+            let own = if is_abandoned { Pending::Nothing } else { run.state.pending() };
+            news.changed.push((Party::Run(run.state.key.clone()), pending(own)));
         }
         for run in &executions.archetype_runs {
             let machine = self.parts.archetypes.machine(run.key.business.archetype);

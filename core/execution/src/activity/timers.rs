@@ -27,7 +27,9 @@ impl ActivityState {
         let paused = self.status() == ActivityStatus::Paused;
         match self.next_deadline() {
             _ if self.is_closed() => Pending::Nothing,
-            _ if !paused && is_under_way(&self.attempt) => Pending::Work,
+            next if !paused && is_under_way(&self.attempt) => {
+                Pending::Activities { count: 1, next: next.map(|(at, _)| at) }
+            }
             Some((at, _)) => Pending::Time(at),
             None => Pending::Nothing,
         }
