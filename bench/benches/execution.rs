@@ -205,7 +205,8 @@ fn commits(criterion: &mut Criterion) {
         });
         group.bench_function(BenchmarkId::new("heartbeat", pending), |bencher| {
             bencher.iter(|| {
-                let decision = world.decide(|env| heartbeat::decide(black_box(&beating), &token, payloads(), env));
+                let decision =
+                    world.decide(|env| heartbeat::decide(black_box(&beating), &token, payloads(), "worker", env));
                 write(&decision.unwrap().transition.unwrap())
             });
         });

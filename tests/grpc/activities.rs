@@ -261,3 +261,20 @@ async fn an_activity_has_what_priority_it_lacks_from_its_workflow() {
     flow.terminate().await;
     server.stop().await;
 }
+
+#[tokio::test]
+async fn a_heartbeat_names_a_worker_whose_poll_did_not() {
+    let server = Server::start().await;
+    for (poller, shown) in [("", "beater"), ("poller", "poller")] {
+        let flow = Flow::new(&server);
+        flow.begin(vec![schedule(activity("a", &flow.queue, 3))]).await;
+        let poll = ws::PollActivityTaskQueueRequest { identity: poller.to_owned(), ..flow.activity_poll_request() };
+        let task_token =
+            server.rpc().poll_activity_task_queue(within(PATIENCE, poll)).await.unwrap().into_inner().task_token;
+        let (namespace, identity) = (NAMESPACE.to_owned(), "beater".to_owned());
+        let beat = ws::RecordActivityTaskHeartbeatRequest { namespace, task_token, identity, ..Default::default() };
+        server.rpc().record_activity_task_heartbeat(beat).await.unwrap();
+        assert_eq!(flow.describe().await.pending_activities[0].last_worker_identity, shown);
+    }
+    server.stop().await;
+}

@@ -59,7 +59,11 @@ fn pending_activity(
         scheduled_time: at(attempt.scheduled_time),
         expiration_time: expires,
         last_failure: attempt.last_failure.clone(),
-        last_worker_identity: if started { attempt.identity.clone() } else { attempt.last_worker_identity.clone() },
+        last_worker_identity: if started && !attempt.identity.is_empty() {
+            attempt.identity.clone()
+        } else {
+            attempt.last_worker_identity.clone()
+        },
         current_retry_interval: current_retry_interval(attempt).and_then(span_to_proto_opt),
         last_attempt_complete_time: at(attempt.last_attempt_complete_time),
         next_attempt_schedule_time: next_attempt_at(attempt).map(Timestamp::to_proto),

@@ -107,7 +107,9 @@ impl Shard {
                 self.change(
                     at,
                     ask,
-                    |run, beat, env| heartbeat::decide(run, &beat.token, beat.request.details, env),
+                    |run, beat, env| {
+                        heartbeat::decide(run, &beat.token, beat.request.details, &beat.request.identity, env)
+                    },
                     ctx,
                 );
             }

@@ -17,6 +17,7 @@ pub fn decide(
     state: &WorkflowState,
     token: &tokens::ActivityTask,
     details: Option<Payloads>,
+    identity: &str,
     env: &mut Env<'_>,
 ) -> ServiceResult<Decision<RecordActivityTaskHeartbeatResponse>> {
     let (id, attempt) = find(state, token)?;
@@ -32,6 +33,9 @@ pub fn decide(
     let mut next = (*attempt).clone();
     next.last_heartbeat_time = draft.now().as_nanos();
     next.heartbeat_details = details;
+    if !identity.is_empty() {
+        identity.clone_into(&mut next.last_worker_identity);
+    }
     draft.set_attempt(id, next);
     Ok(Decision::change(draft.finish(Durability::BeforeReply), answer))
 }

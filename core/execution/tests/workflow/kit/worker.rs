@@ -215,7 +215,7 @@ impl Kit {
         token: &tokens::ActivityTask,
         details: Option<Payloads>,
     ) -> ServiceResult<RecordActivityTaskHeartbeatResponse> {
-        self.decide(|state, env| heartbeat::decide(state, token, details.clone(), env))
+        self.decide(|state, env| heartbeat::decide(state, token, details.clone(), "", env))
     }
 
     /// How long from now until something is due.
