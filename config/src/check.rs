@@ -55,8 +55,9 @@ pub fn check(text: &str, kind: Option<FileKind>) -> Checked {
         Some(kind) => kind,
         None => match kind_of(text) {
             Ok(kind) if is_empty(text) => {
-                let text = "the file is empty: that is a dynamic configuration without entries, and no static one";
-                let problem = Problem { at: Position::start(0), cause: Cause::Doubt(text.to_owned()) };
+                let text =
+                    "the file is empty; if it is meant as dynamic configuration without entries, say --kind dynamic";
+                let problem = Problem { at: Position::start(0), cause: Cause::Contradiction(text.to_owned()) };
                 return Checked { kind: Some(kind), problems: vec![problem] };
             }
             Ok(kind) => kind,

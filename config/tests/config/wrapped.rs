@@ -137,6 +137,8 @@ fn any_number_of_comments_may_stand_anywhere() {
 fn an_empty_file_is_not_taken_for_a_good_one() {
     let problems = check_file("\n", None, &|_| None).problems;
     assert!(problems[0].cause.to_string().starts_with("the file is empty"), "{problems:?}");
+    assert_eq!(problems[0].severity(), perdure_config::Severity::Error);
+    assert_eq!(check_file("\n", Some(perdure_config::FileKind::Dynamic), &|_| None).problems, []);
 }
 
 #[test]
