@@ -51,7 +51,7 @@ fn too_large() -> Status {
 pub(super) struct Whole(Option<Bytes>);
 
 impl Whole {
-    pub(super) fn new(bytes: Vec<u8>) -> Self {
+    pub(super) fn new(bytes: impl Into<Bytes>) -> Self {
         Self(Some(bytes.into()).filter(|bytes: &Bytes| !bytes.is_empty()))
     }
 }

@@ -8,6 +8,7 @@
 mod body;
 mod form;
 mod headers;
+mod openapi;
 mod parameters;
 mod routes;
 #[cfg(test)]
@@ -16,7 +17,7 @@ mod tests;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use http::{HeaderMap, Request, Response, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, header};
 use hyper::body::Incoming;
 use perdure_json::{
     Takes,
@@ -34,6 +35,7 @@ use crate::{
 };
 use form::Form;
 use headers::Forwarded;
+use openapi::Version;
 use perdure_proto::api::codec::Raw;
 use routes::{Found, Route, Routes};
 
@@ -55,6 +57,8 @@ struct Tables {
     schema: Schema,
     routes: Routes,
     status: MessageId,
+    /// By [`Version`], once somebody has asked.
+    documents: [OnceLock<Bytes>; 2],
 }
 
 /// Whom a request is from, and what answers it.
@@ -77,8 +81,14 @@ impl HttpApi {
             return respond(StatusCode::INTERNAL_SERVER_ERROR, Form::PLAIN, Vec::new());
         };
         let form = Form::asked(request.headers(), request.uri().query().unwrap_or_default());
+        let host = headers::check_host(&request, &(self.0.settings)().http_allowed_hosts);
+        if let Some(version) =
+            Version::at(request.uri().path()).filter(|_| host.is_ok() && request.method() == Method::GET)
+        {
+            return tables.describe(version);
+        }
         let answering = async {
-            headers::check_host(&request, &(self.0.settings)().http_allowed_hosts)?;
+            host?;
             tables.call(request, within, &self.0.forwarded).await
         };
         let answered = match answering.await {
@@ -95,7 +105,15 @@ impl Tables {
         let schema = Schema::new();
         let schema =
             schema.inspect_err(|error| tracing::error!(%error, "the descriptors for HTTP are unusable")).ok()?;
-        Some(Self { routes: Routes::new(&schema), status: schema.find(STATUS)?, schema })
+        Some(Self { routes: Routes::new(&schema), status: schema.find(STATUS)?, schema, documents: Default::default() })
+    }
+
+    fn describe(&self, version: Version) -> Response<Body> {
+        let document = self.documents[version as usize]
+            .get_or_init(|| openapi::document(&self.schema, self.status, version).into());
+        let mut response = Response::new(Body::new(body::Whole::new(document.clone())));
+        response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(version.content_type()));
+        response
     }
 
     /// Makes the call that a request asks for; gives its answer with the type of that.

@@ -165,3 +165,24 @@ async fn leaves_with_its_node() {
     stopping.await.unwrap();
     assert!(tokio::net::TcpStream::connect(&address).await.is_err());
 }
+
+#[tokio::test]
+async fn the_api_describes_itself() {
+    let server = Server::start().await;
+    for (path, schemas) in [("/swagger.json", "/definitions"), ("/openapi.yaml", "/components/schemas")] {
+        let answer = ask(&server.http(), &format!("GET {path}"), "", "").await;
+        assert!(answer.status == 200 && answer.head.contains("application/vnd.oai.openapi"), "{}", answer.head);
+        let document: Value = serde_json::from_str(&answer.body).unwrap();
+        for reference in answer.body.split("\"$ref\": \"#").skip(1) {
+            assert!(document.pointer(reference.split('"').next().unwrap()).is_some());
+        }
+        let describe = &document["paths"]["/api/v1/namespaces/{namespace}/workflows/{execution.workflow_id}"]["get"];
+        let names: Vec<_> =
+            describe["parameters"].as_array().unwrap().iter().map(|parameter| &parameter["name"]).collect();
+        assert_eq!(names, ["namespace", "execution.workflow_id", "execution.runId"]);
+        let start =
+            &document.pointer(schemas).unwrap()["temporal.api.workflowservice.v1.StartWorkflowExecutionRequest"];
+        assert_eq!(start["properties"]["workflowRunTimeout"]["type"], "string");
+    }
+    server.stop().await;
+}
