@@ -14,7 +14,7 @@ use hyper_util::{
     client::legacy::{Builder, Client},
     rt::{TokioExecutor, TokioTimer},
 };
-use perdure_tls::trust;
+use perdure_tls::{ClientSide, trust};
 
 use crate::proxy::{Connector, Proxies};
 
@@ -26,24 +26,35 @@ const IDLE_PER_HOST_MAX: usize = 8;
 
 /// Sends requests to whom their addresses name, through proxies where there are any.
 #[derive(Clone, Debug)]
-pub(crate) struct Clients {
+pub struct Clients {
     plain: Client<Connector, Full<Bytes>>,
     /// Made when it is needed: it takes milliseconds to read what the system trusts, and most servers never ask.
     secure: Arc<OnceLock<Secure>>,
     proxies: Proxies,
+    /// In place of what the system trusts.
+    tls: Option<Arc<ClientSide>>,
 }
 
 /// Or why there is none: a machine may have no certificates that it trusts.
 type Secure = Result<Client<HttpsConnector<Connector>, Full<Bytes>>, String>;
 
 impl Clients {
-    pub(crate) fn new(proxies: Proxies) -> Self {
-        Self { plain: client().build(Connector::new(proxies.clone())), secure: Arc::default(), proxies }
+    /// Like [`Self::new`], with these CAs and this client certificate.
+    pub fn with_tls(proxies: Proxies, tls: Option<Arc<ClientSide>>) -> Self {
+        Self { tls, ..Self::new(proxies) }
+    }
+
+    /// Trusts the certificates that the system trusts.
+    pub fn new(proxies: Proxies) -> Self {
+        Self { plain: client().build(Connector::new(proxies.clone())), secure: Arc::default(), proxies, tls: None }
     }
 
     fn secure(&self) -> &Secure {
         self.secure.get_or_init(|| {
-            let config = trust::by_system()
+            let config = self
+                .tls
+                .as_ref()
+                .map_or_else(trust::by_system, |tls| Ok(tls.for_http()))
                 .map_err(|error| format!("tls: the system's trusted certificates cannot be read: {error}"))?;
             let connector = HttpsConnectorBuilder::new().with_tls_config(config).https_only();
             let connector =
@@ -52,9 +63,12 @@ impl Clients {
         })
     }
 
-    /// Sends a request and reads the whole answer. The error is its innermost cause: what the outer ones add is about
-    /// this program.
-    pub(crate) async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, String> {
+    /// Sends a request and reads the whole answer.
+    ///
+    /// # Errors
+    ///
+    /// There is no whole answer. The text is the innermost cause: what the outer ones add is about this program.
+    pub async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, String> {
         let mut request = request.map(Full::new);
         if let Some(authorization) = self.proxies.authorization(request.uri()) {
             request.headers_mut().insert(PROXY_AUTHORIZATION, authorization);

@@ -19,6 +19,7 @@ use async_trait::async_trait;
 use perdure_execution::completion::Completion;
 use perdure_proto::api::common::callback;
 
+pub use clients::Clients;
 pub use documents::Documents;
 pub use http_sender::HttpSender;
 pub use proxy::Proxies;

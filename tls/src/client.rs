@@ -81,6 +81,13 @@ impl ClientSide {
         let io = policy.connector.connect(name, io).await?;
         Ok(Stream::Tls(Box::new(io.into())))
     }
+
+    /// The certificates in effect now, for an HTTP client that negotiates its own protocol and checks the host of each URL.
+    pub fn for_http(&self) -> ClientConfig {
+        let mut config = ClientConfig::clone(self.policy.load().connector.config());
+        config.alpn_protocols.clear();
+        config
+    }
 }
 
 impl fmt::Debug for ClientSide {

@@ -1,7 +1,6 @@
 //! The way of spans to their collector.
 
 use std::{
-    io,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -10,22 +9,19 @@ use std::{
 };
 
 use metrics::Counter;
-use opentelemetry_proto::tonic::collector::trace::v1::{
-    ExportTraceServiceRequest, trace_service_client::TraceServiceClient,
-};
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use perdure_rpc::trace::{Span, SpanSink};
 use tokio::{
     sync::{mpsc, oneshot},
-    time::{Instant, sleep, timeout, timeout_at},
-};
-use tonic::{
-    Code, Request, Status,
-    codec::CompressionEncoding,
-    transport::{Channel, Endpoint, Uri},
+    time::{Instant, sleep, timeout_at},
 };
 use tracing::{info, warn};
 
-use super::{form::Process, settings::Settings};
+use super::{
+    exporter::{Exporter, Failure},
+    form::Process,
+    settings::Settings,
+};
 use crate::StartError;
 
 /// Shortest wait between two tries, whatever a configuration says.
@@ -83,7 +79,7 @@ impl Inlet {
 pub(super) struct Outlet {
     notes: mpsc::Receiver<Note>,
     lost: Arc<AtomicU64>,
-    client: TraceServiceClient<Channel>,
+    exporter: Exporter,
     settings: Settings,
     process: Process,
     counters: (Counter, Counter),
@@ -99,8 +95,8 @@ impl Outlet {
         let lost = Arc::new(AtomicU64::new(0));
         let inlet = Inlet { spans, lost: Arc::clone(&lost) };
         let counters = (metrics::counter!("trace_spans_sent_total"), metrics::counter!("trace_spans_dropped_total"));
-        let (client, process) = (client(&settings)?, Process::of(&settings));
-        Ok((inlet, Self { notes, lost, client, settings, process, counters, said: None, troubled: false }))
+        let (exporter, process) = (Exporter::new(&settings)?, Process::of(&settings));
+        Ok((inlet, Self { notes, lost, exporter, settings, process, counters, said: None, troubled: false }))
     }
 
     pub(super) async fn run(mut self) {
@@ -168,7 +164,7 @@ impl Outlet {
 
     /// Sends spans once.
     #[cfg(test)]
-    pub(super) async fn try_once(&mut self, spans: Vec<Span>) -> Result<(), (String, bool)> {
+    pub(super) async fn try_once(&mut self, spans: Vec<Span>) -> Result<(), Failure> {
         let request = self.process.request(spans);
         self.send(&request).await
     }
@@ -181,68 +177,10 @@ impl Outlet {
         }
     }
 
-    /// Gives the reason of a failure, and whether another try may help.
-    async fn send(&mut self, message: &ExportTraceServiceRequest) -> Result<(), (String, bool)> {
+    async fn send(&mut self, message: &ExportTraceServiceRequest) -> Result<(), Failure> {
         if message.resource_spans.is_empty() {
             return Ok(());
         }
-        let mut request = Request::new(message.clone());
-        request.set_timeout(self.settings.timeout);
-        for (name, value) in &self.settings.headers {
-            request.metadata_mut().insert(name.clone(), value.clone());
-        }
-        let answer = self.client.export(request).await;
-        answer.map(|_| ()).map_err(|status| {
-            // Those that the protocol says may pass.
-            let again = match status.code() {
-                Code::Cancelled
-                | Code::DeadlineExceeded
-                | Code::Aborted
-                | Code::OutOfRange
-                | Code::Unavailable
-                | Code::DataLoss
-                | Code::ResourceExhausted => true,
-                // What a connection that cannot be made looks like.
-                Code::Unknown => std::error::Error::source(&status).is_some(),
-                _for_good => false,
-            };
-            (reason(&status), again)
-        })
+        self.exporter.export(message, &self.settings).await
     }
-}
-
-/// What the collector says, or why it is not reached: that stands at the end of a chain.
-fn reason(status: &Status) -> String {
-    let mut cause = std::error::Error::source(status);
-    while let Some(deeper) = cause.and_then(std::error::Error::source) {
-        cause = Some(deeper);
-    }
-    cause.map_or_else(|| status.message().to_owned(), ToString::to_string)
-}
-
-fn client(settings: &Settings) -> Result<TraceServiceClient<Channel>, StartError> {
-    let name = settings.authority.as_deref().unwrap_or(&settings.endpoint);
-    let unusable = |error: tonic::transport::Error| StartError::Usage(format!("the collector {name:?}: {error}"));
-    // TLS is the connector's business.
-    let endpoint = Endpoint::from_shared(format!("http://{name}"))
-        .and_then(|endpoint| endpoint.user_agent(settings.user_agent.as_str()))
-        .map_err(unusable)?
-        .timeout(settings.timeout);
-    let (address, tls, within) = (settings.endpoint.clone(), settings.tls.clone(), settings.connect_timeout);
-    let connect = tower::service_fn(move |_uri: Uri| {
-        let (address, tls) = (address.clone(), tls.clone());
-        async move {
-            // A file that cannot be used leaves those in force that were read before.
-            let _ = tls.as_deref().map(perdure_tls::ClientSide::renew);
-            let dialled = timeout(within, perdure_tls::dial(&address, tls.as_deref())).await;
-            let failed = |kind, reason: String| io::Error::new(kind, reason);
-            match dialled {
-                Ok(Ok(stream)) => Ok(hyper_util::rt::TokioIo::new(stream)),
-                Ok(Err(error)) => Err(failed(error.kind(), perdure_tls::reason(&error))),
-                Err(_elapsed) => Err(failed(io::ErrorKind::TimedOut, "no connection was made in time".to_owned())),
-            }
-        }
-    });
-    let client = TraceServiceClient::new(endpoint.connect_with_connector_lazy(connect));
-    Ok(if settings.compressed { client.send_compressed(CompressionEncoding::Gzip) } else { client })
 }

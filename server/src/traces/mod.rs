@@ -1,6 +1,7 @@
 //! Traces of this process, sent to a collector over OTLP.
 
 mod collector;
+mod exporter;
 mod form;
 mod settings;
 #[cfg(test)]

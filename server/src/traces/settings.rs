@@ -5,13 +5,19 @@ use std::{borrow::Cow, sync::Arc, time::Duration};
 use perdure_config::static_config::{ClientTls, Otel, Retry, ServerTls, Signal};
 use perdure_rpc::trace::Sampling;
 use perdure_tls::ClientSide;
-use tonic::metadata::{Ascii, MetadataKey, MetadataValue};
+use tonic::{
+    metadata::{Ascii, MetadataKey, MetadataValue},
+    transport::Uri,
+};
 use tracing::warn;
 
 use crate::StartError;
 
 /// Where collectors listen, if nobody says otherwise.
 const ENDPOINT: &str = "http://localhost:4317";
+
+/// The same with `http/protobuf`.
+const HTTP_ENDPOINT: &str = "http://localhost:4318";
 
 /// What spans call this program's services, before a dot and their names.
 const SERVICE_NAME: &str = "io.temporal";
@@ -25,6 +31,8 @@ type Variable<'v> = &'v dyn Fn(&str) -> Option<String>;
 pub(super) struct Settings {
     /// `host:port` of the collector.
     pub(super) endpoint: String,
+    /// Where spans are posted with `http/protobuf`; `None` with gRPC.
+    pub(super) url: Option<Uri>,
     pub(super) tls: Option<Arc<ClientSide>>,
     /// What the collector is called, in place of its address.
     pub(super) authority: Option<String>,
@@ -69,6 +77,7 @@ impl Settings {
     fn usual(endpoint: String, variable: Variable<'_>) -> Self {
         Self {
             endpoint,
+            url: None,
             tls: None,
             authority: None,
             user_agent: concat!("perdure/", env!("CARGO_PKG_VERSION")).to_owned(),
@@ -115,18 +124,42 @@ impl Settings {
         Ok(Some(settings))
     }
 
-    fn of_variables(variable: Variable<'_>) -> Result<Self, StartError> {
+    fn over_grpc(variable: Variable<'_>) -> Result<Self, StartError> {
         let of = |name: &str| of_traces(variable, name);
-        if let Some(protocol) = of("PROTOCOL").filter(|protocol| protocol != "grpc") {
-            return Err(usage(format!("OTEL_EXPORTER_OTLP_PROTOCOL takes grpc, not {protocol:?}")));
-        }
         let endpoint = of("ENDPOINT").unwrap_or_else(|| ENDPOINT.to_owned());
         let (address, scheme) =
             address(&endpoint).map_err(|why| usage(format!("OTEL_EXPORTER_OTLP_ENDPOINT: {why}")))?;
         let insecure = of("INSECURE").is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let secure = scheme.map_or(!insecure, |scheme| scheme == "https");
-        let mut settings = Self::usual(address, variable);
-        settings.tls = tls(secure, &of)?;
+        Ok(Self { tls: tls(secure, &of)?, ..Self::usual(address, variable) })
+    }
+
+    /// The endpoint of traces is a whole URL; that of all signals gets the path of traces appended.
+    fn over_http(variable: Variable<'_>) -> Result<Self, StartError> {
+        let text = variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT").unwrap_or_else(|| {
+            let base = variable("OTEL_EXPORTER_OTLP_ENDPOINT").unwrap_or_else(|| HTTP_ENDPOINT.to_owned());
+            format!("{}/v1/traces", base.trim_end_matches('/'))
+        });
+        let url = text.parse::<Uri>().ok().filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
+        let host = url.as_ref().and_then(Uri::authority).map(ToString::to_string).filter(|host| !host.contains('@'));
+        let Some((url, host)) = url.zip(host) else {
+            return Err(usage(
+                "OTEL_EXPORTER_OTLP_ENDPOINT takes http://host:port or https://host:port with http/protobuf".to_owned(),
+            ));
+        };
+        let tls = tls(url.scheme_str() == Some("https"), &|name| of_traces(variable, name))?;
+        Ok(Self { url: Some(url), tls, ..Self::usual(host, variable) })
+    }
+
+    fn of_variables(variable: Variable<'_>) -> Result<Self, StartError> {
+        let of = |name: &str| of_traces(variable, name);
+        let mut settings = match of("PROTOCOL").as_deref() {
+            None | Some("grpc") => Self::over_grpc(variable)?,
+            Some("http/protobuf") => Self::over_http(variable)?,
+            Some(other) => {
+                return Err(usage(format!("OTEL_EXPORTER_OTLP_PROTOCOL takes grpc or http/protobuf, not {other:?}")));
+            }
+        };
         settings.compressed = match of("COMPRESSION").as_deref() {
             None | Some("none") => false,
             Some("gzip") => true,

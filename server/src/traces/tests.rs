@@ -114,3 +114,59 @@ async fn a_collector_that_is_away_loses_spans_and_nothing_else() {
     timeout(LAST_SPANS_WAIT * 2, stopping).await.expect("a stop waits for a collector that is away");
     sending.abort();
 }
+
+#[test]
+fn the_path_of_traces_is_appended_to_the_general_endpoint_only() {
+    let url = |endpoint: &[(&str, &str)]| {
+        let http = [("OTEL_TRACES_EXPORTER", "otlp"), ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf")];
+        read("{}", &[&http, endpoint].concat()).unwrap().map(|settings| settings.url.unwrap().to_string())
+    };
+    assert_eq!(url(&[]).unwrap(), "http://localhost:4318/v1/traces");
+    assert_eq!(url(&[("OTEL_EXPORTER_OTLP_ENDPOINT", "http://a/otlp/")]).unwrap(), "http://a/otlp/v1/traces");
+    assert_eq!(url(&[("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://a:1/spans")]).unwrap(), "http://a:1/spans");
+    assert_eq!(url(&[("OTEL_EXPORTER_OTLP_ENDPOINT", "a:4318")]), None);
+}
+
+#[tokio::test]
+async fn spans_are_posted_as_compressed_protobuf() {
+    use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+    use prost::Message;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    let variables = [
+        ("OTEL_TRACES_EXPORTER", "otlp"),
+        ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf"),
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", &endpoint),
+        ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "x-team=blue"),
+    ];
+    let settings = read("{}", &variables).unwrap().unwrap();
+    let mut exporter = exporter::Exporter::new(&settings).unwrap();
+    let message = ExportTraceServiceRequest { resource_spans: vec![Default::default()] };
+    for (status, retryable) in
+        [("200 OK", None), ("503 Service Unavailable", Some(true)), ("401 Unauthorized", Some(false))]
+    {
+        let collector = async {
+            let (mut io, _) = listener.accept().await.unwrap();
+            let mut head = Vec::new();
+            while !head.ends_with(b"\r\n\r\n") {
+                head.push(io.read_u8().await.unwrap());
+            }
+            let head = String::from_utf8(head).unwrap();
+            assert!(head.starts_with("POST /v1/traces ") && head.contains("x-team: blue"), "{head}");
+            let mut body =
+                vec![0; head.split("content-length: ").nth(1).unwrap().lines().next().unwrap().parse().unwrap()];
+            io.read_exact(&mut body).await.unwrap();
+            let mut plain = Vec::new();
+            std::io::copy(&mut flate2::read::GzDecoder::new(&*body), &mut plain).unwrap();
+            assert_eq!(plain, message.encode_to_vec());
+            io.write_all(format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n").as_bytes())
+                .await
+                .unwrap();
+        };
+        let (sent, ()) = tokio::join!(exporter.export(&message, &settings), collector);
+        assert_eq!(sent.err().map(|(_, retryable)| retryable), retryable);
+    }
+}

@@ -1,0 +1,142 @@
+//! One export of spans, over gRPC or HTTP.
+
+use std::io::{self, Write};
+
+use flate2::{Compression, write::GzEncoder};
+use opentelemetry_proto::tonic::collector::trace::v1::{
+    ExportTraceServiceRequest, trace_service_client::TraceServiceClient,
+};
+use perdure_outbound::{Clients, Proxies};
+use prost::Message;
+use tokio::time::timeout;
+use tonic::{
+    Code, Request, Status,
+    codec::CompressionEncoding,
+    codegen::http::{self, header},
+    transport::{Channel, Endpoint, Uri},
+};
+
+use super::settings::Settings;
+use crate::StartError;
+
+/// Why an export failed, and whether a retry may help.
+pub(super) type Failure = (String, bool);
+
+/// A client of the collector.
+pub(super) enum Exporter {
+    Grpc(TraceServiceClient<Channel>),
+    Http(Box<Clients>, Uri),
+}
+
+impl Exporter {
+    pub(super) fn new(settings: &Settings) -> Result<Self, StartError> {
+        let Some(url) = settings.url.clone() else { return client(settings).map(Self::Grpc) };
+        let proxies = Proxies::from_environment(&|name| std::env::var(name).ok());
+        Ok(Self::Http(Box::new(Clients::with_tls(proxies, settings.tls.clone())), url))
+    }
+
+    pub(super) async fn export(
+        &mut self,
+        message: &ExportTraceServiceRequest,
+        settings: &Settings,
+    ) -> Result<(), Failure> {
+        match self {
+            Self::Grpc(client) => call(client, message, settings).await,
+            Self::Http(client, url) => post(client, url, message, settings).await,
+        }
+    }
+}
+
+async fn post(
+    client: &Clients,
+    url: &Uri,
+    message: &ExportTraceServiceRequest,
+    settings: &Settings,
+) -> Result<(), Failure> {
+    let mut request = http::Request::post(url)
+        .header(header::CONTENT_TYPE, "application/x-protobuf")
+        .header(header::USER_AGENT, &settings.user_agent);
+    for (name, value) in &settings.headers {
+        request = request.header(name.as_str(), value.as_bytes());
+    }
+    let mut body = message.encode_to_vec();
+    if settings.compressed {
+        request = request.header(header::CONTENT_ENCODING, "gzip");
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+        body = gzip.write_all(&body).and_then(|()| gzip.finish()).map_err(|error| (error.to_string(), false))?;
+    }
+    let request = request.body(body.into()).map_err(|error| (error.to_string(), false))?;
+    let answer = timeout(settings.timeout, client.send(request)).await;
+    let answer =
+        answer.unwrap_or_else(|_elapsed| Err("no answer in time".to_owned())).map_err(|reason| (reason, true))?;
+    match answer.status() {
+        status if status.is_success() => Ok(()),
+        // The statuses that the protocol says to retry.
+        status => Err((format!("the answer is {status}"), matches!(status.as_u16(), 429 | 502..=504))),
+    }
+}
+
+async fn call(
+    client: &mut TraceServiceClient<Channel>,
+    message: &ExportTraceServiceRequest,
+    settings: &Settings,
+) -> Result<(), Failure> {
+    let mut request = Request::new(message.clone());
+    request.set_timeout(settings.timeout);
+    for (name, value) in &settings.headers {
+        request.metadata_mut().insert(name.clone(), value.clone());
+    }
+    let answer = client.export(request).await;
+    answer.map(|_| ()).map_err(|status| {
+        // Those that the protocol says may pass.
+        let again = match status.code() {
+            Code::Cancelled
+            | Code::DeadlineExceeded
+            | Code::Aborted
+            | Code::OutOfRange
+            | Code::Unavailable
+            | Code::DataLoss
+            | Code::ResourceExhausted => true,
+            // What a connection that cannot be made looks like.
+            Code::Unknown => std::error::Error::source(&status).is_some(),
+            _for_good => false,
+        };
+        (reason(&status), again)
+    })
+}
+
+/// What the collector says, or why it is not reached: that stands at the end of a chain.
+fn reason(status: &Status) -> String {
+    let mut cause = std::error::Error::source(status);
+    while let Some(deeper) = cause.and_then(std::error::Error::source) {
+        cause = Some(deeper);
+    }
+    cause.map_or_else(|| status.message().to_owned(), ToString::to_string)
+}
+
+fn client(settings: &Settings) -> Result<TraceServiceClient<Channel>, StartError> {
+    let name = settings.authority.as_deref().unwrap_or(&settings.endpoint);
+    let unusable = |error: tonic::transport::Error| StartError::Usage(format!("the collector {name:?}: {error}"));
+    // TLS is the connector's business.
+    let endpoint = Endpoint::from_shared(format!("http://{name}"))
+        .and_then(|endpoint| endpoint.user_agent(settings.user_agent.as_str()))
+        .map_err(unusable)?
+        .timeout(settings.timeout);
+    let (address, tls, within) = (settings.endpoint.clone(), settings.tls.clone(), settings.connect_timeout);
+    let connect = tower::service_fn(move |_uri: Uri| {
+        let (address, tls) = (address.clone(), tls.clone());
+        async move {
+            // A file that cannot be used leaves those in force that were read before.
+            let _ = tls.as_deref().map(perdure_tls::ClientSide::renew);
+            let dialled = timeout(within, perdure_tls::dial(&address, tls.as_deref())).await;
+            let failed = |kind, reason: String| io::Error::new(kind, reason);
+            match dialled {
+                Ok(Ok(stream)) => Ok(hyper_util::rt::TokioIo::new(stream)),
+                Ok(Err(error)) => Err(failed(error.kind(), perdure_tls::reason(&error))),
+                Err(_elapsed) => Err(failed(io::ErrorKind::TimedOut, "no connection was made in time".to_owned())),
+            }
+        }
+    });
+    let client = TraceServiceClient::new(endpoint.connect_with_connector_lazy(connect));
+    Ok(if settings.compressed { client.send_compressed(CompressionEncoding::Gzip) } else { client })
+}
