@@ -426,6 +426,31 @@ async fn a_workflow_does_not_escape_by_continuing_as_new() {
 }
 
 #[tokio::test]
+async fn nor_does_one_that_continues_as_new_before_its_page_is_listed() {
+    let server = Server::with(&[]).await;
+    let (flows, query) = flows(&server, 1).await;
+    let (job, oldest) = (Job::new(&server), &flows[0]);
+    oldest.signal("go on").await.unwrap();
+    let task = oldest.task().await;
+    for number in 0..1000 {
+        let start =
+            ws::StartWorkflowExecutionRequest { workflow_id: format!("newer-{number}"), ..oldest.start_request() };
+        server.rpc().start_workflow_execution(start).await.unwrap();
+    }
+    let request = ws::StartBatchOperationRequest {
+        visibility_query: format!("({query}) AND ExecutionStatus = 'Running'"),
+        max_operations_per_second: 500.0,
+        ..job.request(termination())
+    };
+    job.start(request).await.unwrap();
+    job.until(|described| described.total_operation_count > 0).await;
+    // On a slow machine the batch may get there first.
+    let _ = server.rpc().respond_workflow_task_completed(oldest.completion(&task, vec![continue_as_new()])).await;
+    assert_eq!(counts(&job.end().await), (1001, 1001, 0));
+    assert_eq!(oldest.status("").await, WorkflowExecutionStatus::Terminated);
+}
+
+#[tokio::test]
 async fn activities_that_are_named_as_executions_are_described_as_activities() {
     let server = Server::with(&[("frontend.enableBatchOperationsForStandaloneActivities", "true")]).await;
     let (job, solo) = (Job::new(&server), Solo::new(&server));

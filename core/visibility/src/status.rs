@@ -36,6 +36,34 @@ impl Filter {
         CLOSED.into_iter().any(|status| self.admits(status))
     }
 
+    /// A filter that passes a run of any status if this one would have passed it while it was running.
+    #[must_use]
+    pub fn while_running(&self) -> Self {
+        self.running_is(true)
+    }
+
+    fn running_is(&self, truth: bool) -> Self {
+        let each = |parts: &[Self]| parts.iter().map(|part| part.running_is(truth)).collect();
+        match self {
+            Self::All(parts) if truth => Self::All(each(parts)),
+            Self::Any(parts) if !truth => Self::All(each(parts)),
+            Self::All(parts) | Self::Any(parts) => Self::Any(each(parts)),
+            Self::Not(filter) => filter.running_is(!truth),
+            condition
+                if condition
+                    .fields()
+                    .iter()
+                    .any(|field| **field == Field::ExecutionStatus || OF_CLOSED.contains(field)) =>
+            {
+                // A constant: every run has a run id.
+                let is_certain = condition.may_be(truth, Running) && !condition.may_be(!truth, Running);
+                Self::IsNull { field: Field::RunId, negated: is_certain }
+            }
+            condition if truth => condition.clone(),
+            condition => Self::Not(Box::new(condition.clone())),
+        }
+    }
+
     fn may_be(&self, truth: bool, status: WorkflowExecutionStatus) -> bool {
         let (number, is_open) = (Scalar::Int(i32::from(status).into()), OPEN.contains(&status));
         let part = |filter: &Self| filter.may_be(truth, status);
@@ -71,6 +99,21 @@ mod tests {
 
     use super::*;
     use crate::{Names, Query};
+
+    #[test]
+    fn conditions_on_the_status_and_the_end_become_constants() {
+        let filter = |text: &str| {
+            let query = Query::parse(text, &Names { custom: &BTreeMap::new(), archetype: None }).unwrap();
+            query.filter.unwrap()
+        };
+        for (text, expected) in [
+            ("ExecutionStatus = 'Running' AND WorkflowId = 'a'", "RunId IS NOT NULL AND WorkflowId = 'a'"),
+            ("ExecutionStatus = 'Paused' OR CloseTime IS NULL", "RunId IS NULL OR RunId IS NOT NULL"),
+            ("NOT (HistoryLength > 3 AND WorkflowId = 'a')", "RunId IS NULL OR NOT WorkflowId = 'a'"),
+        ] {
+            assert_eq!(filter(text).while_running(), filter(expected), "{text}");
+        }
+    }
 
     #[test]
     fn a_status_is_ruled_out_only_where_no_run_of_it_passes() {

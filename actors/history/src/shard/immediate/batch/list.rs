@@ -1,10 +1,16 @@
 //! The next targets of a batch, by its query.
+//!
+//! A workflow that continues as new before its page is read escapes the listing: its old run is closed, and its new one sorts
+//! before the pages that are left. So a batch that ends workflows, and needs more than one page, goes on through the runs that
+//! have continued as new since it began.
 
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
 use bytes::Bytes;
+use futures::{StreamExt, stream};
+use perdure_execution::batch::Kind as BatchKind;
 use perdure_kernel::VisibilityRecord;
-use perdure_persistence::visibility::{Page, Position};
+use perdure_persistence::visibility::{Page, Position, Snapshot};
 use perdure_proto::{
     api::{
         batch::batch_operation_unpause_activities::Activity, enums::WorkflowExecutionStatus,
@@ -14,7 +20,7 @@ use perdure_proto::{
     records::{BatchPage, BatchTarget},
     tokens::VisibilityPage,
 };
-use perdure_visibility::{ArchetypeNames, Attribute, Field, Filter, Kind, Names, Query, Scalar};
+use perdure_visibility::{ArchetypeNames, Attribute, Comparison, Field, Filter, Kind, Names, Query, Scalar, SortKey};
 use prost::Message;
 use tokio::time::timeout;
 
@@ -22,6 +28,9 @@ use super::Work;
 
 /// Targets that are read at a time, and in memory.
 const PAGE_SIZE: usize = 1000;
+
+/// Workflows that are described at a time.
+const DESCRIBES_MAX: usize = 16;
 
 /// How long a page may take.
 const LIST_TIME: Duration = Duration::from_secs(30);
@@ -37,9 +46,17 @@ impl Work {
             Err(reason) => return Outcome::Trouble(BatchTrouble { reason, is_final: true }),
         };
         let expected = if after.is_empty() { self.count(&query).await } else { 0 };
-        match self.page(&query, after).await {
+        let after = VisibilityPage::decode(after.clone()).ok().filter(|_| !after.is_empty()).map(Position::from);
+        let ends_workflows = matches!(self.batch.kind(), Some(BatchKind::Terminate | BatchKind::Cancel));
+        let in_sweep = ends_workflows && after.as_ref().is_some_and(|after| !after.key.is_open());
+        let query = if in_sweep { self.continued(&query) } else { query };
+        match self.page(&query, after.as_ref()).await {
             Ok(Page { records, next }) => {
-                let targets = records.iter().map(target).collect();
+                let mut targets = records.iter().map(target).collect();
+                if in_sweep {
+                    targets = self.still_open(targets).await;
+                }
+                let next = next.or_else(|| (ends_workflows && !in_sweep && after.is_some()).then(start_of_closed_runs));
                 let next = next.map(|next| self.written(next)).unwrap_or_default();
                 Outcome::Listed(BatchListed { page: Some(BatchPage { targets }), next, expected })
             }
@@ -47,12 +64,34 @@ impl Work {
         }
     }
 
-    async fn page(&self, query: &Query, after: Bytes) -> Result<Page, String> {
-        let after = match VisibilityPage::decode(after.clone()) {
-            Ok(page) if !after.is_empty() => Some(Position::from(page)),
-            Ok(_) | Err(_) => None,
-        };
-        let page = self.lists.list_visibility(&self.caller.namespace.id, query, after.as_ref(), PAGE_SIZE);
+    /// The runs that `query` would have found when the batch began, and that have continued as new since.
+    fn continued(&self, query: &Query) -> Query {
+        let compare = |field, comparison, value| Filter::Compare { field, comparison, value: Scalar::Int(value) };
+        let began = self.batch.record.started_at;
+        let mut all = query.filter.as_ref().map(|filter| filter.while_running().demands().to_vec()).unwrap_or_default();
+        all.extend([
+            compare(
+                Field::ExecutionStatus,
+                Comparison::Equal,
+                i32::from(WorkflowExecutionStatus::ContinuedAsNew).into(),
+            ),
+            compare(Field::CloseTime, Comparison::GreaterOrEqual, began),
+            compare(Field::StartTime, Comparison::Less, began),
+        ]);
+        Query { filter: Some(Filter::All(all)), group_by: None }
+    }
+
+    /// Drops the targets whose workflows are known to have ended, most of them by this batch: they would be counted twice.
+    async fn still_open(&self, targets: Vec<BatchTarget>) -> Vec<BatchTarget> {
+        let checked = stream::iter(targets).map(async |target| {
+            let current = self.describe(&BatchTarget { run_id: String::new(), ..target.clone() }).await;
+            (!current.is_ok_and(|current| current.close_time.is_some())).then_some(target)
+        });
+        checked.buffered(DESCRIBES_MAX).filter_map(std::future::ready).collect().await
+    }
+
+    async fn page(&self, query: &Query, after: Option<&Position>) -> Result<Page, String> {
+        let page = self.lists.list_visibility(&self.caller.namespace.id, query, after, PAGE_SIZE);
         match timeout(LIST_TIME, page).await {
             Ok(page) => page.map_err(|error| error.to_string()),
             Err(_elapsed) => Err("the list took too long".to_owned()),
@@ -97,6 +136,12 @@ impl Work {
         let snapshot = next.snapshot.filter(|_| !self.batch.kind().is_some_and(|kind| kind.is_for_open()));
         VisibilityPage::from(Position { snapshot, ..next }).encode_to_vec().into()
     }
+}
+
+/// The position after all open runs and before all closed ones.
+fn start_of_closed_runs() -> Position {
+    let latest = Reverse(Snapshot::LAST_CLOSE_TIME);
+    Position { snapshot: None, key: SortKey { close_time: latest, start_time: latest, run_id: String::new() } }
 }
 
 fn target(record: &VisibilityRecord) -> BatchTarget {
