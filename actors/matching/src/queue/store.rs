@@ -167,7 +167,7 @@ impl TaskQueue {
                 self.feed(Input::Surveyed(BacklogSurvey { levels: levels.collect() }), ctx);
             }
             Err(error) => {
-                tracing::warn!(queue = %self.name, %error, "the task queue serves nothing until its backlog can be read");
+                tracing::warn!(queue = %self.name, %error, throttled = true, "the task queue serves nothing until its backlog can be read");
                 self.feed(Input::ReadFailed, ctx);
                 self.store_failed(&error, ctx);
             }
