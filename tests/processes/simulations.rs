@@ -30,6 +30,10 @@ fn simulated_clusters_keep_their_promises_and_repeat_themselves() {
         let text = simulate(&["--faults", faults, "--seed", "100", "--seeds", "12"]);
         assert!(!text.contains("called by no seed"), "{text}");
     }
+    // These gave a workflow task to two workers.
+    for seed in ["71", "75", "78"] {
+        simulate(&["--faults", "restarts", "--seed", seed]);
+    }
     let once = || events(simulate(&["--faults", "all", "--seed", "1", "--seeds", "4"]));
     assert_eq!(once(), once());
 }

@@ -130,6 +130,42 @@ fn a_shard_that_panicked_hears_no_answer_to_what_it_offered_before() {
 
 /// Whoever asks while shards move gets an answer, and everything that was acknowledged is there once.
 #[test]
+fn a_task_that_both_owners_of_a_moved_shard_have_offered_starts_once() {
+    run(async {
+        let (mut cluster, both) = (Cluster::new(SHARDS), ["a:1", "b:1"]);
+        cluster.start("a:1", &both).await;
+        cluster.start("b:1", &both).await;
+        let id = cluster.id_at("a:1", &both);
+        cluster.node("a:1").ask(&id, start(&id)).await.unwrap();
+        let first = cluster.world.matching.offer().await;
+        cluster.all_see(&["b:1"]);
+        let second = cluster.world.matching.task().await;
+        let node = cluster.node("b:1");
+        node.take_workflow_task_as(&second, "queue-2:1").await.unwrap();
+        pass(secs(5)).await;
+        assert_eq!(
+            node.take_workflow_task_as(&first.request, "queue-1:1").await.unwrap_err().kind,
+            ErrorKind::StaleTask
+        );
+    });
+}
+
+#[test]
+fn a_queue_that_has_moved_leaves_a_recent_start_to_its_last_owner() {
+    run(async {
+        let mut cluster = Cluster::new(1);
+        cluster.start("a:1", &["a:1"]).await;
+        let node = cluster.node("a:1");
+        node.ask("order", start("order")).await.unwrap();
+        let task = cluster.world.matching.task().await;
+        let started = shared(node.take_workflow_task_as(&task, "queue-1:7").await.unwrap());
+        assert_eq!(node.take_workflow_task_as(&task, "queue-2:1").await.unwrap_err().kind, ErrorKind::Unavailable);
+        pass(secs(2)).await;
+        assert_eq!(shared(node.take_workflow_task_as(&task, "queue-2:1").await.unwrap()), started);
+    });
+}
+
+#[test]
 fn nobody_notices_nodes_that_join_and_leave() {
     run(async {
         let mut cluster = Cluster::new(SHARDS);

@@ -1,8 +1,10 @@
 //! Workflow and activity tasks: handed to matching.
 
+use std::time::Duration;
+
 use perdure_execution::workflow::{NewTask, WorkflowState};
 use perdure_kernel::{
-    Archetype, BusinessKey, ErrorKind, ExecutionKey, NamespaceId, ServiceResult, Timestamp, error::Retry,
+    Archetype, BusinessKey, ErrorKind, ExecutionKey, NamespaceId, ServiceError, ServiceResult, Timestamp, error::Retry,
 };
 use perdure_proto::{
     peer::{AwaitsWorker, ReturnTask},
@@ -19,9 +21,13 @@ use crate::shard::{
     Shard,
     dispatch::{Place, Target},
     ledger::immediate::{execution_key, stored_task},
-    memory::{executions::Executions, job::Heard},
+    memory::{executions::Executions, job::Heard, run::Run},
     message::ShardMsg,
 };
+
+/// How long the queue that started a workflow task has it to itself. The new owner of a moved queue finds the tasks in its backlog
+/// that the old one has just started, and cannot tell whether that one is alive.
+const TAKE_OVER_AFTER: Duration = Duration::from_secs(1);
 
 impl Shard {
     /// Offers a task to matching.
@@ -41,7 +47,7 @@ impl Shard {
     }
 
     /// Offers a task that an earlier owner left, or whose namespace was not known here, unless its work is done.
-    pub(super) fn offer_if_awaited(&mut self, at: &AtWork<'_>, task: &NewTask, ctx: &mut Ctx<Self>) {
+    pub(super) fn offer_if_awaited(&mut self, at: AtWork<'_>, task: &NewTask, ctx: &mut Ctx<Self>) {
         // After a crash a start may have been stored and never answered. After a hand-over its worker has the task.
         let is_with_worker = matches!(task, NewTask::Workflow(_))
             && self.claim.was_handed_over()
@@ -49,6 +55,9 @@ impl Shard {
         if is_with_worker || !self.awaits_worker(at.key, at.executions, at.index, task) {
             self.ledger.immediate.finish(at.id);
         } else if self.task_caller(at.id, &at.key.namespace_id, ctx).is_some() {
+            if let (NewTask::Workflow(task), Some(run)) = (task, at.executions.runs.get_mut(at.index)) {
+                run.offered_twice = self.claim.was_handed_over().then_some(task.scheduled_event_id);
+            }
             self.offer(at.id, ctx);
         }
     }
@@ -134,6 +143,33 @@ impl Shard {
             .filter(|begun| queue_of(begun) != queue_of(asked))
             .filter(|_| task_type == TaskType::Workflow || self.is_on_offer(state, task_type, scheduled_event_id))
             .unwrap_or(asked)
+    }
+
+    /// The id under which a workflow task starts: [`Self::start_id`], unless a planned move explains the second copy. The queue that
+    /// has the start is alive then, and returns the task itself if it reaches no worker.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable`: the start is too recent to tell. The queue retries.
+    pub(in crate::shard) fn workflow_start_id<'a>(
+        &self,
+        run: &'a Run,
+        scheduled_event_id: i64,
+        asked: &'a str,
+        now: Timestamp,
+    ) -> ServiceResult<&'a str> {
+        if run.offered_twice == Some(scheduled_event_id) {
+            return Ok(asked);
+        }
+        let id = self.start_id(&run.state, TaskType::Workflow, scheduled_event_id, asked);
+        let is_recent = |task: &records::WorkflowTask| {
+            task.scheduled_event_id == scheduled_event_id
+                && Duration::from_nanos(now.as_nanos().abs_diff(task.started_time)) < TAKE_OVER_AFTER
+        };
+        if id != asked && self.claim.is_shared() && run.state.started_task().is_some_and(is_recent) {
+            return Err(ServiceError::unavailable("another task queue is delivering the workflow task"));
+        }
+        Ok(id)
     }
 
     /// Lets a task that matching gave back keep the start that it has. Otherwise the queue that takes it next could only go

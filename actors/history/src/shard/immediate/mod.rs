@@ -151,8 +151,8 @@ impl Shard {
             Task::Visibility(_) => self.read_visibility(&at, ctx.now()),
             Task::Schedule(task) => self.run_errand(at, &task, heard, ctx),
             Task::Batch(task) => self.run_batch(at, &task, ctx),
-            Task::WorkflowTask(task) => self.offer_if_awaited(&at, &NewTask::Workflow(task), ctx),
-            Task::ActivityTask(task) => self.offer_if_awaited(&at, &NewTask::Activity(task), ctx),
+            Task::WorkflowTask(task) => self.offer_if_awaited(at, &NewTask::Workflow(task), ctx),
+            Task::ActivityTask(task) => self.offer_if_awaited(at, &NewTask::Activity(task), ctx),
             Task::ReportClose(_) | Task::CloseChild(_) => {}
         }
     }

@@ -52,6 +52,8 @@ pub(in crate::shard) struct Run {
     pub(in crate::shard) task_row: Option<i64>,
     /// Id of such a task that stays in the store until the start in `unsaved` is stored.
     pub(in crate::shard) kept_row: Option<i64>,
+    /// Scheduled event id of a workflow task that was offered again after a hand-over, so that two queues may have it.
+    pub(in crate::shard) offered_twice: Option<i64>,
 }
 
 /// What the store does not have yet.
@@ -81,6 +83,7 @@ impl Run {
             volatile_wake: None,
             task_row: None,
             kept_row: None,
+            offered_twice: None,
         }
     }
 
