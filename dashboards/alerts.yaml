@@ -68,7 +68,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A certificate in use expires soon
-          description: Put a new one in its place; the server reads it without a restart.
+          description: The log names it; it may be an intermediate or a CA. Replace its file; the server reads it without a restart.
       - alert: PerdureConfigurationRefused
         expr: max by (instance) (dynamic_config_update_failure) == 1
         for: 1m

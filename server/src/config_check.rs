@@ -162,7 +162,14 @@ fn has_errors(checked: &Checked) -> bool {
 
 /// What is wrong with the files that a static configuration names: certificates, keys, rules.
 fn of_credentials(texts: &[&str]) -> Vec<Problem> {
-    credentials(&StaticConfig::read(texts).0, SystemClock::new().time_of_day())
+    let (config, now) = (StaticConfig::read(texts).0, SystemClock::new().time_of_day());
+    let mut problems = credentials(&config, now);
+    // An error of the same section would be reported twice.
+    if problems.iter().all(|problem| problem.severity() != Severity::Error) {
+        let global = &config.global;
+        problems.extend(perdure_tls::check_node(&global.tls.internode, *global.membership.broadcast_address, now));
+    }
+    problems
 }
 
 /// Writes the problems of a configuration and its verdict; returns how many errors there are.

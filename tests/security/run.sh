@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Official clients with certificates, tokens, both and wrong ones: who gets in, and who does not.
+# The parts are `access` and `certificates` (made by openssl); an argument runs one.
 # `run.sh cost` measures instead what all that costs the server; it needs the load tool, by default LOADGEN=target/quick/loadgen.
 # PERDURE_BIN is the server under test (default: target/debug/perdure, built beforehand).
 set -euo pipefail
@@ -11,4 +12,6 @@ venv=$root/tests/sdk/.venv
 source "$root/tests/sdk/packages.sh"
 python_packages "$here"
 need_server
-exec "$venv/bin/python" "$here/${1:-access}.py"
+for part in ${1:-access certificates}; do
+  "$venv/bin/python" "$here/$part.py"
+done

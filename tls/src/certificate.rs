@@ -3,7 +3,7 @@
 use std::{fmt, net::IpAddr};
 
 use perdure_kernel::Timestamp;
-use rustls::pki_types::{CertificateDer, pem::PemObject};
+use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject};
 use x509_parser::{
     extensions::GeneralName,
     prelude::{FromDer, X509Certificate},
@@ -73,6 +73,14 @@ impl fmt::Display for Certificate {
         }
         Ok(())
     }
+}
+
+/// Whether a certificate has no subject alternative names, and `name` as its only common name. There are no wildcards.
+pub(crate) fn is_named_by_common_name(der: &CertificateDer<'_>, name: &ServerName<'_>) -> bool {
+    let Ok((_, parsed)) = X509Certificate::from_der(der) else { return false };
+    let common_names: Vec<_> = parsed.subject().iter_common_name().map(|name| name.as_str().ok()).collect();
+    matches!(parsed.subject_alternative_name(), Ok(None))
+        && matches!(common_names[..], [Some(only)] if only.eq_ignore_ascii_case(&name.to_str()))
 }
 
 fn name(name: &GeneralName<'_>) -> Option<String> {

@@ -1,16 +1,18 @@
 //! What is wrong with the certificates of a configuration, before anybody connects.
 
-use std::{io, time::Duration};
+use std::{io, iter, time::Duration};
 
 use perdure_config::{
     Cause, Problem,
     static_config::{ClientTls, GroupTls, Item, Origin, RootTls, ServerTls},
 };
 use perdure_kernel::Timestamp;
-use rustls::{client::verify_server_name, server::ParsedCertificate};
 use tokio::{net::TcpStream, time::timeout};
 
-use crate::{Certificate, ClientSide, ServerSide, client::name, words::reason};
+use crate::{
+    Certificate, ClientSide, ServerSide, certificate::is_named_by_common_name, client::name, material::Material,
+    trust::verify_name, words::reason,
+};
 
 /// How long a server may take to answer a check.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -34,7 +36,24 @@ pub fn check(tls: &RootTls, now: Timestamp) -> Vec<Problem> {
             Err(_) | Ok(_) => {}
         }
     }
+    let frontends = iter::once(&tls.frontend.server).chain(tls.frontend.host_overrides.values());
+    problems.extend(frontends.filter_map(without_names));
     problems
+}
+
+/// Nodes accept a common name in place of subject alternative names, and other clients do not.
+fn without_names(server: &ServerTls) -> Option<Problem> {
+    let identity = Material::default().identity(server).ok()??;
+    let leaf = Certificate::read(identity.cert.first()?)?;
+    // Version 1 has a warning of its own.
+    (leaf.names.is_empty() && leaf.version >= 3).then(|| Problem {
+        at: server.origin.at,
+        cause: Cause::Doubt(format!(
+            "{}: {leaf} has no subject alternative names, so SDKs and browsers reject it; \
+             reissue it with subjectAltName=DNS:HOST",
+            server.origin.path
+        )),
+    })
 }
 
 /// What clients or the other side's library will not like.
@@ -63,12 +82,13 @@ fn other_name(group: &GroupTls, certificates: &[Certificate]) -> Option<Problem>
     let wanted = name(server_name).ok()?;
     let own: Vec<&Certificate> = certificates.iter().filter(|it| !it.is_authority || it.names.len() > 1).collect();
     let bears = |certificate: &&Certificate| {
-        ParsedCertificate::try_from(&certificate.der).is_ok_and(|parsed| verify_server_name(&parsed, &wanted).is_ok())
+        verify_name(&certificate.der, &wanted).is_ok() || is_named_by_common_name(&certificate.der, &wanted)
     };
     if **disable_host_verification || !group.client.is_on() || own.is_empty() || own.iter().any(bears) {
         return None;
     }
-    let names = own.first().map(|certificate| certificate.names.join(", ")).unwrap_or_default();
+    let names = own.first().map(|it| if it.names.is_empty() { it.common_name.clone() } else { it.names.join(", ") });
+    let names = names.unwrap_or_default();
     let names = if names.is_empty() { "no name at all".to_owned() } else { names };
     Some(Problem {
         at: place(server_name, origin),

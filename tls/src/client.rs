@@ -108,7 +108,7 @@ impl Policy {
         } else if authorities.is_empty() {
             Arc::new(Servers::of_system().map_err(unusable)?)
         } else {
-            Arc::new(Servers::new(authorities).map_err(unusable)?)
+            Arc::new(Servers::new(authorities, !client.server_name.is_empty()).map_err(unusable)?)
         };
         let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let builder = builder.map_err(|error| unusable(error.to_string()))?;

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme,
+    ClientConfig, DigitallySignedStruct, Error, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
 };
@@ -11,7 +11,7 @@ use rustls::{
 use crate::{
     client::name,
     provider,
-    trust::{Anybody, Servers},
+    trust::{Anybody, Servers, is_wrong_name},
 };
 
 /// Whom a database's hosts must be, and who this side is. Certificates and keys are PEM text.
@@ -48,11 +48,11 @@ impl DatabaseTls {
         let verifier: Arc<dyn ServerCertVerifier> = match &self.authorities {
             None if !self.verify_host => Arc::new(Anybody(provider())),
             authorities => {
+                let given = self.server_name.as_deref().filter(|given| !given.is_empty());
                 let servers = match authorities {
-                    Some(text) => Servers::new(certificates(text, "the authorities")?)?,
+                    Some(text) => Servers::new(certificates(text, "the authorities")?, given.is_some())?,
                     None => Servers::of_system()?,
                 };
-                let given = self.server_name.as_deref().filter(|given| !given.is_empty());
                 let named = given.map(name).transpose().map_err(|error| format!("the server's name {error}"))?;
                 Arc::new(Hosts { servers, named, verify: self.verify_host })
             }
@@ -94,10 +94,7 @@ impl ServerCertVerifier for Hosts {
     ) -> Result<ServerCertVerified, Error> {
         let name = self.named.as_ref().unwrap_or(address);
         match self.servers.verify_server_cert(server, others, name, ocsp, now) {
-            // Names are looked at last, when everything else is in order.
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if !self.verify => Ok(ServerCertVerified::assertion()),
+            Err(error) if is_wrong_name(&error) && !self.verify => Ok(ServerCertVerified::assertion()),
             usual => usual,
         }
     }

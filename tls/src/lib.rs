@@ -8,14 +8,19 @@
 //! Nothing here listens, waits for a time of day or logs: that is for whoever holds the connections.
 
 mod certificate;
+mod chain;
 mod check;
 mod client;
 mod database;
+mod expiry;
 mod issue;
+mod masked;
 mod material;
+mod peers;
 mod server;
 mod stream;
 pub mod trust;
+mod uri_constraints;
 mod words;
 
 use std::sync::Arc;
@@ -26,7 +31,9 @@ pub use certificate::Certificate;
 pub use check::{check, connect};
 pub use client::{ClientSide, dial};
 pub use database::DatabaseTls;
+pub use expiry::{Expiry, ExpiryWindows};
 pub use issue::{Authority, IssueError, Issued, Purpose};
+pub use peers::{check_client, check_node};
 pub use server::{Refusal, Secured, ServerSide, Speaks};
 pub use stream::{Opening, Stream};
 pub use words::{reason, speaks_no_tls};

@@ -18,7 +18,7 @@ use rustls::{
     sign::CertifiedKey,
 };
 
-use crate::{Certificate, provider};
+use crate::{Certificate, masked::readable, provider};
 
 /// Bytes of one file. A bundle of all authorities of the world has a quarter of a million.
 const SIZE_MAX: u64 = 4 * 1024 * 1024;
@@ -39,7 +39,7 @@ enum Source<'a> {
 #[derive(Default)]
 pub(crate) struct Material {
     texts: DefaultHasher,
-    /// Certificates that this node shows, and authorities that it trusts.
+    /// Certificates that this node shows, with their intermediates, and authorities that it trusts.
     pub(crate) certificates: Vec<Certificate>,
 }
 
@@ -56,18 +56,24 @@ impl Material {
         let key = one(origin, (&server.key_file, "keyFile"), (&server.key_data, "keyData"));
         let Some((certificate, key)) = certificate.zip(key) else { return Ok(None) };
         let chain = self.chain(&certificate)?;
-        self.certificates.extend(chain.first().and_then(Certificate::read));
+        self.certificates.extend(chain.iter().filter_map(Certificate::read));
         let text = self.text(&key)?;
         let der = PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|_| key.wrong(no_key(&text)))?;
         let signing = provider().key_provider.load_private_key(der).map_err(|_| {
             key.wrong("is a key of a kind that TLS has no use for; make one with: openssl ecparam -name prime256v1 -genkey -noout")
         })?;
         let identity = CertifiedKey::new(chain, signing);
-        match identity.keys_match() {
+        match keys_match(&identity, 0) {
             Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) => Err(mismatch(&identity, &certificate, &key)),
             // Kinds that cannot be compared, and old forms of certificates, which Go's clients take.
             Ok(()) | Err(_) => Ok(Some(Arc::new(identity))),
         }
+    }
+
+    /// The leaf and the intermediates that `shown` presents; empty without a certificate. No key is needed.
+    pub(crate) fn presented(&mut self, shown: &ServerTls) -> Result<Vec<CertificateDer<'static>>, Problem> {
+        let certificate = one(&shown.origin, (&shown.cert_file, "certFile"), (&shown.cert_data, "certData"));
+        certificate.map_or(Ok(Vec::new()), |certificate| self.chain(&certificate))
     }
 
     /// The authorities that clients are checked with.
@@ -160,14 +166,15 @@ fn no_key(text: &str) -> &'static str {
     }
 }
 
+/// Whether the key is that of the certificate at `index` in the chain.
+fn keys_match(identity: &CertifiedKey, index: usize) -> Result<(), Error> {
+    let certificate = identity.cert.get(index).map(|der| CertificateDer::from(readable(der).to_vec()));
+    CertifiedKey::new(certificate.into_iter().collect(), Arc::clone(&identity.key)).keys_match()
+}
+
 /// The commonest slip is a bundle that begins with the authority.
 fn mismatch(identity: &CertifiedKey, certificate: &Given<'_>, key: &Given<'_>) -> Problem {
-    let later = identity
-        .cert
-        .iter()
-        .skip(1)
-        .any(|other| CertifiedKey::new(vec![other.clone()], Arc::clone(&identity.key)).keys_match().is_ok());
-    if later {
+    if (1..identity.cert.len()).any(|later| keys_match(identity, later).is_ok()) {
         return certificate.wrong("begins with another certificate than that of the key; put the key's own first");
     }
     certificate.wrong(format!("and {} do not belong together: the key is that of another certificate", key.key))

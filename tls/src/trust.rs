@@ -16,7 +16,12 @@ use rustls::{
     },
 };
 
-use crate::provider;
+use crate::{
+    certificate::is_named_by_common_name,
+    chain::{Chains, Usage},
+    masked::readable,
+    provider,
+};
 
 /// How `rustls` tells of a certificate that is marked as an authority's. It has no kind of its own there.
 const MARKED_AS_AUTHORITY: &str = "CaUsedAsEndEntity";
@@ -41,6 +46,17 @@ fn is_trusted_itself(error: &Error, certificate: &CertificateDer<'_>, trusted: &
         && trusted.contains(certificate)
 }
 
+/// Whether a server is rejected for its name, which is checked after everything else has passed.
+pub(crate) fn is_wrong_name(error: &Error) -> bool {
+    use CertificateError::{NotValidForName, NotValidForNameContext};
+    matches!(error, Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }))
+}
+
+/// Checks that one of a leaf's subject alternative names is `name`.
+pub(crate) fn verify_name(leaf: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), Error> {
+    verify_server_name(&ParsedCertificate::try_from(&*readable(leaf))?, name)
+}
+
 type Trusted = HashSet<CertificateDer<'static>>;
 
 fn roots(certificates: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
@@ -54,19 +70,35 @@ fn roots(certificates: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
 pub(crate) struct Servers {
     usual: Arc<WebPkiServerVerifier>,
     trusted: Trusted,
+    /// Empty for the system's CAs, whose certificates all meet the rules of rustls.
+    chains: Chains,
+    by_common_name: bool,
 }
 
 impl Servers {
     /// Those that these authorities have signed.
-    pub(crate) fn new(authorities: Vec<CertificateDer<'static>>) -> Result<Self, String> {
+    ///
+    /// With `by_common_name`, a certificate without subject alternative names is valid for its common name. That is for
+    /// a name that the operator has written down, never for one taken from an address.
+    pub(crate) fn new(authorities: Vec<CertificateDer<'static>>, by_common_name: bool) -> Result<Self, String> {
+        let chains = Chains::new(&authorities);
+        Ok(Self { chains, by_common_name, ..Self::strict(authorities)? })
+    }
+
+    fn strict(authorities: Vec<CertificateDer<'static>>) -> Result<Self, String> {
         let usual = WebPkiServerVerifier::builder_with_provider(roots(&authorities), provider()).build();
-        Ok(Self { usual: usual.map_err(|error| error.to_string())?, trusted: authorities.into_iter().collect() })
+        Ok(Self {
+            usual: usual.map_err(|error| error.to_string())?,
+            trusted: authorities.into_iter().collect(),
+            chains: Chains::default(),
+            by_common_name: false,
+        })
     }
 
     /// Those that the system trusts.
     pub(crate) fn of_system() -> Result<Self, String> {
         let found = rustls_native_certs::load_native_certs();
-        Self::new(found.certs).map_err(|error| {
+        Self::strict(found.certs).map_err(|error| {
             format!("{error}{}", found.errors.iter().map(|why| format!("; {why}")).collect::<String>())
         })
     }
@@ -82,11 +114,18 @@ impl ServerCertVerifier for Servers {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         match self.usual.verify_server_cert(server, others, name, ocsp, now) {
-            Err(error) if is_trusted_itself(&error, server, &self.trusted) => {
-                verify_server_name(&ParsedCertificate::try_from(server)?, name)?;
-                Ok(ServerCertVerified::assertion())
-            }
-            usual => usual,
+            Ok(verified) => return Ok(verified),
+            Err(error) if is_wrong_name(&error) || is_trusted_itself(&error, server, &self.trusted) => {}
+            Err(error) => self.chains.reconsider(error, (server, others), Usage::Server, now)?,
+        }
+        let by_common_name = || {
+            self.by_common_name
+                && is_named_by_common_name(server, name)
+                && self.chains.verify((server, others), Usage::ServerByCommonName, now).is_ok()
+        };
+        match verify_name(server, name) {
+            Err(error) if !by_common_name() => Err(error),
+            Err(_) | Ok(()) => Ok(ServerCertVerified::assertion()),
         }
     }
 
@@ -96,7 +135,7 @@ impl ServerCertVerifier for Servers {
         server: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls12_signature(message, server, signed)
+        self.usual.verify_tls12_signature(message, &readable(server), signed)
     }
 
     fn verify_tls13_signature(
@@ -105,7 +144,7 @@ impl ServerCertVerifier for Servers {
         server: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, server, signed)
+        self.usual.verify_tls13_signature(message, &readable(server), signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -157,13 +196,15 @@ impl ServerCertVerifier for Anybody {
 pub(crate) struct Clients {
     usual: Arc<dyn ClientCertVerifier>,
     trusted: Trusted,
+    chains: Chains,
 }
 
 impl Clients {
     /// Those that these authorities have signed.
     pub(crate) fn new(authorities: Vec<CertificateDer<'static>>) -> Result<Self, String> {
         let usual = WebPkiClientVerifier::builder_with_provider(roots(&authorities), provider()).build();
-        Ok(Self { usual: usual.map_err(|error| error.to_string())?, trusted: authorities.into_iter().collect() })
+        let (usual, chains) = (usual.map_err(|error| error.to_string())?, Chains::new(&authorities));
+        Ok(Self { usual, trusted: authorities.into_iter().collect(), chains })
     }
 }
 
@@ -179,9 +220,11 @@ impl ClientCertVerifier for Clients {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         match self.usual.verify_client_cert(client, others, now) {
-            Err(error) if is_trusted_itself(&error, client, &self.trusted) => Ok(ClientCertVerified::assertion()),
-            usual => usual,
+            Ok(verified) => return Ok(verified),
+            Err(error) if is_trusted_itself(&error, client, &self.trusted) => {}
+            Err(error) => self.chains.reconsider(error, (client, others), Usage::Client, now)?,
         }
+        Ok(ClientCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -190,7 +233,7 @@ impl ClientCertVerifier for Clients {
         client: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls12_signature(message, client, signed)
+        self.usual.verify_tls12_signature(message, &readable(client), signed)
     }
 
     fn verify_tls13_signature(
@@ -199,7 +242,7 @@ impl ClientCertVerifier for Clients {
         client: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, client, signed)
+        self.usual.verify_tls13_signature(message, &readable(client), signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -253,7 +296,7 @@ eiLabxUKjwgCIH6ArGdYoP6y1hEZ3XJQry9IqrC4Z5QUzo0dObKIGvte
 
     fn shows(trusted: &str, name: &str, now: UnixTime) -> Result<(), Error> {
         let read = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
-        let verifier = Servers::new(vec![read(trusted)]).unwrap();
+        let verifier = Servers::new(vec![read(trusted)], false).unwrap();
         let name = ServerName::try_from(name).unwrap();
         verifier.verify_server_cert(&read(SELF_SIGNED), &[], &name, &[], now).map(drop)
     }
@@ -266,7 +309,7 @@ eiLabxUKjwgCIH6ArGdYoP6y1hEZ3XJQry9IqrC4Z5QUzo0dObKIGvte
             other => panic!("{other:?}"),
         };
         let unknown = refused(OTHER, "hooks.example", year(2030));
-        assert!(matches!(unknown, CertificateError::Other(_)), "{unknown:?}");
+        assert_eq!(unknown, CertificateError::UnknownIssuer);
         let name = refused(SELF_SIGNED, "elsewhere.example", year(2030));
         assert!(matches!(name, CertificateError::NotValidForNameContext { .. }), "{name:?}");
         let late = refused(SELF_SIGNED, "hooks.example", year(2130));

@@ -93,8 +93,8 @@ pub const COUNTERS: &[Explained] = &[
 pub const GAUGES: &[Explained] = &[
     ("actor_count", "Actors that are running, by kind."),
     ("actor_mailbox_depth", "Messages that wait for actors, by kind."),
-    ("certificates_expired", "Certificates in use whose time is over."),
-    ("certificates_expiring", "Certificates in use whose time is over soon."),
+    ("certificates_expired", "Certificates in use that have expired, CAs and intermediates included."),
+    ("certificates_expiring", "Certificates in use that expire soon, CAs and intermediates included."),
     ("dynamic_config_update_failure", "1 while the file of dynamic configuration has errors: the last good one holds."),
     ("membership_members", "Nodes of the cluster, as this one sees it."),
     ("membership_problems", "What is wrong with the cluster: `perdure describe cluster` tells."),

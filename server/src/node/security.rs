@@ -8,13 +8,13 @@ use metrics::gauge;
 use perdure_auth::{Fetch, Guard, Own};
 use perdure_config::{
     Problem,
-    static_config::{ExpirationChecks, Item, StaticConfig},
+    static_config::{Item, StaticConfig},
 };
 use perdure_kernel::{Clock, Timestamp};
 use perdure_outbound::{Documents, Proxies};
 use perdure_rpc::transport::NodeTls;
 use perdure_runtime::{ActorSystem, SystemClock};
-use perdure_tls::{Certificate, ClientSide, Renewed, ServerSide};
+use perdure_tls::{Certificate, ClientSide, Expiry, ExpiryWindows, Renewed, ServerSide};
 use tracing::{error, info, warn};
 
 use super::repeated::repeat;
@@ -29,10 +29,8 @@ const RULES_READ: Duration = Duration::from_secs(5);
 /// Keys are read at the start in any case; after so long they are read again even where nobody asks for it.
 const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// When certificates that expire are told of, where the configuration does not say it.
-const EXPIRY_LOOKED_AT: Duration = Duration::from_secs(3600);
-const EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
-const EXPIRY_ERROR: Duration = Duration::from_secs(3 * 24 * 3600);
+/// How often expiring certificates are logged where the configuration does not say it.
+const EXPIRY_LOGGED: Duration = Duration::from_secs(3600);
 
 /// Who is let in. Without anything everybody is.
 #[derive(Default)]
@@ -45,15 +43,8 @@ pub(crate) struct Security {
     pub(crate) guard: Option<Arc<Guard>>,
     /// How often certificates are read again; zero is never.
     certificates_read: Duration,
-    expiry: Expiry,
-}
-
-/// When certificates that expire are told of.
-#[derive(Clone, Copy, Default)]
-struct Expiry {
-    looked_at: Duration,
-    warning: Duration,
-    error: Duration,
+    expiry_logged: Duration,
+    expiry_windows: ExpiryWindows,
 }
 
 impl Security {
@@ -68,6 +59,12 @@ impl Security {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let guard = Guard::new(&config.global.authorization, own, Arc::new(Sources::new()), &clock).map_err(refused)?;
         let nodes = &tls.internode;
+        // Not fatal: a node without peers works, and so does one whose peers trust other CAs than it does.
+        for problem in perdure_tls::check_node(nodes, *config.global.membership.broadcast_address, clock.time_of_day())
+        {
+            error!(problem = %problem.cause, "the certificate of this node is not fit for a cluster");
+        }
+        let check_interval = *tls.expiration_checks.check_interval;
         Ok(Self {
             clients: ServerSide::new(&tls.frontend).map_err(refused)?.map(Arc::new),
             nodes: NodeTls {
@@ -77,26 +74,34 @@ impl Security {
             },
             guard: guard.map(Arc::new),
             certificates_read: given(&tls.refresh_interval, CERTIFICATES_READ),
-            expiry: Expiry::new(&tls.expiration_checks),
+            expiry_logged: if check_interval.is_zero() { EXPIRY_LOGGED } else { check_interval },
+            expiry_windows: ExpiryWindows::new(&tls.expiration_checks),
         })
     }
 
     /// Reads again whatever may change, for as long as the system runs.
     pub(crate) fn follow(&self, system: &ActorSystem) {
-        let sides = Arc::new(self.sides());
+        let (sides, windows) = (Arc::new(self.sides()), self.expiry_windows);
         if !sides.is_empty() && !self.certificates_read.is_zero() {
-            let renewed = Arc::clone(&sides);
+            let (sides, clock) = (Arc::clone(&sides), Arc::clone(system.clock()));
             repeat(system, "certificates", self.certificates_read, move || {
-                let sides = Arc::clone(&renewed);
+                let (sides, clock) = (Arc::clone(&sides), Arc::clone(&clock));
+                let renew = move || {
+                    sides.iter().for_each(Side::renew);
+                    // The alert ends with the renewal, and begins in time for a certificate that lasts an hour.
+                    measure_expiry(&sides, windows, clock.time_of_day());
+                };
                 // A network file system may take its time.
-                tokio::task::spawn_blocking(move || sides.iter().for_each(Side::renew)).map(drop).boxed()
+                tokio::task::spawn_blocking(renew).map(drop).boxed()
             });
         }
         if !sides.is_empty() {
-            let (clock, expiry) = (Arc::clone(system.clock()), self.expiry);
-            repeat(system, "expiry of certificates", expiry.looked_at, move || {
-                let certificates = sides.iter().flat_map(Side::certificates).collect();
-                expiry.tell(certificates, clock.time_of_day());
+            let clock = Arc::clone(system.clock());
+            repeat(system, "expiry of certificates", self.expiry_logged, move || {
+                let now = clock.time_of_day();
+                for (certificate, expiry) in measure_expiry(&sides, windows, now) {
+                    log_expiry(&certificate, expiry, now);
+                }
                 std::future::ready(()).boxed()
             });
         }
@@ -178,35 +183,26 @@ impl Side {
     }
 }
 
-impl Expiry {
-    fn new(checks: &ExpirationChecks) -> Self {
-        if checks.check_interval.is_zero() {
-            return Self { looked_at: EXPIRY_LOOKED_AT, warning: EXPIRY_WARNING, error: EXPIRY_ERROR };
-        }
-        Self { looked_at: *checks.check_interval, warning: *checks.warning_window, error: *checks.error_window }
-    }
+/// Sets the gauges, and returns each certificate in use once with its state.
+fn measure_expiry(sides: &[Side], windows: ExpiryWindows, now: Timestamp) -> Vec<(Certificate, Expiry)> {
+    let mut certificates: Vec<Certificate> = sides.iter().flat_map(Side::certificates).collect();
+    certificates.sort_by(|a, b| a.der.cmp(&b.der));
+    certificates.dedup();
+    let states: Vec<Expiry> = certificates.iter().map(|certificate| windows.expiry(certificate, now)).collect();
+    let count = |state| states.iter().filter(|it| **it == state).count() as f64;
+    gauge!("certificates_expired", "operation" => "ServerTls").set(count(Expiry::Past));
+    gauge!("certificates_expiring", "operation" => "ServerTls").set(count(Expiry::Near) + count(Expiry::Imminent));
+    certificates.into_iter().zip(states).collect()
+}
 
-    fn tell(&self, mut certificates: Vec<Certificate>, now: Timestamp) {
-        certificates.sort_by(|a, b| a.der.cmp(&b.der));
-        certificates.dedup();
-        let (mut expired, mut expiring) = (0, 0);
-        for certificate in &certificates {
-            let left = certificate.until.since(now);
-            if certificate.has_expired(now) {
-                expired += 1;
-                error!(%certificate, "a certificate has expired");
-            } else if left < self.warning.max(self.error) {
-                expiring += 1;
-                let days = left.as_secs() / 86_400;
-                if left < self.error {
-                    error!(%certificate, days, "a certificate expires soon");
-                } else {
-                    warn!(%certificate, days, "a certificate expires soon");
-                }
-            }
-        }
-        gauge!("certificates_expired", "operation" => "ServerTls").set(f64::from(expired));
-        gauge!("certificates_expiring", "operation" => "ServerTls").set(f64::from(expiring));
+fn log_expiry(certificate: &Certificate, expiry: Expiry, now: Timestamp) {
+    let hours = certificate.until.since(now).as_secs() / 3600;
+    let days = hours / 24;
+    match expiry {
+        Expiry::Distant => {}
+        Expiry::Near => warn!(%certificate, days, hours, "a certificate expires soon"),
+        Expiry::Imminent => error!(%certificate, days, hours, "a certificate expires soon"),
+        Expiry::Past => error!(%certificate, "a certificate has expired"),
     }
 }
 

@@ -9,7 +9,10 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
-use perdure_config::{Environment, Severity};
+use perdure_config::{
+    Environment, Severity,
+    static_config::{GroupTls, ServerTls},
+};
 use perdure_kernel::{Clock, Timestamp};
 use perdure_runtime::SystemClock;
 use perdure_tls::{Authority, Issued, Purpose, ServerSide};
@@ -42,6 +45,8 @@ const CHECK_HELP: &str = "\
 Examples:
   What the certificates of a configuration are for, and what is wrong with them:
       perdure tls check --config-file production.yaml
+  Whether the frontend would accept a client's certificate, and why not:
+      perdure tls check --config-file production.yaml --tls-cert-path client.pem
   Whether a server can be reached as its clients do it:
       perdure tls check --config-file production.yaml --connect perdure.example:7233 \\
           --tls-cert-path client.pem --tls-key-path client.key
@@ -208,7 +213,12 @@ pub(super) async fn check(options: &CheckOptions) -> Result<(), StartError> {
             Err(_) => {}
         }
     }
-    for problem in perdure_tls::check(tls, now) {
+    let mut problems = perdure_tls::check(tls, now);
+    if problems.iter().all(|problem| problem.severity() != Severity::Error) {
+        let address = *loaded.config.global.membership.broadcast_address;
+        problems.extend(perdure_tls::check_node(&tls.internode, address, now));
+    }
+    for problem in problems {
         wrong += 1;
         let severity = problem.severity();
         print(&format!(
@@ -217,6 +227,7 @@ pub(super) async fn check(options: &CheckOptions) -> Result<(), StartError> {
             loaded.placed(problem)
         ));
     }
+    let mut connected = false;
     if let Some(address) = &options.connect {
         let (mut client, mut shown) = options.credentials.sections();
         if !client.is_on() {
@@ -230,10 +241,26 @@ pub(super) async fn check(options: &CheckOptions) -> Result<(), StartError> {
             shown = tls.system_worker_certificate();
         }
         match perdure_tls::connect(address, &client, &shown).await {
-            Ok(()) => print(&format!("{address}: connected")),
+            Ok(()) => {
+                connected = true;
+                print(&format!("{address}: connected"));
+            }
             Err(why) => {
                 wrong += 1;
                 print(&format!("error: {address}: {why}"));
+            }
+        }
+    }
+    // A failed handshake does not tell the client why.
+    let (client, shown) = options.credentials.sections();
+    if !connected && !shown.cert_file.is_empty() {
+        let server = frontend_for(&tls.frontend, &client.server_name);
+        match perdure_tls::check_client(server, &shown, now) {
+            Ok(()) if *server.require_client_auth => print(&format!("{}: accepted", *shown.cert_file)),
+            Ok(()) => print(&format!("{}: the frontend asks for no client certificate", *shown.cert_file)),
+            Err(why) => {
+                wrong += 1;
+                print(&format!("error: {}", why.replace("certFile", "--tls-cert-path")));
             }
         }
     }
@@ -242,4 +269,11 @@ pub(super) async fn check(options: &CheckOptions) -> Result<(), StartError> {
         1 => Err(StartError::Failed("1 thing is wrong".to_owned())),
         _ => Err(StartError::Failed(format!("{wrong} things are wrong"))),
     }
+}
+
+/// The section that applies to clients which ask for `name`.
+fn frontend_for<'a>(frontend: &'a GroupTls, name: &str) -> &'a ServerTls {
+    let mut overrides = frontend.host_overrides.iter();
+    let found = overrides.find(|(host, server)| host.eq_ignore_ascii_case(name) && server.is_on());
+    found.map_or(&frontend.server, |(_, server)| server)
 }

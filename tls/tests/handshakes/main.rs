@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
+mod chains;
+mod expiry;
+
 use std::{
     fs,
     path::Path,
