@@ -1,5 +1,7 @@
 //! What would be decided about a call, in words.
 
+use std::net::IpAddr;
+
 use perdure_kernel::Timestamp;
 use perdure_proto::RPCS;
 
@@ -29,22 +31,26 @@ pub fn method(name: &str) -> Result<String, String> {
     Ok(format!("/temporal.api.{}.v1.{service}/{rpc}", service.to_lowercase()))
 }
 
-/// Decides as for a call with this token.
+/// Decides as for a call with this token, from this address and with these headers, whose names are in lower case.
 pub async fn explained(
     guard: &Guard,
     visitor: &Visitor,
     token: Option<&str>,
+    (address, headers): (Option<IpAddr>, &[(String, String)]),
     target: &CallTarget<'_>,
     now: Timestamp,
 ) -> Explanation {
-    let header = |name: &str| token.filter(|_| name == guard.token_header());
+    let headers = headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    let headers: Vec<_> = token.map(|token| (guard.token_header(), token)).into_iter().chain(headers).collect();
+    let header = |name: &str| headers.iter().find(|(given, _)| *given == name).map(|(_, value)| *value);
+    let context = guard.context(address, headers.iter().map(|(name, value)| (*name, value.as_bytes())));
     let claims = match guard.claims(visitor, header, now).await {
         Ok(claims) => claims,
         Err(refusal) => return Explanation { allowed: false, text: format!("refused: {}", refusal.cause) },
     };
     let who =
         claims.as_deref().map_or_else(|| "a stranger, without token or certificate".to_owned(), |it| who(it, target));
-    let decision = guard.decide(claims.as_deref(), target).await;
+    let decision = guard.decide_in_context(claims.as_deref(), target, &context).await;
     let why = match (&decision, guard.rules()) {
         (Err(refusal), _) if refusal.failed => refusal.cause.clone(),
         (_, Some(rules)) => match rules.explain(claims.as_deref(), target) {

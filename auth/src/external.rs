@@ -1,12 +1,13 @@
 //! `authorizer: external`: asks another service, in the words of Envoy's external authorization.
 
-use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fmt, io, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use aws_lc_rs::digest::{SHA256, digest};
 use hyper_util::rt::TokioIo;
-use perdure_config::static_config::{ClientTls, ExternalAuthorizer, ServerTls};
+use perdure_config::{Problem, static_config::ExternalAuthorizer};
 use perdure_kernel::Clock;
-use perdure_tls::{ClientSide, dial};
+use perdure_tls::{ClientSide, dial, reason};
 use prost::Message;
 use tokio::time::timeout;
 use tonic::{
@@ -16,7 +17,7 @@ use tonic::{
 };
 use tonic_prost::ProstCodec;
 
-use crate::{AuthError, Authorizer, CallTarget, Claims, Decision, cache::Cache};
+use crate::{AuthError, Authorizer, CallContext, CallTarget, Claims, Decision, cache::Cache, forwarded::Forwarded};
 
 /// The call that is made.
 const CHECK: PathAndQuery = PathAndQuery::from_static("/envoy.service.auth.v3.Authorization/Check");
@@ -24,11 +25,13 @@ const CHECK: PathAndQuery = PathAndQuery::from_static("/envoy.service.auth.v3.Au
 /// Asks a service that speaks `envoy.service.auth.v3.Authorization`. Without an answer in time a call is refused.
 pub struct External {
     channel: Channel,
+    tls: Option<Arc<ClientSide>>,
+    forwarded: Forwarded,
     timeout: Duration,
     cache_for: Duration,
     clock: Arc<dyn Clock>,
-    /// By the whole question, since each part of it may count. Only what the service has said: a failure is forgotten at
-    /// once.
+    /// By the SHA-256 of the whole question: each part of it may count, and headers may be large or secret. Only what the
+    /// service has said: a failure is forgotten at once.
     answers: Cache<Vec<u8>, bool>,
 }
 
@@ -37,34 +40,43 @@ impl External {
     ///
     /// # Errors
     ///
-    /// The address is none, or the system has no certificates to check the service with.
+    /// The address, a certificate or a key cannot be used.
     pub fn new(config: &ExternalAuthorizer, clock: Arc<dyn Clock>) -> Result<Self, String> {
         let wrong = |why: String| format!("{} cannot be used: {why}", config.origin.key("address"));
         let uri: Uri = config.address.parse().map_err(|error| wrong(format!("{error}")))?;
-        let tls = match uri.scheme_str() {
-            Some("https") => {
-                let trusted = ClientTls { force_tls: true.into(), ..ClientTls::default() };
-                let side = ClientSide::new(&trusted, &ServerTls::default());
-                side.map_err(|problem| wrong(problem.cause.to_string()))?.map(Arc::new)
-            }
-            _ => None,
-        };
+        let tls = client_side(config).map_err(|problem| problem.cause.to_string())?.map(Arc::new);
         let port = uri.port_u16().unwrap_or(if tls.is_some() { 443 } else { 80 });
         let address = format!("{}:{port}", uri.host().unwrap_or_default());
+        let side = tls.clone();
         let connect = tower::service_fn(move |_uri: Uri| {
-            let (address, tls) = (address.clone(), tls.clone());
-            async move { dial(&address, tls.as_deref()).await.map(TokioIo::new) }
+            let (address, tls) = (address.clone(), side.clone());
+            async move {
+                let stream = dial(&address, tls.as_deref()).await;
+                stream.map(TokioIo::new).map_err(|error| io::Error::new(error.kind(), reason(&error)))
+            }
         });
         // Without a scheme of its own: TLS is seen to above.
         let plain = format!("http://{}", uri.authority().map(ToString::to_string).unwrap_or_default());
         let endpoint = Endpoint::from_shared(plain).map_err(|error| wrong(error.to_string()))?;
         Ok(Self {
             channel: endpoint.connect_with_connector_lazy(connect),
+            tls,
+            forwarded: Forwarded::new(config),
             timeout: *config.timeout,
             cache_for: *config.cache_for,
             clock,
             answers: Cache::default(),
         })
+    }
+
+    /// Treats these headers, named in lower case, as credentials: no pattern of `external.headers` matches them.
+    pub(crate) fn withholding(mut self, credentials: Vec<String>) -> Self {
+        self.forwarded.credentials = credentials;
+        self
+    }
+
+    pub(crate) fn tls(&self) -> Option<Arc<ClientSide>> {
+        self.tls.clone()
     }
 
     async fn ask(&self, question: CheckRequest) -> Result<bool, AuthError> {
@@ -83,6 +95,17 @@ impl External {
     }
 }
 
+/// TLS towards the service; `None` for an `http://` address.
+pub(crate) fn client_side(config: &ExternalAuthorizer) -> Result<Option<ClientSide>, Problem> {
+    if !config.address.to_ascii_lowercase().starts_with("https://") {
+        return Ok(None);
+    }
+    let (mut client, shown) = config.tls().sections();
+    // A section that no file gives has no path for messages.
+    client.origin.path = config.origin.key("tls");
+    ClientSide::new(&client, &shown)
+}
+
 impl fmt::Debug for External {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("External")
@@ -92,9 +115,22 @@ impl fmt::Debug for External {
 #[async_trait]
 impl Authorizer for External {
     async fn decide(&self, claims: Option<&Claims>, target: &CallTarget<'_>) -> Result<Decision, AuthError> {
+        self.decide_in_context(claims, target, &CallContext::default()).await
+    }
+
+    fn reads_header(&self, name: &str) -> bool {
+        self.forwarded.includes(name)
+    }
+
+    async fn decide_in_context(
+        &self,
+        claims: Option<&Claims>,
+        target: &CallTarget<'_>,
+        context: &CallContext,
+    ) -> Result<Decision, AuthError> {
         let decision = |allowed| if allowed { Decision::Allow } else { Decision::deny() };
-        let question = question(claims, target);
-        let asked = question.encode_to_vec();
+        let question = question(claims, target, context);
+        let asked = digest(&SHA256, &question.encode_to_vec()).as_ref().to_vec();
         let now = self.clock.now();
         if let Some(allowed) = self.answers.get(&asked, now) {
             return Ok(decision(allowed));
@@ -107,7 +143,9 @@ impl Authorizer for External {
     }
 }
 
-fn question(claims: Option<&Claims>, target: &CallTarget<'_>) -> CheckRequest {
+fn question(claims: Option<&Claims>, target: &CallTarget<'_>, call: &CallContext) -> CheckRequest {
+    // Without the port, which would make every connection a new question.
+    let socket = call.address.map(|address| SocketAddress { address: address.to_string() });
     let none = Claims::default();
     let claims = claims.unwrap_or(&none);
     let role: Vec<&str> = claims.role_in(target.namespace).names().collect();
@@ -120,10 +158,14 @@ fn question(claims: Option<&Claims>, target: &CallTarget<'_>) -> CheckRequest {
     ];
     CheckRequest {
         attributes: Some(AttributeContext {
-            source: Some(Peer { principal: claims.subject.clone() }),
+            source: Some(Peer {
+                address: socket.map(|socket| Address { socket: Some(socket) }),
+                principal: claims.subject.clone(),
+            }),
             request: Some(Request {
                 http: Some(HttpRequest {
                     method: "POST".to_owned(),
+                    headers: call.headers.clone(),
                     path: target.api.to_owned(),
                     protocol: "HTTP/2".to_owned(),
                 }),
@@ -153,8 +195,22 @@ struct AttributeContext {
 
 #[derive(Clone, PartialEq, Message)]
 struct Peer {
+    #[prost(message, optional, tag = "1")]
+    address: Option<Address>,
     #[prost(string, tag = "4")]
     principal: String,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Address {
+    #[prost(message, optional, tag = "1")]
+    socket: Option<SocketAddress>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct SocketAddress {
+    #[prost(string, tag = "2")]
+    address: String,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -167,6 +223,8 @@ struct Request {
 struct HttpRequest {
     #[prost(string, tag = "2")]
     method: String,
+    #[prost(btree_map = "string, string", tag = "3")]
+    headers: BTreeMap<String, String>,
     #[prost(string, tag = "4")]
     path: String,
     #[prost(string, tag = "10")]

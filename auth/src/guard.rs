@@ -2,6 +2,7 @@
 
 use std::{
     fmt,
+    net::IpAddr,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -11,11 +12,11 @@ use perdure_config::{
     static_config::{Authorization, AuthorizationProvider as Provider, Item},
 };
 use perdure_kernel::{Clock, Timestamp};
-use perdure_tls::Certificate;
+use perdure_tls::{Certificate, ClientSide};
 
 use crate::{
-    AuthError, AuthInfo, Authorizer, CallTarget, ClaimMapper, Claims, Decision, External, Fetch, Keys, Roles, Rules,
-    Tokens, certificates::Certificates, permissions::Permissions,
+    AuthError, AuthInfo, Authorizer, CallContext, CallTarget, ClaimMapper, Claims, Decision, External, Fetch, Keys,
+    Roles, Rules, Tokens, certificates::Certificates, external::client_side, permissions::Permissions,
 };
 
 /// What a program brings in place of what is built in.
@@ -37,6 +38,7 @@ pub struct Guard {
     keys: Option<Arc<Keys>>,
     keys_refreshed: Duration,
     rules: Option<Arc<Rules>>,
+    authorizer_tls: Option<Arc<ClientSide>>,
 }
 
 /// Whoever is at the other end of a connection.
@@ -119,12 +121,13 @@ impl Guard {
                 let sources = config.jwt_key_provider.key_source_uris.iter().filter(|source| !source.is_empty());
                 let sources = sources.map(|source| source.value.clone()).collect();
                 let found = keys.insert(Arc::new(Keys::new(sources, fetch)));
-                let (permissions, audience) = (Permissions::new(config)?, config.audience.value.clone());
-                Arc::new(Tokens::new(permissions, audience, Arc::clone(found), Arc::clone(clock)))
+                Arc::new(Tokens::new(config, Arc::clone(found), Arc::clone(clock))?)
             }
             None => Arc::new(Certificates) as Arc<dyn ClaimMapper>,
         };
-        let mut rules = None;
+        let (token_header, extra_header) =
+            (config.auth_header_name.to_lowercase(), config.auth_extra_header_name.to_lowercase());
+        let (mut rules, mut authorizer_tls) = (None, None);
         let authorizer = match (authorizer, *config.authorizer) {
             (Some(own), _) => Some(own),
             (None, None) => None,
@@ -132,18 +135,20 @@ impl Guard {
             (None, Some(Provider::Rules)) => Some(Arc::clone(rules.insert(read_rules(config)?)) as _),
             (None, Some(Provider::External)) => {
                 let service = External::new(&config.external, Arc::clone(clock));
-                Some(Arc::new(service.map_err(|why| wrong(config, &config.external.address, why))?) as _)
+                let service = service.map_err(|why| wrong(config, &config.external.address, why))?;
+                authorizer_tls = service.tls();
+                Some(Arc::new(service.withholding(vec![token_header.clone(), extra_header.clone()])) as _)
             }
         };
-        let header = |item: &Item<String>| item.to_lowercase();
         Ok(Some(Self {
             mapper,
             authorizer,
-            token_header: header(&config.auth_header_name),
-            extra_header: header(&config.auth_extra_header_name),
+            token_header,
+            extra_header,
             keys,
             keys_refreshed: *config.jwt_key_provider.refresh_interval,
             rules,
+            authorizer_tls,
         }))
     }
 
@@ -160,6 +165,21 @@ impl Guard {
     /// The file that decides, to be followed.
     pub fn rules(&self) -> Option<&Arc<Rules>> {
         self.rules.as_ref()
+    }
+
+    /// TLS towards the external authorizer, whose files are to be reloaded.
+    pub fn authorizer_tls(&self) -> Option<&Arc<ClientSide>> {
+        self.authorizer_tls.as_ref()
+    }
+
+    /// The context of a call from `address`, with those of its headers that the authorizer reads. Names are in lower case.
+    pub fn context<'a>(
+        &self,
+        address: Option<IpAddr>,
+        headers: impl IntoIterator<Item = (&'a str, &'a [u8])>,
+    ) -> CallContext {
+        let is_read = |name| self.authorizer.as_ref().is_some_and(|authorizer| authorizer.reads_header(name));
+        CallContext::new(address, headers.into_iter().filter(|(name, _)| is_read(*name)))
     }
 
     /// Who makes a call. `header` gives the headers of the request by their names in small letters.
@@ -205,8 +225,22 @@ impl Guard {
     ///
     /// He may not, or nobody can tell.
     pub async fn decide(&self, claims: Option<&Claims>, target: &CallTarget<'_>) -> Result<(), Refusal> {
+        self.decide_in_context(claims, target, &CallContext::default()).await
+    }
+
+    /// The same for a call whose [context](Guard::context) is known.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Guard::decide`].
+    pub async fn decide_in_context(
+        &self,
+        claims: Option<&Claims>,
+        target: &CallTarget<'_>,
+        context: &CallContext,
+    ) -> Result<(), Refusal> {
         let Some(authorizer) = &self.authorizer else { return Ok(()) };
-        match authorizer.decide(claims, target).await.map_err(Refusal::failed)? {
+        match authorizer.decide_in_context(claims, target, context).await.map_err(Refusal::failed)? {
             Decision::Allow => Ok(()),
             Decision::Deny { reason } => {
                 let who = claims.map_or("a stranger", |claims| match claims.subject.as_str() {
@@ -243,11 +277,13 @@ fn read_rules(config: &Authorization) -> Result<Arc<Rules>, Problem> {
     Rules::read(&config.rules_file).map(Arc::new).map_err(|text| wrong(config, &config.rules_file, text))
 }
 
-/// Tells what is wrong with what a configuration names: its regular expression, its permissions, its file of rules.
+/// Tells what is wrong with what a configuration names: its regular expression, its permissions, its file of rules, the
+/// certificates for its external authorizer.
 pub fn check(config: &Authorization) -> Vec<Problem> {
     let permissions = Permissions::new(config).err();
     let rules = (*config.authorizer == Some(Provider::Rules) && !config.rules_file.is_empty())
         .then(|| read_rules(config).err())
         .flatten();
-    permissions.into_iter().chain(rules).chain(without_roles(config)).collect()
+    let tls = (*config.authorizer == Some(Provider::External)).then(|| client_side(&config.external).err()).flatten();
+    permissions.into_iter().chain(rules).chain(tls).chain(without_roles(config)).collect()
 }

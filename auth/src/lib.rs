@@ -11,8 +11,10 @@ mod access;
 mod cache;
 mod certificates;
 mod claims;
+mod context;
 mod explain;
 mod external;
+mod forwarded;
 mod guard;
 mod keys;
 mod pattern;
@@ -28,6 +30,7 @@ use perdure_tls::Certificate;
 
 pub use access::{Access, Needed, needed};
 pub use claims::{Claims, Role};
+pub use context::CallContext;
 pub use explain::{Explanation, explained, method};
 pub use external::External;
 pub use guard::{Guard, Own, Refusal, Visitor, check};
@@ -106,6 +109,26 @@ pub trait Authorizer: Send + Sync + 'static {
     ///
     /// It cannot tell: the call is refused.
     async fn decide(&self, claims: Option<&Claims>, target: &CallTarget<'_>) -> Result<Decision, AuthError>;
+
+    /// Decides with the peer's address and the request's headers too. The server calls this method, which by default
+    /// calls [`Authorizer::decide`].
+    ///
+    /// # Errors
+    ///
+    /// As for [`Authorizer::decide`].
+    async fn decide_in_context(
+        &self,
+        claims: Option<&Claims>,
+        target: &CallTarget<'_>,
+        _context: &CallContext,
+    ) -> Result<Decision, AuthError> {
+        self.decide(claims, target).await
+    }
+
+    /// Whether the request header of this name, in lower case, is copied into the [`CallContext`]. By default none is.
+    fn reads_header(&self, _name: &str) -> bool {
+        false
+    }
 }
 
 impl Decision {

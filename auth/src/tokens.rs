@@ -4,6 +4,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use jsonwebtoken::{Algorithm, AlgorithmFamily, Validation};
+use perdure_config::{Problem, static_config::Authorization};
 use perdure_kernel::{Clock, Timestamp};
 use serde_json::Value;
 
@@ -19,14 +20,16 @@ const BELIEVED: Duration = Duration::from_secs(10);
 pub struct Tokens {
     permissions: Permissions,
     audience: String,
+    issuer: String,
     keys: Arc<Keys>,
     clock: Arc<dyn Clock>,
 }
 
 impl Tokens {
-    /// Tokens for `audience`, if there is one, signed with one of the keys.
-    pub(crate) fn new(permissions: Permissions, audience: String, keys: Arc<Keys>, clock: Arc<dyn Clock>) -> Self {
-        Self { permissions, audience, keys, clock }
+    /// Tokens signed with one of the keys, with the audience and the issuer that `config` requires, if any.
+    pub(crate) fn new(config: &Authorization, keys: Arc<Keys>, clock: Arc<dyn Clock>) -> Result<Self, Problem> {
+        let (audience, issuer) = (config.audience.value.clone(), config.issuer().value);
+        Ok(Self { permissions: Permissions::new(config)?, audience, issuer, keys, clock })
     }
 
     async fn read(&self, header: &str) -> Result<Claims, AuthError> {
@@ -49,6 +52,11 @@ impl Tokens {
         in_time(&token, now)?;
         if !self.audience.is_empty() && !is_for(&token, &self.audience) {
             return Err(AuthError(format!("the token is not for the audience {:?}", self.audience)));
+        }
+        // Compared exactly, as RFC 7519 demands. The claim is logged because a trailing slash is the usual difference.
+        let issuer = token.get("iss").and_then(Value::as_str).unwrap_or_default();
+        if !self.issuer.is_empty() && issuer != self.issuer {
+            return Err(AuthError(format!("the token's issuer is {issuer:?}, not {:?}", self.issuer)));
         }
         self.permissions.claims(&token)
     }

@@ -5,7 +5,7 @@ use std::{any::Any, net::IpAddr, panic::AssertUnwindSafe, sync::Arc};
 use futures::FutureExt;
 use http::{Extensions, HeaderMap};
 use metrics::{counter, histogram};
-use perdure_auth::{Access as Kind, CallTarget, Claims, Guard, Refusal, Visitor, needed};
+use perdure_auth::{Access as Kind, CallContext, CallTarget, Claims, Guard, Refusal, Visitor, needed};
 use perdure_kernel::{Clock, ErrorKind, ServiceError, ServiceResult};
 use perdure_proto::api::command::{Command, command::Attributes};
 use perdure_runtime::panic_text;
@@ -38,8 +38,8 @@ pub(crate) enum Pass {
     /// Nobody asks, or not him.
     #[default]
     Everything,
-    /// What is known of him.
-    Claims(Option<Arc<Claims>>),
+    /// What is known of the caller and the call, for further decisions about the same call.
+    Claims(Option<Arc<Claims>>, CallContext),
 }
 
 /// Asks the guard, where there is one.
@@ -81,16 +81,17 @@ impl Access {
         let decided = async {
             let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
             let claims = guard.claims(&peer.visitor, header, started).await?;
-            match guard.decide(claims.as_deref(), &target).await {
+            let context = context(guard, peer, headers.as_ref());
+            match guard.decide_in_context(claims.as_deref(), &target, &context).await {
                 // He is shown what he may read.
-                Err(refusal) if api == LIST_NAMESPACES && !refusal.failed => Ok(claims),
-                decision => decision.map(|()| claims),
+                Err(refusal) if api == LIST_NAMESPACES && !refusal.failed => Ok(Pass::Claims(claims, context)),
+                decision => decision.map(|()| Pass::Claims(claims, context)),
             }
         };
         let decided = contained(api, decided).await.ok_or_else(|| Status::internal(PLUGIN_FAILED))?;
         histogram!("service_authorization_latency", "service_name" => "frontend")
             .record(self.clock.now().since(started).as_secs_f64());
-        decided.map(Pass::Claims).map_err(|refusal| self.refuse(refusal, peer.address))
+        decided.map_err(|refusal| self.refuse(refusal, peer.address))
     }
 
     /// The same for services that know no namespaces, before anything of the call is read.
@@ -105,7 +106,9 @@ impl Access {
         let decided = async {
             let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
             let claims = guard.claims(&peer.visitor, header, self.clock.now()).await?;
-            guard.decide(claims.as_deref(), &CallTarget { api: path, namespace: "", request: &() }).await
+            let target = CallTarget { api: path, namespace: "", request: &() };
+            let context = context(guard, peer, headers);
+            guard.decide_in_context(claims.as_deref(), &target, &context).await
         };
         let decided = contained(path, decided).await.ok_or_else(|| Status::internal(PLUGIN_FAILED))?;
         decided.map_err(|refusal| self.refuse(refusal, peer.address))
@@ -130,9 +133,9 @@ impl Access {
     }
 
     async fn may(&self, pass: &Pass, api: &str, namespace: &str) -> ServiceResult<bool> {
-        let (Some(guard), Pass::Claims(claims)) = (&self.guard, pass) else { return Ok(true) };
+        let (Some(guard), Pass::Claims(claims, context)) = (&self.guard, pass) else { return Ok(true) };
         let target = CallTarget { api, namespace, request: &() };
-        let decided = contained(api, guard.decide(claims.as_deref(), &target)).await;
+        let decided = contained(api, guard.decide_in_context(claims.as_deref(), &target, context)).await;
         match decided.ok_or_else(|| ServiceError::internal(PLUGIN_FAILED))? {
             Ok(()) => Ok(true),
             Err(refusal) if refusal.failed => Err(unauthorized()),
@@ -155,6 +158,10 @@ impl Access {
         }
         status::unauthorized(reason)
     }
+}
+
+fn context(guard: &Guard, peer: &Peer, headers: &HeaderMap) -> CallContext {
+    guard.context(peer.address, headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes())))
 }
 
 /// Runs code of an embedder's plugins. `None` if it panics: that fails this call, and not the connection with all others.

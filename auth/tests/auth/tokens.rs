@@ -197,3 +197,57 @@ async fn keys_change_without_a_refused_token() {
     assert_eq!(world.guard.keys().unwrap().0.refresh(world.clock.now()).await, Vec::<String>::new());
     assert!(world.refusal(&token(&old)).await.is_some());
 }
+
+#[tokio::test]
+async fn the_issuer_is_checked_where_one_is_configured() {
+    let signer = Signer::new("k1");
+    for (keys, issuer, accepted) in [
+        ("issuer: 'https://id.example/a'", json!("https://id.example/a"), true),
+        ("issuer: 'https://id.example/a'", json!("https://id.example/a/"), false),
+        ("issuer: 'https://id.example/a'", json!("https://id.example/A"), false),
+        ("issuer: 'https://id.example/a'", json!(["https://id.example/a"]), false),
+        ("issuer: 'https://id.example/a'", Value::Null, false),
+        ("", json!("https://id.example/b"), true),
+    ] {
+        let world = World::new(keys);
+        world.provider.publish("https://a", json!({"keys": [signer.published()]}));
+        let said =
+            world.refusal(&signer.sign(json!({"sub": "a", "iss": issuer, "permissions": ["billing:write"]}))).await;
+        assert_eq!(said.is_none(), accepted, "{keys}, {issuer}: {said:?}");
+        assert!(said.is_none_or(|said| said.contains("the token's issuer is")));
+    }
+}
+
+#[tokio::test]
+async fn the_external_authorizer_gets_credentials_only_by_name() {
+    let sent = [
+        ("authorization", "a"),
+        ("grpcgateway-cookie", "b"),
+        ("x-token", "c"),
+        ("grpc-timeout", "1S"),
+        ("traceparent", "d"),
+        ("grpc-trace-bin", "e"),
+        ("temporal-principal-name", "f"),
+        ("client-name", "g"),
+        ("x-team", "h"),
+        ("x-team", "i"),
+    ];
+    for (keys, expected) in [
+        ("", "client-name=g x-team=h,i"),
+        ("headers: []", ""),
+        ("headers: ['X-*', 'auth*']", "x-team=h,i"),
+        ("headers: ['*', X-Token, traceparent]", "client-name=g traceparent=d x-team=h,i x-token=c"),
+    ] {
+        let text = format!(
+            "global: {{authorization: {{authorizer: external, authHeaderName: X-Token, \
+             external: {{address: 'http://127.0.0.1:1', {keys}}}}}}}"
+        );
+        let config = StaticConfig::read(&[&text]).0.global.authorization;
+        let clock: Arc<dyn Clock> = Arc::new(ManualClock::new(Timestamp::EPOCH));
+        let guard = Guard::new(&config, Own::default(), Arc::<Provider>::default(), &clock).unwrap().unwrap();
+        let context =
+            guard.context("::ffff:127.0.0.1".parse().ok(), sent.map(|(name, value)| (name, value.as_bytes())));
+        let headers: Vec<String> = context.headers.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        assert_eq!((headers.join(" ").as_str(), context.address), (expected, Some([127, 0, 0, 1].into())), "{keys}");
+    }
+}

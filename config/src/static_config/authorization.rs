@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::{
     read::{Entries, Item, section},
     scalar::choice,
+    tls::{ClientTls, ServerTls},
 };
 use crate::problem::{Cause, Problems};
 
@@ -40,6 +41,10 @@ section! {
         /// The service that `authorizer: external` asks.
         "external" external: ExternalAuthorizer,
     }
+    added {
+        /// The `iss` claim that a token must have; empty accepts any.
+        "issuer" issuer, with_issuer: Item<String>,
+    }
 }
 
 section! {
@@ -49,8 +54,84 @@ section! {
         "address" address: Item<String>,
         /// How long an answer may take; a later one is a refusal.
         "timeout" timeout: Item<Duration> = Duration::from_millis(200),
-        /// How long an answer holds for the same caller, call and namespace; 0 asks every time.
+        /// How long an answer holds for the same caller, address, headers, call and namespace; 0 asks every time.
         "cacheFor" cache_for: Item<Duration> = Duration::from_secs(5),
+    }
+    added {
+        /// Request headers that the service gets: names, or patterns with `*`. `None` is `*`. Patterns do not match
+        /// credentials, nor headers that differ from call to call.
+        "headers" headers, with_headers: Option<Vec<Item<String>>>,
+        /// TLS towards an `https://` address.
+        "tls" tls, with_tls: ExternalTls,
+    }
+}
+
+section! {
+    /// TLS towards an external authorizer. Certificates and keys are files of PEM text, or that text in base64.
+    #[non_exhaustive]
+    pub struct ExternalTls {
+        /// Name that the service's certificate must have; without it, the host of the address.
+        "serverName" server_name: Item<String>,
+        /// Files of the CAs that the service's certificate is checked with; without any, the system's CAs.
+        "rootCaFiles" root_ca_files: Vec<Item<String>>,
+        /// The CAs, in base64.
+        "rootCaData" root_ca_data: Vec<Item<String>>,
+        /// File of the client certificate.
+        "certFile" cert_file: Item<String>,
+        /// File of its key.
+        "keyFile" key_file: Item<String>,
+        /// The client certificate, in base64.
+        "certData" cert_data: Item<String>,
+        /// Its key, in base64.
+        "keyData" key_data: Item<String>,
+    }
+}
+
+impl ExternalTls {
+    /// The same settings as sections of `global.tls`: how the service is verified, and the certificate that it is shown.
+    pub fn sections(&self) -> (ClientTls, ServerTls) {
+        let Self { origin, server_name, root_ca_files, root_ca_data, cert_file, key_file, cert_data, key_data } =
+            self.clone();
+        let client = ClientTls {
+            origin: origin.clone(),
+            server_name,
+            root_ca_files,
+            root_ca_data,
+            force_tls: true.into(),
+            ..ClientTls::default()
+        };
+        (client, ServerTls { origin, cert_file, key_file, cert_data, key_data, ..ServerTls::default() })
+    }
+
+    fn is_given(&self) -> bool {
+        let single = [&self.server_name, &self.cert_file, &self.key_file, &self.cert_data, &self.key_data];
+        single.into_iter().chain(&self.root_ca_files).chain(&self.root_ca_data).any(Item::is_given)
+    }
+}
+
+impl ExternalAuthorizer {
+    fn check(&self, problems: &mut Problems) {
+        let tls = self.tls();
+        let (client, shown) = tls.sections();
+        client.check(problems);
+        shown.check(problems);
+        if tls.is_given() && self.address.starts_with("http://") {
+            problems.contradiction(
+                self.address.place(&self.origin),
+                format!("{} needs an address that begins with https://", self.origin.key("tls")),
+            );
+        }
+        let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.*".contains(letter);
+        for header in self.headers().iter().flatten().filter(|header| !header.chars().all(is_allowed)) {
+            problems.add(
+                header.place(&self.origin),
+                Cause::Value {
+                    key: self.origin.key("headers"),
+                    takes: "names of headers, in which * stands for any text".to_owned(),
+                    given: format!("{:?}", header.value),
+                },
+            );
+        }
     }
 }
 
@@ -104,6 +185,11 @@ impl Authorization {
             }
         }
         self.check_authorizer(problems);
+        let issuer = self.issuer();
+        if issuer.is_given() && self.claim_mapper.is_none() && !self.claim_mapper.is_refused() {
+            let text = format!("{path}.issuer has no effect without claimMapper: default");
+            problems.doubt(issuer.place(&self.origin), text);
+        }
         if self.authorizer.is_none() && self.claim_mapper.is_some() && !self.authorizer.is_refused() {
             problems.doubt(
                 self.claim_mapper.place(&self.origin),
@@ -149,7 +235,8 @@ impl Authorization {
                     },
                 );
             }
-        } else if external.address.is_given() {
+            external.check(problems);
+        } else if external.address.is_given() || external.tls().is_given() || external.headers().is_some() {
             problems.doubt(
                 external.address.place(&external.origin),
                 format!("{} has no effect without authorizer: external", external.origin.path),

@@ -27,7 +27,8 @@ mod unserved;
 
 pub use archival::*;
 pub use authorization::{
-    Authorization, ExternalAuthorizer, JwtKeyProvider, Provider as AuthorizationProvider, RemoteClusterAuth,
+    Authorization, ExternalAuthorizer, ExternalTls, JwtKeyProvider, Provider as AuthorizationProvider,
+    RemoteClusterAuth,
 };
 pub use cassandra::*;
 pub use clients::*;

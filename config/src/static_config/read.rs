@@ -10,7 +10,7 @@ use crate::{
     problem::{Cause, Position, Problems},
 };
 
-use super::scalar::Scalar;
+use super::{authorization::ExternalTls, scalar::Scalar};
 
 /// A value and where a file gives it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -34,6 +34,17 @@ pub struct Origin {
     pub(crate) refused: bool,
     /// Keys that are written with nothing or an empty list after them.
     pub(crate) empty: Vec<String>,
+    /// Values of the section's `added` keys. Boxed, since they may be sections themselves.
+    pub(crate) added: Option<Box<Added>>,
+}
+
+/// Values of keys that were added to a section after its release. Programs build sections with struct literals, which
+/// a new field would break, so these values are kept in the section's [`Origin`] and reached through methods.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Added {
+    pub(crate) issuer: Item<String>,
+    pub(crate) headers: Option<Vec<Item<String>>>,
+    pub(crate) tls: ExternalTls,
 }
 
 /// A map whose keys the operator chooses.
@@ -81,7 +92,8 @@ impl Reader {
         let entries = self.entries(node);
         let is_empty = |data: &Data| *data == Data::Null || matches!(data, Data::List(items) if items.is_empty());
         let empty = entries.iter().filter(|entry| is_empty(&entry.node.data)).map(|entry| entry.key.clone()).collect();
-        *section.origin() = Origin { at: key, path: self.path.clone(), refused, empty };
+        let added = section.origin().added.take();
+        *section.origin() = Origin { at: key, path: self.path.clone(), refused, empty, added };
         for entry in entries {
             self.within(&entry.key, |reader| {
                 if S::KEYS.contains(&entry.key.as_str()) {
@@ -278,13 +290,15 @@ pub(crate) fn shown<'a>(key: &str, value: &'a dyn fmt::Debug) -> &'a dyn fmt::De
 
 /// Makes a section: its type, its defaults and how it is read.
 ///
-/// A line is `"key" field: Type = default`; without a default the type's own holds.
+/// A line is `"key" field: Type = default`; without a default the type's own holds. A line under `added` is
+/// `"key" getter, builder: Type`, and its value is the field of [`Added`] that has the getter's name.
 macro_rules! section {
     (
         $(#[$meta:meta])*
         pub struct $name:ident {
             $($(#[$doc:meta])* $key:literal $field:ident: $kind:ty $(= $default:expr)?,)*
         }
+        $(added { $($(#[$added_doc:meta])* $added_key:literal $added:ident, $with:ident: $added_kind:ty,)* })?
         $(unread { $($unread:literal: $why:literal,)* })?
     ) => {
         $(#[$meta])*
@@ -295,10 +309,27 @@ macro_rules! section {
             $($(#[$doc])* pub $field: $kind,)*
         }
 
+        $(impl $name {
+            $(
+                $(#[$added_doc])*
+                pub fn $added(&self) -> $added_kind {
+                    self.origin.added.as_ref().map(|added| added.$added.clone()).unwrap_or_default()
+                }
+
+                #[doc = concat!("Sets `", $added_key, "`.")]
+                #[must_use]
+                pub fn $with(mut self, value: $added_kind) -> Self {
+                    self.origin.added.get_or_insert_default().$added = value;
+                    self
+                }
+            )*
+        })?
+
         impl std::fmt::Debug for $name {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 f.debug_struct(stringify!($name))
                     $(.field(stringify!($field), $crate::static_config::read::shown($key, &self.$field)))*
+                    $($(.field(stringify!($added), $crate::static_config::read::shown($added_key, &self.$added())))*)?
                     .finish()
             }
         }
@@ -313,7 +344,7 @@ macro_rules! section {
         }
 
         impl $crate::static_config::read::Section for $name {
-            const KEYS: &'static [&'static str] = &[$($key),*];
+            const KEYS: &'static [&'static str] = &[$($key,)* $($($added_key,)*)?];
             const UNREAD: &'static [(&'static str, &'static str)] = &[$($(($unread, $why)),*)?];
 
             fn origin(&mut self) -> &mut $crate::static_config::read::Origin {
@@ -329,6 +360,10 @@ macro_rules! section {
             ) {
                 match key {
                     $($key => $crate::static_config::read::Read::read(&mut self.$field, at, node, reader),)*
+                    $($($added_key => {
+                        let value = &mut self.origin.added.get_or_insert_default().$added;
+                        $crate::static_config::read::Read::read(value, at, node, reader);
+                    })*)?
                     // The reader asks for the section's own keys alone.
                     _ => {}
                 }
@@ -350,6 +385,10 @@ macro_rules! section {
                     self.origin.path = path.to_owned();
                 }
                 $($crate::static_config::read::Read::locate(&mut self.$field, &$crate::node::joined(path, $key));)*
+                $($(if let Some(added) = &mut self.origin.added {
+                    let path = $crate::node::joined(path, $added_key);
+                    $crate::static_config::read::Read::locate(&mut added.$added, &path);
+                })*)?
             }
         }
     };

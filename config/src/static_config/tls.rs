@@ -216,7 +216,7 @@ impl ServerTls {
         key.map(|item| item.place(&self.origin))
     }
 
-    fn check(&self, problems: &mut Problems) {
+    pub(super) fn check(&self, problems: &mut Problems) {
         let origin = &self.origin;
         exclusive(origin, (&self.cert_file, "certFile"), (&self.cert_data, "certData"), problems);
         exclusive(origin, (&self.key_file, "keyFile"), (&self.key_data, "keyData"), problems);
@@ -268,7 +268,7 @@ impl ClientTls {
         authority.or_else(|| self.force_tls.then(|| self.force_tls.place(&self.origin)))
     }
 
-    fn check(&self, problems: &mut Problems) {
+    pub(super) fn check(&self, problems: &mut Problems) {
         let origin = &self.origin;
         let files = (self.root_ca_files.as_slice(), "rootCaFiles");
         let data = (self.root_ca_data.as_slice(), "rootCaData");

@@ -696,7 +696,35 @@ fn security() {
                 "46:16: warning: global.authorization.rulesFile has no effect without authorizer: rules",
             ],
         ),
+        (
+            "    claimMapper: default",
+            "    issuer: https://login.example.com",
+            &["45:13: warning: global.authorization.issuer has no effect without claimMapper: default"],
+        ),
+        (
+            "    authorizer: default",
+            "    authorizer: external\n    external:\n      address: http://a:1\n      headers: ['a, b']\n      tls: {certFile: c}",
+            &[
+                "46:16: error: global.authorization.external.tls needs an address that begins with https://",
+                "47:17: error: global.authorization.external.headers takes names of headers, in which * stands for any text, not \"a, b\"",
+                "48:23: error: global.authorization.external.tls has a certificate and no key; write keyFile or keyData beside it",
+            ],
+        ),
     ]);
+}
+
+#[test]
+fn added_keys_merge_like_others_and_hide_secrets() {
+    let (config, _) = StaticConfig::read(&[
+        "global: {authorization: {issuer: a, external: {headers: [b], tls: {keyData: c2VjcmV0}}}}",
+        "global: {authorization: {audience: d, external: {tls: {serverName: e}}}}",
+    ]);
+    let authorization = config.global.authorization;
+    let tls = authorization.external.tls();
+    assert_eq!([&*authorization.issuer(), &*tls.key_data, &*tls.server_name], ["a", "c2VjcmV0", "e"]);
+    assert_eq!(authorization.external.headers().map(|headers| headers.len()), Some(1));
+    assert!(!format!("{authorization:?}").contains("c2VjcmV0"));
+    assert_eq!(*authorization.with_issuer("f".to_owned().into()).issuer(), "f");
 }
 
 #[test]

@@ -145,7 +145,9 @@ impl Security {
     fn sides(&self) -> Vec<Side> {
         let servers = [("clients", &self.clients), ("nodes", &self.nodes.server)];
         let servers = servers.into_iter().filter_map(|(of, side)| Some(Side::Server(of, Arc::clone(side.as_ref()?))));
-        servers.chain(self.nodes.client.iter().map(|side| Side::Client(Arc::clone(side)))).collect()
+        let authorizer = self.guard.as_ref().and_then(|guard| guard.authorizer_tls());
+        let clients = [("nodes", self.nodes.client.as_ref()), ("authorizer", authorizer)];
+        servers.chain(clients.into_iter().filter_map(|(of, side)| Some(Side::Client(of, Arc::clone(side?))))).collect()
     }
 }
 
@@ -157,14 +159,14 @@ fn given(item: &Item<Duration>, otherwise: Duration) -> Duration {
 /// One side of connections.
 enum Side {
     Server(&'static str, Arc<ServerSide>),
-    Client(Arc<ClientSide>),
+    Client(&'static str, Arc<ClientSide>),
 }
 
 impl Side {
     fn renew(&self) {
         let (of, renewed) = match self {
             Self::Server(of, side) => (*of, side.renew()),
-            Self::Client(side) => ("nodes", side.renew()),
+            Self::Client(of, side) => (*of, side.renew()),
         };
         match renewed {
             Ok(Renewed::Unchanged) => {}
@@ -178,7 +180,7 @@ impl Side {
     fn certificates(&self) -> Vec<Certificate> {
         match self {
             Self::Server(_, side) => side.certificates(),
-            Self::Client(side) => side.certificates(),
+            Self::Client(_, side) => side.certificates(),
         }
     }
 }

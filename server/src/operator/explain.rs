@@ -1,6 +1,6 @@
 //! `perdure auth explain`: what would be decided about a call, and why.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{net::IpAddr, path::PathBuf, sync::Arc};
 
 use clap::{Args, Subcommand};
 use perdure_auth::{CallTarget, Guard, Own, Visitor, explained, method};
@@ -50,6 +50,17 @@ pub(crate) struct ExplainFlags {
     /// The namespace that the call is about.
     #[arg(long, short, value_name = "NAME", default_value = "")]
     namespace: String,
+    /// A header of the call, for an external authorizer; may be given again.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = header)]
+    header: Vec<(String, String)>,
+    /// The caller's IP address, for an external authorizer.
+    #[arg(long, value_name = "IP")]
+    peer_address: Option<IpAddr>,
+}
+
+fn header(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("write NAME=VALUE")?;
+    Ok((name.to_lowercase(), value.to_owned()))
 }
 
 /// What `auth explain` is told.
@@ -60,12 +71,30 @@ pub struct ExplainOptions {
     certificate_file: Option<PathBuf>,
     method: String,
     namespace: String,
+    headers: Vec<(String, String)>,
+    peer_address: Option<IpAddr>,
 }
 
 impl AuthCommand {
     pub(crate) fn into_options(self, environment: Environment<'_>) -> Result<ExplainOptions, StartError> {
-        let Self::Explain(ExplainFlags { config, token_file, certificate_file, method, namespace }) = self;
-        Ok(ExplainOptions { source: config.source(environment)?, token_file, certificate_file, method, namespace })
+        let Self::Explain(ExplainFlags {
+            config,
+            token_file,
+            certificate_file,
+            method,
+            namespace,
+            header,
+            peer_address,
+        }) = self;
+        Ok(ExplainOptions {
+            source: config.source(environment)?,
+            token_file,
+            certificate_file,
+            method,
+            namespace,
+            headers: header,
+            peer_address,
+        })
     }
 }
 
@@ -97,7 +126,8 @@ pub(super) async fn explain(options: &ExplainOptions) -> Result<(), StartError> 
     });
     let visitor = Visitor::new(certificate.transpose()?);
     let target = CallTarget { api: &api, namespace: &options.namespace, request: &() };
-    let explanation = explained(&guard, &visitor, token.as_deref(), &target, clock.now()).await;
+    let context = (options.peer_address, options.headers.as_slice());
+    let explanation = explained(&guard, &visitor, token.as_deref(), context, &target, clock.now()).await;
     print(&explanation.text);
     if explanation.allowed { Ok(()) } else { Err(StartError::Failed("the call would be refused".to_owned())) }
 }
