@@ -2,16 +2,21 @@
 
 use std::{
     path::{Path, PathBuf},
+    sync::{Arc, Mutex},
     time::{Duration, SystemTime},
 };
 
 use perdure_config::{Assignment, DynamicConfig, Loaded, Sources, Value, Warning};
+use perdure_runtime::lock;
 use tracing::{error, info, warn};
 
 use crate::{DynamicConfigOptions, StartError, files};
 
 /// How often the file is looked at, as Temporal does.
 pub const POLL_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Characters of a rejection that are kept: a file can have an error in every line, and the log has them all.
+const REASON_CHARS_MAX: usize = 1_000;
 
 /// What a development server has in place of Temporal's defaults: those rates share a cluster among
 /// tenants, and here they would only be in the way of the one user.
@@ -55,8 +60,25 @@ pub(crate) fn load(
         defaults,
         values: options.values.clone(),
         config: config.clone(),
+        rejection: Rejection::default(),
     });
     Ok((config, follower))
+}
+
+/// Why the file in its present state is not in effect, if it is not. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rejection(Arc<Mutex<Option<String>>>);
+
+impl Rejection {
+    /// The reason, on one line.
+    pub(crate) fn reason(&self) -> Option<String> {
+        lock(&self.0).clone()
+    }
+
+    fn set(&self, error: Option<&StartError>) {
+        let line = |error: &StartError| error.to_string().replace('\n', "; ").chars().take(REASON_CHARS_MAX).collect();
+        *lock(&self.0) = error.map(line);
+    }
 }
 
 /// Keeps a configuration in step with its file.
@@ -68,9 +90,15 @@ pub struct Follower {
     defaults: Defaults,
     values: Vec<Assignment>,
     config: DynamicConfig,
+    rejection: Rejection,
 }
 
 impl Follower {
+    /// Keeps `rejection` up to date.
+    pub(crate) fn reporting_to(self, rejection: Rejection) -> Self {
+        Self { rejection, ..self }
+    }
+
     /// Looks at the file every `interval` ([`POLL_INTERVAL`] in production) and puts what it says in force
     /// when it has changed. Does not end. A file that cannot be read or is refused leaves the former
     /// settings in force; that is told once per change.
@@ -93,6 +121,7 @@ impl Follower {
         self.state = now;
         let reloaded = read(&self.path).and_then(|text| load_with(self.defaults, Some(&text), &self.values));
         metrics::gauge!("dynamic_config_update_failure").set(if reloaded.is_ok() { 0.0 } else { 1.0 });
+        self.rejection.set(reloaded.as_ref().err());
         match reloaded {
             Ok(Loaded { settings, warnings }) => {
                 report(&warnings);
@@ -169,6 +198,23 @@ mod tests {
         assert_eq!((missing.exit_code(), wrong.exit_code()), (2, 2));
         // A file outlives the release that it was written for.
         start(&options(None, &[("limit.maxIDLengths", 1)])).unwrap();
+    }
+
+    #[test]
+    fn a_rejection_lasts_until_the_file_is_taken() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, rejection) = (directory.path().join("dynamic.yaml"), Rejection::default());
+        std::fs::write(&path, "").unwrap();
+        let follower = start(&options(Some(&path), &[])).unwrap().1.unwrap().reporting_to(rejection.clone());
+        std::fs::write(&path, "frontend.rps: [{value: refused}]").unwrap();
+        let follower = follower.look().look();
+        assert!(rejection.reason().unwrap().contains("frontend.rps"));
+        std::fs::remove_file(&path).unwrap();
+        let follower = follower.look();
+        assert!(rejection.reason().unwrap().contains("cannot read"));
+        std::fs::write(&path, "frontend.rps: [{value: 1}]").unwrap();
+        follower.look();
+        assert_eq!(rejection.reason(), None);
     }
 
     #[tokio::test]

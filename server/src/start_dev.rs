@@ -65,9 +65,6 @@ async fn serve(
     let metrics_address = metrics::serve(options.metrics)?;
     let traces = traces::start(&Otel::default(), &|name| std::env::var(name).ok())?;
     let store = open_store(options).await?;
-    if let Some(follower) = follower {
-        tokio::spawn(follower.run(dynamic::POLL_INTERVAL));
-    }
     let parts = NodeOptions {
         store,
         visibility: None,
@@ -84,6 +81,9 @@ async fn serve(
         None => Node::start(parts).await?,
         Some(time) => Node::start_skipping(parts, time).await?,
     };
+    if let Some(follower) = follower {
+        node.follow(follower, dynamic::POLL_INTERVAL);
+    }
     let http_address = http.as_ref().and_then(|listener| listener.local_addr().ok());
     if let Some(listener) = http {
         node.serve_http(listener)?;

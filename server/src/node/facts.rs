@@ -11,10 +11,26 @@ use perdure_proto::{admin, peer};
 use perdure_runtime::{ActorSystem, Breach};
 
 use super::links::Links;
-use crate::{VERSION, metrics::process::resident_bytes};
+use crate::{VERSION, dynamic::Rejection, metrics::process::resident_bytes};
+
+/// The name under which a rejected dynamic configuration travels among a node's violations. Nodes of release 41bf351
+/// show that list as it is, so they report the rejection too.
+const CONFIG_REJECTED: &str = "dynamic_config_is_valid";
 
 /// What a node tells the others of itself.
-pub(super) fn told(system: &ActorSystem, matching: &Matching) -> peer::NodeFacts {
+pub(super) fn for_peers(system: &ActorSystem, matching: &Matching, rejection: &Rejection) -> peer::NodeFacts {
+    let mut facts = told(system, matching);
+    facts.breaches.extend(rejection.reason().map(|found| peer::Breach {
+        invariant: CONFIG_REJECTED.to_owned(),
+        count: 1,
+        about: "its file".to_owned(),
+        found,
+        at: None,
+    }));
+    facts
+}
+
+fn told(system: &ActorSystem, matching: &Matching) -> peer::NodeFacts {
     peer::NodeFacts {
         version: VERSION.to_owned(),
         task_queues: matching.queue_count() as u64,
@@ -45,19 +61,32 @@ pub(super) fn source(system: &ActorSystem, matching: Matching) -> NodeSource {
 }
 
 /// Asks every node of the cluster.
-pub(super) fn cluster(links: Option<Arc<Links>>) -> ClusterSource {
+pub(super) fn cluster(links: Option<Arc<Links>>, rejection: Rejection) -> ClusterSource {
     Arc::new(move || {
-        let links = links.clone();
+        let (links, own) = (links.clone(), rejection.reason());
         Box::pin(async move {
-            let Some(links) = links else { return ClusterFacts::default() };
+            let own = |node: &str| own.iter().map(|reason| config_rejected(node, reason)).collect::<Vec<_>>();
+            let Some(links) = links else { return ClusterFacts { nodes: Vec::new(), problems: own("this node") } };
             let view = links.views().current();
-            let nodes = view.members().iter().map(|member| describe(&links, &view, member));
-            ClusterFacts {
-                nodes: join_all(nodes).await,
-                problems: links.problems().into_iter().map(|problem| problem.to_string()).collect(),
+            let mut nodes = join_all(view.members().iter().map(|member| describe(&links, &view, member))).await;
+            let mut problems: Vec<_> = links.problems().iter().map(ToString::to_string).collect();
+            // A node that is cut off is not among the members.
+            if view.member(view.me()).is_none() {
+                problems.extend(own("this node"));
             }
+            for admin::ClusterNode { internal_address, told, .. } in &mut nodes {
+                let Some(told) = told else { continue };
+                let rejections = told.breaches.extract_if(.., |breach| breach.invariant == CONFIG_REJECTED);
+                let node = format!("the node at {internal_address}");
+                problems.extend(rejections.map(|rejection| config_rejected(&node, &rejection.found)));
+            }
+            ClusterFacts { nodes, problems }
         })
     })
+}
+
+fn config_rejected(node: &str, reason: &str) -> String {
+    format!("{node} has rejected its dynamic configuration, and keeps the settings that it had: {reason}")
 }
 
 async fn describe(links: &Links, view: &View, member: &Member) -> admin::ClusterNode {

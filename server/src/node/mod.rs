@@ -44,7 +44,7 @@ use perdure_tls::ServerSide;
 use crate::{
     StartError, TimeSkipping, VERSION,
     actors::Actors,
-    dynamic::Follower,
+    dynamic::{Follower, Rejection},
     probes::{Answering, Probe},
     report, time_zones,
 };
@@ -94,6 +94,7 @@ pub struct Node {
     /// The TLS of clients, browsers among them.
     client_tls: Option<Arc<ServerSide>>,
     config: DynamicConfig,
+    rejection: Rejection,
 }
 
 impl fmt::Debug for Node {
@@ -136,7 +137,8 @@ impl Node {
         parts.security.follow(&ground.system);
         let (history, matching) = services::history_and_matching(&ground);
         let jobs = services::jobs(&ground, history.client());
-        let owners = services::owners(&ground, &history, &matching);
+        let rejection = Rejection::default();
+        let owners = services::owners(&ground, &history, &matching, rejection.clone());
         if let Some(links) = &ground.links {
             links.join(owners).await?;
         }
@@ -146,7 +148,8 @@ impl Node {
             Entry::None => None,
             entry => {
                 let Security { clients, nodes, guard, .. } = parts.security;
-                let frontend = services::frontend(&ground, history.client(), matching, jobs, guard).await;
+                let frontend =
+                    services::frontend(&ground, history.client(), matching, jobs, guard, rejection.clone()).await;
                 if let Entry::Socket(listener) = entry {
                     frontend
                         .listen(&ground.system, listener, Entrance { tls: clients, trusted: false })
@@ -176,6 +179,7 @@ impl Node {
             node_tls,
             client_tls,
             config,
+            rejection,
         })
     }
 
@@ -186,7 +190,7 @@ impl Node {
 
     /// Keeps the dynamic configuration in step with its file for as long as the node runs.
     pub(crate) fn follow(&self, follower: Follower, interval: Duration) {
-        let stopping = self.system.stopping();
+        let (follower, stopping) = (follower.reporting_to(self.rejection.clone()), self.system.stopping());
         self.system.spawn_task(Placement::Thread(0), "dynamic config", move || async move {
             tokio::select! {
                 biased;

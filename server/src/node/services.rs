@@ -19,6 +19,7 @@ use super::{
     links::Links,
     settings,
 };
+use crate::dynamic::Rejection;
 
 /// Requests in flight at once, long polls included; more are refused with `RESOURCE_EXHAUSTED`.
 const REQUESTS_MAX: usize = 50_000;
@@ -77,7 +78,7 @@ fn cache_bytes(settings: &Settings) -> usize {
 }
 
 /// Whom calls of other nodes are handed to.
-pub(super) fn owners(ground: &Ground, history: &Arc<History>, matching: &Matching) -> Owners {
+pub(super) fn owners(ground: &Ground, history: &Arc<History>, matching: &Matching, rejection: Rejection) -> Owners {
     let (system, told) = (ground.system.clone(), matching.clone());
     Owners {
         history: Some(Arc::clone(history) as _),
@@ -85,7 +86,7 @@ pub(super) fn owners(ground: &Ground, history: &Arc<History>, matching: &Matchin
         namespaces: ground.namespaces.clone(),
         changes: Some(ground.namespaces.owners()),
         archetypes: Arc::clone(&ground.archetypes),
-        facts: Arc::new(move || facts::told(&system, &told)),
+        facts: Arc::new(move || facts::for_peers(&system, &told, &rejection)),
     }
 }
 
@@ -114,6 +115,7 @@ pub(super) async fn frontend(
     matching: Matching,
     jobs: Arc<dyn JobService>,
     guard: Option<Arc<Guard>>,
+    rejection: Rejection,
 ) -> Frontend {
     let (cluster, told) = (&ground.cluster, &ground.told);
     Frontend::new(FrontendParts {
@@ -137,7 +139,7 @@ pub(super) async fn frontend(
         permits: Permits::new("frontend requests", REQUESTS_MAX),
         jobs,
         node: facts::source(&ground.system, matching),
-        others: facts::cluster(ground.links.clone()),
+        others: facts::cluster(ground.links.clone(), rejection),
         guard,
         test: ground
             .time
