@@ -288,8 +288,17 @@ impl MemberActor {
             }
         }
         if changed {
-            let lost = before.iter().any(|member| !inside.gossip.members().contains(member));
-            if lost {
+            let gone: Vec<_> = before.iter().filter(|member| !inside.gossip.members().contains(member)).collect();
+            for member in gone.iter().filter(|member| member.address != inside.me.address) {
+                let peer = &*member.address;
+                if inside.gossip.has_left(member) {
+                    tracing::info!(peer, "a node has left the cluster");
+                } else if !matches!(inside.stage, Stage::Left { .. }) {
+                    // A node that stops closes its port first, and then hears nobody answer.
+                    tracing::warn!(peer, "a node was lost without notice: it was killed, has crashed or is cut off");
+                }
+            }
+            if !gone.is_empty() {
                 self.look_soon(now);
             }
             self.publish();

@@ -145,6 +145,11 @@ impl Gossip {
         self.foca.iter_membership_state().any(|known| *known.id().member == *member)
     }
 
+    /// Whether this very process has announced that it leaves. Known until a minute after its end.
+    pub fn has_left(&self, member: &Member) -> bool {
+        self.foca.iter_membership_state().any(|known| known.id().leaving && *known.id().member == *member)
+    }
+
     /// How many nanoseconds another member's clock is behind this one's, negative when it is ahead; `None` until
     /// it was heard for ten seconds. The time that packets take is part of it.
     pub fn behind(&self, address: &str) -> Option<i64> {
