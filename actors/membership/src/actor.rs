@@ -21,15 +21,16 @@ use perdure_rpc::ViewsSender;
 use perdure_runtime::{Actor, Ctx, Drained, Reply};
 
 use crate::{
-    Options, Problem,
+    Options, Problem, TlsProbe,
     admission::{Admission, Held},
+    joining::{Joining, Probes, Verdict},
     problems::Problems,
     table::{self, Own, Reading, Row, Table},
 };
 
 /// How often a node writes its row and reads the others', and how much longer it may take over it.
-const ROUND_EVERY: Duration = Duration::from_secs(10);
-const ROUND_JITTER: Duration = Duration::from_secs(2);
+pub(crate) const ROUND_EVERY: Duration = Duration::from_secs(10);
+pub(crate) const ROUND_JITTER: Duration = Duration::from_secs(2);
 
 /// How soon it looks again after its start, and when a member is lost that did not leave: it may be itself that is cut
 /// off.
@@ -39,18 +40,13 @@ const LOOK_JITTER: Duration = Duration::from_millis(800);
 /// How often it looks again soon after its start: of nodes that start together one may have missed another, or its packet.
 const LOOKS_AT_START: u32 = 3;
 
-/// How long a node that starts waits for an answer of those in the table.
-const JOIN_WITHIN: Duration = Duration::from_secs(2);
-
-/// The same for nodes that let anybody in. They are not told of this one, and find its row in their next round.
-const FOUND_WITHIN: Duration = ROUND_EVERY.saturating_add(ROUND_JITTER).saturating_add(JOIN_WITHIN);
-
 /// The wait before an actor that was restarted tries again to read the table.
 const ENTER_AGAIN: Duration = Duration::from_secs(1);
 
 /// What outlives an incarnation of the actor.
 pub(crate) struct Shared {
     options: Options,
+    probe: Option<TlsProbe>,
     views: ViewsSender,
     problems: Arc<ArcSwap<Vec<Problem>>>,
     /// Whether the node has joined and not left: a restarted actor does so again.
@@ -59,8 +55,13 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(options: Options, views: ViewsSender, problems: Arc<ArcSwap<Vec<Problem>>>) -> Self {
-        Self { options, views, problems, takes_part: false.into(), incarnations: 0.into() }
+    pub(crate) fn new(
+        options: Options,
+        probe: Option<TlsProbe>,
+        views: ViewsSender,
+        problems: Arc<ArcSwap<Vec<Problem>>>,
+    ) -> Self {
+        Self { options, probe, views, problems, takes_part: false.into(), incarnations: 0.into() }
     }
 }
 
@@ -72,6 +73,10 @@ pub(crate) enum Msg {
     /// The table was read for these packets of unknown nodes.
     Checked(Vec<Held>, StoreResult<Vec<Row>>),
     Broken(Arc<str>),
+    /// The TLS probe of an address is over.
+    Probed(Arc<str>, Option<String>),
+    /// The table was read while the node joins.
+    Watched(StoreResult<Vec<Row>>),
     /// A round is over.
     Read(StoreResult<Reading>),
     Leave(Reply<()>),
@@ -114,14 +119,12 @@ struct Inside {
     regular: bool,
     /// Nodes to which connections broke or were refused since the last regular round.
     refused: BTreeSet<Arc<str>>,
+    /// Of those.
+    probes: Probes,
 }
 
 enum Stage {
-    /// Waits for one of these to answer, until the instant given.
-    Joining {
-        unheard: BTreeSet<Arc<str>>,
-        until: Timestamp,
-    },
+    Joining(Joining),
     Joined,
     /// Owns nothing any more. The row is to be removed, or was.
     Left {
@@ -150,7 +153,7 @@ impl MemberActor {
 
     fn join(&mut self, reply: Reply<ServiceResult<()>>, ctx: &mut Ctx<Self>) {
         match self.inside.as_ref().map(|inside| &inside.stage) {
-            None | Some(Stage::Joining { .. }) => self.joining.push(reply),
+            None | Some(Stage::Joining(_)) => self.joining.push(reply),
             Some(Stage::Joined) => return reply.send(Ok(())),
             Some(Stage::Left { .. }) => {
                 return reply.send(Err(ServiceError::failed_precondition("this node has left its cluster")));
@@ -181,11 +184,7 @@ impl MemberActor {
         };
         let now = ctx.now();
         let gossip = Gossip::new(Arc::clone(&self.shared.options.cluster), me.clone(), self.random.next_u64());
-        let others = || reading.rows.iter().filter(|row| row.member.address != me.address);
-        let all_check = others().all(|row| row.checks_peers);
-        let awaited = others().filter(|row| all_check || !row.checks_peers);
-        let unheard: BTreeSet<_> = awaited.map(|row| Arc::clone(&row.member.address)).collect();
-        let until = now + if all_check { JOIN_WITHIN } else { FOUND_WITHIN };
+        let others = reading.rows.iter().filter(|row| row.member.address != me.address).cloned().collect();
         let round_at = now + self.jittered(ROUND_EVERY, ROUND_JITTER);
         self.inside = Some(Inside {
             me: Arc::new(me),
@@ -195,17 +194,18 @@ impl MemberActor {
             table: Table::default(),
             admission: Admission::default(),
             own: Own::Beat(None),
-            stage: Stage::Joining { unheard, until },
+            stage: Stage::Joining(Joining::new(others, now)),
             busy: false,
             round_at,
             look_at: None,
             looks_left: LOOKS_AT_START,
             regular: true,
             refused: BTreeSet::new(),
+            probes: Probes::default(),
         });
         self.look_after_start(now);
         self.take_in(reading, now);
-        self.has_joined(now);
+        self.has_joined(ctx);
     }
 
     /// Has an early round come, unless one is to come already.
@@ -224,18 +224,71 @@ impl MemberActor {
     }
 
     /// Ends the wait for others once it makes no sense any more.
-    fn has_joined(&mut self, now: Timestamp) {
+    fn has_joined(&mut self, ctx: &mut Ctx<Self>) {
         let Some(inside) = &mut self.inside else { return };
-        let Stage::Joining { unheard, until } = &inside.stage else { return };
-        let is_answered = inside.gossip.members().iter().any(|member| unheard.contains(&member.address));
-        if is_answered || unheard.is_empty() || *until <= now {
-            inside.stage = Stage::Joined;
-            self.shared.takes_part.store(true, Ordering::Release);
-            self.publish();
-            for waiting in self.joining.drain(..) {
-                waiting.send(Ok(()));
+        let Stage::Joining(joining) = &mut inside.stage else { return };
+        match joining.decide(inside.gossip.members(), &inside.probes, ctx.now()) {
+            Verdict::Wait => {}
+            Verdict::Read => {
+                let store = Arc::clone(&self.shared.options.store);
+                ctx.spawn_io(async move { table::read(&store).await }, Msg::Watched);
+            }
+            // A restarted actor is part of a node that runs already, and has no start to fail.
+            Verdict::Reject(problem) if !self.joining.is_empty() => self.reject(&problem, ctx),
+            Verdict::Join | Verdict::Reject(_) => {
+                inside.stage = Stage::Joined;
+                self.shared.takes_part.store(true, Ordering::Release);
+                self.publish();
+                for waiting in self.joining.drain(..) {
+                    waiting.send(Ok(()));
+                }
             }
         }
+    }
+
+    /// Fails the start of this node.
+    fn reject(&mut self, problem: &Problem, ctx: &mut Ctx<Self>) {
+        self.leave(ctx);
+        for waiting in self.joining.drain(..) {
+            waiting.send(Err(ServiceError::failed_precondition(problem.to_string())));
+        }
+    }
+
+    fn watched(&mut self, rows: StoreResult<Vec<Row>>, ctx: &mut Ctx<Self>) {
+        let Some(Inside { stage: Stage::Joining(joining), .. }) = &mut self.inside else { return };
+        match rows {
+            Ok(rows) => joining.read(&rows, ctx.now()),
+            Err(error) if !self.joining.is_empty() => self.reject(&Problem::Database { error: error.to_string() }, ctx),
+            Err(_) => joining.read(&[], ctx.now()),
+        }
+        self.has_joined(ctx);
+    }
+
+    fn broken(&mut self, address: Arc<str>, ctx: &mut Ctx<Self>) {
+        let Some(inside) = &mut self.inside else { return };
+        if let Stage::Joining(joining) = &mut inside.stage {
+            joining.unreachable(&address);
+        }
+        // Each address is probed once a round.
+        if inside.refused.insert(Arc::clone(&address))
+            && let Some(probe) = &self.shared.probe
+            && inside.probes.in_flight.insert(Arc::clone(&address))
+        {
+            let address = Arc::clone(&address);
+            ctx.spawn_io(probe(Arc::clone(&address)), |reason| Msg::Probed(address, reason));
+        }
+        self.tell(Input::Broken(address), ctx.now());
+        self.has_joined(ctx);
+    }
+
+    fn probed(&mut self, address: Arc<str>, reason: Option<String>, ctx: &mut Ctx<Self>) {
+        let Some(Inside { probes, .. }) = &mut self.inside else { return };
+        probes.in_flight.remove(&address);
+        match reason {
+            Some(reason) => probes.mismatches.insert(address, reason),
+            None => probes.mismatches.remove(&address),
+        };
+        self.has_joined(ctx);
     }
 
     /// Passes a packet on to gossip, or holds it if it is of an unknown node.
@@ -307,7 +360,7 @@ impl MemberActor {
 
     /// Shows the rest of the node who is there.
     fn publish(&self) {
-        let Some(inside) = self.inside.as_ref().filter(|inside| !matches!(inside.stage, Stage::Joining { .. })) else {
+        let Some(inside) = self.inside.as_ref().filter(|inside| !matches!(inside.stage, Stage::Joining(_))) else {
             return;
         };
         let heard = inside.gossip.members();
@@ -417,7 +470,13 @@ impl MemberActor {
         if taken {
             found.push(Problem::AddressTaken { address: Arc::clone(address) });
         }
-        let apart: Vec<_> = inside.table.apart().map(|row| Arc::clone(&row.member.address)).collect();
+        let mut apart = Vec::new();
+        for address in inside.table.apart().map(|row| Arc::clone(&row.member.address)) {
+            match inside.probes.mismatches.get(&address) {
+                Some(reason) => found.push(Problem::Tls { address, reason: reason.clone() }),
+                None => apart.push(address),
+            }
+        }
         if taken {
             // Whatever is sent to this node goes to the other.
         } else if inside.gossip.members().len() == 1 && !apart.is_empty() {
@@ -435,6 +494,7 @@ impl MemberActor {
             found.extend(Service::ALL.into_iter().filter(is_missing).map(|service| Problem::Missing { service }));
         }
         if inside.regular {
+            inside.probes.mismatches.retain(|address, _| inside.refused.contains(address));
             inside.refused.clear();
         }
         self.problems.set(found);
@@ -467,14 +527,14 @@ impl MemberActor {
                 ctx.spawn_io(table::remove(store, address, version), |()| Msg::Removed);
             }
             (Stage::Left { .. }, _) if self.ending => ctx.stop(),
-            (Stage::Joining { .. } | Stage::Joined | Stage::Left { .. }, _) => {}
+            (Stage::Joining(_) | Stage::Joined | Stage::Left { .. }, _) => {}
         }
     }
 
     fn plan(&self, ctx: &mut Ctx<Self>) {
         let Some(inside) = &self.inside else { return };
         let rounds = match &inside.stage {
-            Stage::Joining { until, .. } => Some(*until),
+            Stage::Joining(joining) => joining.next_wake(),
             Stage::Joined if inside.busy => None,
             Stage::Joined => Some(inside.look_at.map_or(inside.round_at, |at| at.min(inside.round_at))),
             Stage::Left { .. } => None,
@@ -502,22 +562,15 @@ impl Actor for MemberActor {
             Msg::Entered(result) => self.entered(result, ctx),
             Msg::Packet(packet) => {
                 self.receive(packet, ctx);
-                self.has_joined(now);
+                self.has_joined(ctx);
             }
             Msg::Checked(packets, rows) => {
                 self.senders_checked(packets, rows.as_deref().ok(), ctx);
-                self.has_joined(now);
+                self.has_joined(ctx);
             }
-            Msg::Broken(address) => {
-                if let Some(inside) = &mut self.inside {
-                    inside.refused.insert(Arc::clone(&address));
-                    if let Stage::Joining { unheard, .. } = &mut inside.stage {
-                        unheard.remove(&address);
-                    }
-                }
-                self.tell(Input::Broken(address), now);
-                self.has_joined(now);
-            }
+            Msg::Broken(address) => self.broken(address, ctx),
+            Msg::Probed(address, reason) => self.probed(address, reason, ctx),
+            Msg::Watched(rows) => self.watched(rows, ctx),
             Msg::Read(result) => {
                 self.read(result, now);
                 self.take_out(ctx);
@@ -542,7 +595,7 @@ impl Actor for MemberActor {
         }
         let now = ctx.now();
         self.tell(Input::Tick, now);
-        self.has_joined(now);
+        self.has_joined(ctx);
         self.round(ctx);
         self.plan(ctx);
     }

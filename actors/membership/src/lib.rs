@@ -12,9 +12,10 @@
 
 mod actor;
 mod admission;
+mod joining;
 mod problems;
 mod service;
 mod table;
 
 pub use problems::Problem;
-pub use service::{Membership, Options};
+pub use service::{Membership, Options, TlsProbe};

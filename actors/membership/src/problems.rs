@@ -31,6 +31,13 @@ pub enum Problem {
         /// Its internal address.
         address: Arc<str>,
     },
+    /// The database shows that a node lives, and TLS between it and this node fails.
+    Tls {
+        /// Its internal address.
+        address: Arc<str>,
+        /// Why.
+        reason: String,
+    },
     /// A node wants in and does not answer at the internal address that it announces.
     OutOfReach {
         /// That address.
@@ -87,6 +94,7 @@ impl Problem {
     fn subject(&self) -> Option<&str> {
         match self {
             Self::Apart { address }
+            | Self::Tls { address, .. }
             | Self::OutOfReach { address }
             | Self::OtherCluster { address, .. }
             | Self::OtherDatabase { address }
@@ -116,6 +124,10 @@ impl fmt::Display for Problem {
             }
             Self::Apart { address } => {
                 write!(f, "the node at {address} lives, by its row in the database, but cannot be reached there")
+            }
+            Self::Tls { address, reason } => {
+                write!(f, "the node at {address} is running, but TLS keeps this node from it: {reason}; ")?;
+                f.write_str("compare global.tls.internode on both, and use allowPlaintext there to turn TLS on or off")
             }
             Self::OutOfReach { address } => {
                 write!(f, "a node wants to join that does not answer at the address that it announces, {address}; ")?;

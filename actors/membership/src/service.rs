@@ -1,6 +1,6 @@
 //! What the rest of the node holds.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, pin::Pin, sync::Arc};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
@@ -17,6 +17,10 @@ use crate::{
 
 /// Packets that wait to be read; more are lost.
 const PACKETS_MAX: usize = 10_000;
+
+/// Finds out why a connection to an internal address has failed. It gives a reason only if a process listens there and TLS
+/// keeps the two apart, and it must bound its own time.
+pub type TlsProbe = Arc<dyn Fn(Arc<str>) -> Pin<Box<dyn Future<Output = Option<String>> + Send>> + Send + Sync>;
 
 /// What [`Membership`] is made of.
 pub struct Options {
@@ -62,6 +66,15 @@ impl Membership {
     ///
     /// `INVALID_ARGUMENT`: the node's addresses cannot be addresses.
     pub fn new(system: &ActorSystem, options: Options) -> ServiceResult<Self> {
+        Self::with_tls_probe(system, options, None)
+    }
+
+    /// The same for a node that can tell a TLS mismatch from a peer that is down.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Membership::new`].
+    pub fn with_tls_probe(system: &ActorSystem, options: Options, probe: Option<TlsProbe>) -> ServiceResult<Self> {
         if !options.me.fits() {
             return Err(ServiceError::new(ErrorKind::InvalidArgument, "the node's address is too long to be one"));
         }
@@ -69,7 +82,7 @@ impl Membership {
         let (sender, views) = Views::new(View::new(Arc::clone(&options.me.address), Vec::new(), &[]));
         let problems = Arc::<ArcSwap<Vec<Problem>>>::default();
         let supervision = Supervision::new("membership", options.stage);
-        let shared = Arc::new(Shared::new(options, sender, Arc::clone(&problems)));
+        let shared = Arc::new(Shared::new(options, probe, sender, Arc::clone(&problems)));
         let actor = system.spawn(Placement::Hash(0), supervision, move || MemberActor::new(Arc::clone(&shared)));
         Ok(Self { actor, views, problems })
     }
@@ -81,7 +94,7 @@ impl Membership {
     ///
     /// # Errors
     ///
-    /// The store fails. It may be tried again.
+    /// The store fails; it may be tried again. `FAILED_PRECONDITION`: TLS keeps this node from a cluster that is running.
     pub async fn join(&self) -> ServiceResult<()> {
         let (reply, joined) = Reply::channel();
         let gone = || ServiceError::unavailable("this node's membership has stopped");

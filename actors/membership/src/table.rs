@@ -24,7 +24,8 @@ const REMOVED_MAX: usize = 16;
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Row {
     pub(crate) member: Arc<Member>,
-    /// The least address among the members that it sees: nodes that see each other have the same.
+    /// The least address among the members that it sees: nodes that see each other have the same. Empty until it has
+    /// joined.
     pub(crate) side: Arc<str>,
     /// Grows with every write: the node's pulse.
     pub(crate) version: i64,
@@ -33,6 +34,11 @@ pub(crate) struct Row {
 }
 
 impl Row {
+    /// Whether its node had joined a cluster when it wrote this.
+    pub(crate) fn has_joined(&self) -> bool {
+        !self.side.is_empty()
+    }
+
     fn read(stored: ClusterRecord) -> Option<Self> {
         let address: Arc<str> = stored.name.strip_prefix(PREFIX)?.into();
         let record = match records::Member::decode(stored.record) {
@@ -97,7 +103,7 @@ pub(crate) async fn enter(store: Arc<dyn ClusterStore>, mut me: Member) -> Store
         if let Some(before) = before {
             me.generation = me.generation.max(before.member.generation.saturating_add(1));
         }
-        match store.put_cluster_record(&name, version, Row::record(&me, &me.address).into()).await {
+        match store.put_cluster_record(&name, version, Row::record(&me, "").into()).await {
             Ok(version) => break version,
             // Somebody else wrote in between: a node that ends, or one with the same address.
             Err(error) if error.kind == StoreErrorKind::Conflict && tries < ENTER_TRIES => tries += 1,
@@ -182,9 +188,10 @@ impl Watched {
         self.still >= DEAD_AFTER
     }
 
-    /// Whether it has moved while gossip did not know its node.
+    /// Whether it has moved while gossip did not know its node. A node that fails at every start moves it too, and does
+    /// not count.
     fn is_apart(&self) -> bool {
-        !self.is_dead() && self.lost_at.is_some_and(|version| version != self.row.version)
+        !self.is_dead() && self.row.has_joined() && self.lost_at.is_some_and(|version| version != self.row.version)
     }
 }
 
@@ -309,6 +316,15 @@ mod tests {
         assert_eq!(apart(&table), ["a"]);
         table.read(vec![row("a", "a", 4)], |_| true, true);
         assert_eq!(apart(&table), [""; 0], "gossip has found it again");
+    }
+
+    #[test]
+    fn a_node_that_never_joins_is_no_side() {
+        let mut table = Table::default();
+        for version in 1..4 {
+            table.read(vec![row("a", "", version)], |_| false, true);
+        }
+        assert_eq!(table.larger_side(&[row("b", "b", 1).member]), None);
     }
 
     /// What each of some nodes concludes when they are parted into `sides`.

@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use nodes::{Cluster, Cut, address, run, secs};
+use nodes::{Cluster, Cut, MISMATCH, address, run, secs};
 use perdure_kernel::ShardId;
 use perdure_member::Problem;
 use perdure_persistence::{ClusterStore, StoreResult, memory::MemoryStore};
@@ -277,4 +277,53 @@ fn a_node_on_a_copy_of_the_database_stays_out() {
             assert!(cluster.problems(0).contains(&Problem::OtherDatabase { address: address(drill) }));
         });
     }
+}
+
+/// They outnumber the live node, have lower addresses, and are started again and again.
+#[test]
+fn newcomers_with_other_tls_settings_are_rejected_and_take_nothing() {
+    run(async {
+        let mut cluster = Cluster::new();
+        cluster.start(5).await.unwrap();
+        cluster.run(secs(60)).await;
+        for _ in 0..5 {
+            for node in [0, 1] {
+                cluster.give_other_tls(node);
+                cluster.launch(node, 0);
+            }
+            let (first, second) = tokio::join!(cluster.join(0), cluster.join(1));
+            for (node, joined) in [(0, first), (1, second)] {
+                let problem = Problem::Tls { address: address(5), reason: MISMATCH.to_owned() };
+                assert_eq!(joined.unwrap_err().message, problem.to_string());
+                assert_eq!(cluster.view(node).shards_of(&address(node)).count(), 0);
+                cluster.kill(node);
+            }
+            assert!(cluster.sees(5, &[5]));
+        }
+    });
+}
+
+#[test]
+fn a_drill_needs_not_the_tls_settings_of_the_live_cluster() {
+    run(async {
+        let mut cluster = Cluster::started(2).await;
+        cluster.run(secs(60)).await;
+        cluster.give_other_tls(2);
+        cluster.start_on_a_copy(2).await;
+        assert!(cluster.sees(2, &[2]));
+    });
+}
+
+#[test]
+fn a_member_whose_tls_fails_is_named_and_keeps_nobody_out() {
+    run(async {
+        let mut cluster = Cluster::started(3).await;
+        cluster.give_other_tls(2);
+        cluster.run(secs(60)).await;
+        let tls = |node| Problem::Tls { address: address(node), reason: MISMATCH.to_owned() };
+        assert_eq!((cluster.problems(0), cluster.problems(2)), (vec![tls(2)], vec![tls(0), tls(1)]));
+        let began = tokio::time::Instant::now();
+        cluster.start(3).await.unwrap();
+        assert_eq!(began.elapsed(), Duration::ZERO);
+    });
 }

@@ -15,7 +15,7 @@ use perdure_rpc::{
 use perdure_runtime::ActorSystem;
 use tokio::time::timeout;
 
-use super::failed;
+use super::{failed, tls_probe};
 use crate::{StartError, cluster::Cluster};
 
 /// Stage of what carries calls to other nodes in the order of stopping: after all services, which call them.
@@ -64,9 +64,9 @@ impl Links {
         let PeerParts { network, address, public, services } = parts;
         let address: Arc<str> = address.into();
         let identity = Identity { cluster_id: cluster.id.clone(), address: Arc::clone(&address) };
-        let transport = match network {
-            Between::Tcp(listener) => Arc::new(Tcp::new(listener, tls)),
-            Between::Simulated(transport) => transport,
+        let (transport, probe): (Arc<dyn Transport>, _) = match network {
+            Between::Tcp(listener) => (Arc::new(Tcp::new(listener, tls.clone())), Some(tls_probe::new(tls))),
+            Between::Simulated(transport) => (transport, None),
         };
         let peers = Peers::start(system, identity, transport);
         let generation = u64::try_from(system.clock().now().as_nanos() / 1_000_000).unwrap_or(0);
@@ -79,8 +79,8 @@ impl Links {
             stage: MEMBERSHIP_STAGE,
             seed: seed.rotate_left(23),
         };
-        let membership =
-            Membership::new(system, options).map_err(|error| failed("this node cannot join others", &error))?;
+        let membership = Membership::with_tls_probe(system, options, probe)
+            .map_err(|error| failed("this node cannot join others", &error))?;
         peers.give_gossip_to(membership.inlet());
         let courier = Courier::new(system, peers.clone(), membership.views(), Arc::clone(archetypes), COURIER_STAGE);
         Ok(Self { courier, peers, membership })

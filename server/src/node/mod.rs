@@ -17,6 +17,7 @@ mod repeated;
 mod security;
 mod services;
 mod settings;
+mod tls_probe;
 
 use std::{
     fmt,

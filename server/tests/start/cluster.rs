@@ -1,5 +1,7 @@
 //! Several processes on one PostgreSQL: a cluster, of which clients notice nothing. They call without trying again.
 
+mod diagnostics;
+
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
 use perdure_proto::{

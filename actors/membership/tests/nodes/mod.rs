@@ -1,7 +1,7 @@
 //! Nodes that share a database and a network, both in memory.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     future::Future,
     sync::{
         Arc, Mutex,
@@ -13,7 +13,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use perdure_kernel::{ServiceResult, ShardId, Timestamp};
-use perdure_member::{Membership, Options, Problem};
+use perdure_member::{Membership, Options, Problem, TlsProbe};
 use perdure_membership::{Member, Services, View};
 use perdure_persistence::{
     ClusterStore, StoreError, StoreErrorKind, StoreResult, cluster::ClusterRecord, memory::MemoryStore,
@@ -23,6 +23,9 @@ use perdure_runtime::{ActorSystem, TokioClock};
 use tokio::time::{Instant, sleep};
 
 pub(crate) const SHARDS: u32 = 1_024;
+
+/// What the TLS probe finds.
+pub(crate) const MISMATCH: &str = "the settings differ";
 
 /// The wall clock when a test begins, in seconds since 1970.
 const BEGIN: i64 = 1_700_000_000;
@@ -55,9 +58,16 @@ pub(crate) enum Cut {
 struct Network {
     inlets: Mutex<BTreeMap<Arc<str>, Arc<dyn GossipInlet>>>,
     cuts: Mutex<BTreeMap<Arc<str>, Cut>>,
+    /// Nodes whose TLS settings differ from those of the rest.
+    other_tls: Mutex<BTreeSet<Arc<str>>>,
 }
 
 impl Network {
+    fn mismatch(&self, one: &str, other: &str) -> bool {
+        let other_tls = self.other_tls.lock().unwrap();
+        other_tls.contains(one) != other_tls.contains(other)
+    }
+
     fn cut(&self, address: &str) -> Cut {
         self.cuts.lock().unwrap().get(address).copied().unwrap_or(Cut::No)
     }
@@ -93,7 +103,7 @@ impl GossipWire for Process {
             return;
         }
         let passes = self.network.cut(&self.address) != Cut::Both && self.network.cut(to) == Cut::No;
-        match self.network.inlet(to).filter(|_| passes) {
+        match self.network.inlet(to).filter(|_| passes && !self.network.mismatch(&self.address, to)) {
             Some(inlet) => inlet.packet(packet),
             None => self.network.inlet(&self.address).unwrap().broken(to),
         }
@@ -186,6 +196,12 @@ impl Cluster {
 
     /// Starts a node whose clock is ahead by so many seconds.
     pub(crate) async fn start_with_clock(&mut self, node: usize, ahead: i64) -> ServiceResult<()> {
+        self.launch(node, ahead);
+        self.join(node).await
+    }
+
+    /// Starts the process of a node, which does not join yet.
+    pub(crate) fn launch(&mut self, node: usize, ahead: i64) {
         let now = Timestamp::from_nanos((BEGIN + ahead) * 1_000_000_000) + self.began.elapsed();
         let system = ActorSystem::local(Arc::new(TokioClock::new(now)));
         let address = address(node);
@@ -209,10 +225,17 @@ impl Cluster {
             stage: 0,
             seed: self.seed,
         };
-        let membership = Membership::new(&system, options).unwrap();
+        let (network, me) = (Arc::clone(&self.network), Arc::clone(&address));
+        let probe: TlsProbe = Arc::new(move |other| {
+            let fails = network.inlet(&other).is_some() && network.mismatch(&me, &other);
+            Box::pin(async move {
+                sleep(Duration::from_millis(100)).await;
+                fails.then(|| MISMATCH.to_owned())
+            })
+        });
+        let membership = Membership::with_tls_probe(&system, options, Some(probe)).unwrap();
         self.network.inlets.lock().unwrap().insert(address, membership.inlet());
         self.nodes.insert(node, Node { process, system, membership });
-        self.join(node).await
     }
 
     pub(crate) async fn join(&self, node: usize) -> ServiceResult<()> {
@@ -250,6 +273,10 @@ impl Cluster {
 
     pub(crate) fn cut(&self, node: usize, cut: Cut) {
         self.network.cuts.lock().unwrap().insert(address(node), cut);
+    }
+
+    pub(crate) fn give_other_tls(&self, node: usize) {
+        self.network.other_tls.lock().unwrap().insert(address(node));
     }
 
     pub(crate) fn database(&self, up: bool) {
