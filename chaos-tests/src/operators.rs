@@ -40,7 +40,7 @@ pub(crate) async fn agree(nodes: &[Channel], count: usize) {
 }
 
 /// Who owns how many shards, as a node sees it; `None` when it does not answer.
-async fn view(node: &Channel) -> Option<BTreeMap<String, u32>> {
+pub(crate) async fn view(node: &Channel) -> Option<BTreeMap<String, u32>> {
     let mut client = AdminServiceClient::new(node.clone());
     let asked = timeout(LOOKS_EVERY, client.describe_cluster(DescribeClusterRequest::default())).await;
     let nodes = asked.ok()?.ok()?.into_inner().nodes;

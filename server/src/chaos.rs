@@ -36,7 +36,7 @@ Examples:
   Three nodes and a PostgreSQL, made for it and removed after; nodes die:
       perdure chaos --plan kill-nodes
   A plan of your own, from one that is built in (kill-nodes, kill-server, rolling-restart, partition,
-  slow-network, database, full-disk, certificates, clocks, own-cluster):
+  slow-network, database, pooler, lossy-failover, restore-drill, full-disk, certificates, clocks, own-cluster):
       perdure chaos --show partition > plan.yaml
       perdure chaos --plan plan.yaml
   A cluster of yours; its faults are commands of yours:

@@ -1,5 +1,7 @@
 //! A PostgreSQL of the plan's own: its data in a temporary folder, its address in the plan's own network.
 
+mod tools;
+
 use std::{
     cell::RefCell,
     env, fs,
@@ -13,7 +15,10 @@ use perdure_kernel::{Random, random::SplitMix};
 use rustix::process::{Pid, Signal};
 use tokio::time::{Instant, sleep};
 
-use super::process::{Process, Words, run, tail};
+use super::{
+    plan::{Plan, ToDatabase},
+    process::{Process, Words, run, tail},
+};
 
 /// Where packages put its programs, in a folder for each version.
 const PACKAGED: &str = "/usr/lib/postgresql";
@@ -24,11 +29,14 @@ pub(super) const PORT: u16 = 5432;
 /// The role that nodes use.
 pub(super) const USER: &str = "perdure";
 
+/// The database that the cluster uses.
+pub(super) const NAME: &str = "perdure";
+
 /// How long a start or an end may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Between two looks at whether it is ready.
-const LOOK_PAUSE: Duration = Duration::from_millis(50);
+pub(super) const LOOK_PAUSE: Duration = Duration::from_millis(50);
 
 /// Who has no rights: PostgreSQL refuses to run as root.
 const NOBODY: &str = "65534";
@@ -48,9 +56,14 @@ pub(super) struct Database {
 }
 
 impl Database {
-    /// Makes one and starts it. With a `disk` of its own that can be filled.
-    pub(super) async fn new(home: PathBuf, address: Ipv4Addr, disk: bool, seed: u64) -> Result<Self, String> {
-        let programs = programs().ok_or("PostgreSQL is missing. On Debian: apt-get install postgresql")?;
+    /// Makes one and starts it. It has what the faults of `plan` need, such as a disk of its own that can be filled.
+    pub(super) async fn new(home: PathBuf, address: Ipv4Addr, plan: &Plan, seed: u64) -> Result<Self, String> {
+        let mut needed = vec!["initdb", "postgres"];
+        needed.extend(tools::programs_for(plan));
+        let programs = programs(&needed).ok_or_else(|| {
+            format!("PostgreSQL is missing ({}). On Debian: apt-get install postgresql", needed.join(", "))
+        })?;
+        let disk = plan.has(ToDatabase::Full);
         let mut random = SplitMix::new(seed);
         let password = format!("{:016x}{:016x}", random.next_u64(), random.next_u64());
         let database = Self { programs, home, address, password, disk, process: RefCell::default() };
@@ -68,9 +81,7 @@ impl Database {
         }
         let secret = self.home.join("password");
         fs::write(&secret, &self.password).map_err(failed)?;
-        if is_root() {
-            run(Words::new(["chown", "-R", NOBODY]).and([&self.home]).command()).await?;
-        }
+        give_away(&self.home).await?;
         let flags = ["-U", USER, "-A", "scram-sha-256", "-E", "UTF8", "--locale=C", "--nosync", "--pwfile"];
         let mut command = self.program("initdb").and(flags).and([secret]).and(["-D"]).and([self.data()]).command();
         // Whoever runs it may not see this folder.
@@ -78,7 +89,11 @@ impl Database {
         run(command).await?;
         // Otherwise it only lets in who is on its own host.
         let allowed = self.data().join("pg_hba.conf");
-        fs::write(&allowed, format!("host all {USER} all scram-sha-256\n")).map_err(failed)
+        fs::write(
+            &allowed,
+            ["all", "replication"].map(|name| format!("host {name} {USER} all scram-sha-256\n")).concat(),
+        )
+        .map_err(failed)
     }
 
     fn data(&self) -> PathBuf {
@@ -92,17 +107,7 @@ impl Database {
 
     /// One of its programs, as somebody who may run it.
     fn program(&self, name: &str) -> Words {
-        let program = [self.programs.join(name)];
-        if !rustix::process::geteuid().is_root() {
-            Words::default().guarded().and(program)
-        } else if is_root() {
-            let nobody = ["--reuid", NOBODY, "--regid", NOBODY, "--clear-groups"];
-            Words::default().guarded().and(nobody).and(program)
-        } else {
-            // Root is only what this user is called in a namespace of its own.
-            let renamed = ["unshare", "--user", "--map-user=1000", "--map-group=1000"];
-            Words::new(renamed).guarded().and(program)
-        }
+        unprivileged(&self.programs.join(name))
     }
 
     /// Starts it, and waits until it takes connections.
@@ -193,6 +198,28 @@ impl Database {
     }
 }
 
+/// Runs a program that refuses to run as root.
+pub(super) fn unprivileged(program: &Path) -> Words {
+    if !rustix::process::geteuid().is_root() {
+        Words::default().guarded().and([program])
+    } else if is_root() {
+        let nobody = ["--reuid", NOBODY, "--regid", NOBODY, "--clear-groups"];
+        Words::default().guarded().and(nobody).and([program])
+    } else {
+        // Root is only what this user is called in a namespace of its own.
+        let renamed = ["unshare", "--user", "--map-user=1000", "--map-group=1000"];
+        Words::new(renamed).guarded().and([program])
+    }
+}
+
+/// Gives a folder to the user that [`unprivileged`] programs run as.
+pub(super) async fn give_away(folder: &Path) -> Result<(), String> {
+    if is_root() {
+        run(Words::new(["chown", "-R", NOBODY]).and([folder]).command()).await?;
+    }
+    Ok(())
+}
+
 /// Writes a file until the disk that it is on has no room.
 fn fill(filler: &Path) -> io::Result<()> {
     static BLOCK: [u8; 1 << 16] = [0; 1 << 16];
@@ -210,9 +237,9 @@ fn fill(filler: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The folder of its programs: the first on the path, or the newest that a package brought.
-fn programs() -> Option<PathBuf> {
-    let has = |folder: &PathBuf| folder.join("initdb").is_file() && folder.join("postgres").is_file();
+/// A folder that has all these programs: the first on the path, or the newest that a package brought.
+fn programs(needed: &[&str]) -> Option<PathBuf> {
+    let has = |folder: &PathBuf| needed.iter().all(|name| folder.join(name).is_file());
     let on_path = env::var_os("PATH").and_then(|path| env::split_paths(&path).find(has));
     on_path.or_else(|| {
         let versions = fs::read_dir(PACKAGED).ok()?.filter_map(Result::ok).map(|entry| entry.path().join("bin"));

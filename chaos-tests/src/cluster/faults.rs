@@ -9,12 +9,18 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{
     Own,
+    database::Database,
     nodes::Node,
     plan::{Fault, From, Plan, Shift, Target, ToDatabase, ToNetwork, ToNode, What},
     process::{Words, run},
     story::Story,
     wires::{Fate, Way},
 };
+use crate::workload::{Workload, failovers::Phase};
+
+/// How long nodes may answer from memory after a failover: they read the member table every 12 s at the latest, and
+/// their first attempt fails on a connection to the old server.
+const NOTICED_WITHIN: Duration = Duration::from_secs(18);
 
 /// How long a command of the user's may take.
 const COMMAND_LIMIT: Duration = Duration::from_secs(120);
@@ -22,6 +28,7 @@ const COMMAND_LIMIT: Duration = Duration::from_secs(120);
 /// Lanes of the story.
 const NETWORK: &str = "network";
 const DATABASE: &str = "database";
+const POOLER: &str = "pooler";
 const COMMAND: &str = "command";
 
 /// Lets the faults of a plan loose until it ends. `own`: the cluster, if it was made for the plan.
@@ -29,11 +36,17 @@ const COMMAND: &str = "command";
 /// # Errors
 ///
 /// One could not be brought about, or what it hit does not come back.
-pub(super) async fn rage(plan: &Plan, story: &Story, own: Option<&Own>, seed: u64) -> Result<(), String> {
+pub(super) async fn rage(
+    plan: &Plan,
+    story: &Story,
+    own: Option<&Own>,
+    workload: &Workload,
+    seed: u64,
+) -> Result<(), String> {
     let (began, mut random) = (Instant::now(), SplitMix::new(seed));
     let until = began + plan.lasts;
     let faults = plan.faults.iter().map(|fault| {
-        let rager = Rager { story, own, random: std::cell::RefCell::new(SplitMix::new(random.next_u64())) };
+        let rager = Rager { story, own, workload, random: std::cell::RefCell::new(SplitMix::new(random.next_u64())) };
         async move { rager.again_and_again(fault, began, until).await }
     });
     try_join_all(faults).await?;
@@ -45,6 +58,7 @@ pub(super) async fn rage(plan: &Plan, story: &Story, own: Option<&Own>, seed: u6
 struct Rager<'a> {
     story: &'a Story,
     own: Option<&'a Own>,
+    workload: &'a Workload,
     random: std::cell::RefCell<SplitMix>,
 }
 
@@ -177,8 +191,16 @@ impl Rager<'_> {
     async fn to_database(&self, own: &Own, how: ToDatabase, lasts: Duration) -> Result<(), String> {
         // `Plan::read` has refused it where there is none.
         let Some(database) = &own.database else { return Ok(()) };
-        let _turn = own.database_turn.lock().await;
+        let turn = own.database_turn.lock().await;
         match how {
+            ToDatabase::RestoreDrill => {
+                // Other faults may hit the database while the drill's node runs.
+                drop(turn);
+                let Some(drill) = &own.drill else { return Ok(()) };
+                return drill.run(own, database, lasts, self.story).await;
+            }
+            ToDatabase::KillPooler | ToDatabase::HoldPooler => return self.to_pooler(own, how, lasts).await,
+            ToDatabase::LossyFailover => self.fail_over(database, lasts).await?,
             ToDatabase::Restart | ToDatabase::Kill => {
                 let (text, signal) =
                     if how == ToDatabase::Kill { ("crashes", Signal::QUIT) } else { ("restarts", Signal::INT) };
@@ -202,6 +224,43 @@ impl Rager<'_> {
             }
         }
         self.story.mark(DATABASE, "well again");
+        Ok(())
+    }
+
+    async fn to_pooler(&self, own: &Own, how: ToDatabase, lasts: Duration) -> Result<(), String> {
+        let Some(pooler) = &own.pooler else { return Ok(()) };
+        if how == ToDatabase::KillPooler {
+            let _away = self.story.begin(POOLER, "killed");
+            pooler.kill().await;
+            sleep(lasts).await;
+            pooler.start().await?;
+        } else {
+            let _held = self.story.begin(POOLER, "stands still");
+            pooler.hold(true);
+            sleep(lasts).await;
+            pooler.hold(false);
+        }
+        self.story.mark(POOLER, "well again");
+        Ok(())
+    }
+
+    /// Promotes a replica that is `lag` behind.
+    async fn fail_over(&self, database: &Database, lag: Duration) -> Result<(), String> {
+        {
+            let _lagging = self.story.begin(DATABASE, "its replica falls behind");
+            self.workload.enter(Phase::Lagging);
+            database.make_replica().await?;
+            sleep(lag).await;
+        }
+        {
+            let _away = self.story.begin(DATABASE, "dies; the replica is promoted, and workers restart");
+            database.end(Signal::QUIT).await;
+            self.workload.enter(Phase::FailedOver);
+            database.promote_replica().await?;
+        }
+        self.story.mark(DATABASE, format!("is promoted; nodes must answer from it within {NOTICED_WITHIN:?}"));
+        sleep(NOTICED_WITHIN).await;
+        self.workload.enter(Phase::Steady);
         Ok(())
     }
 

@@ -7,10 +7,12 @@
 mod certificates;
 mod clocks;
 mod database;
+mod drill;
 mod faults;
 mod hosts;
 mod nodes;
 pub mod plan;
+mod pooler;
 mod process;
 mod run;
 mod samples;
@@ -38,5 +40,9 @@ struct Own {
     database: Option<database::Database>,
     /// Whoever does something to the database has it for that time.
     database_turn: Mutex<()>,
+    /// In front of the database, if the plan has a fault for it.
+    pooler: Option<pooler::Pooler>,
+    /// Likewise.
+    drill: Option<drill::Drill>,
     nodes: Vec<Rc<nodes::Node>>,
 }

@@ -65,6 +65,8 @@ pub(super) struct Common {
     pub(super) namespace: String,
     /// Address and password of their database; without it they have a file.
     pub(super) database: Option<(Ipv4Addr, String)>,
+    /// The port of the database, or of the pooler in front of it.
+    pub(super) database_port: u16,
     /// The folder of their certificates, and what clients have.
     pub(super) tls: Option<(PathBuf, Arc<ClientSide>)>,
     /// Without them they go by the machine's.
@@ -120,7 +122,8 @@ impl Node {
         if let Some((database, password)) = &common.database {
             variables.extend([
                 ("POSTGRES_SEEDS", database.to_string()),
-                ("DB_PORT", super::database::PORT.to_string()),
+                ("DB_PORT", common.database_port.to_string()),
+                ("DBNAME", super::database::NAME.to_owned()),
                 ("POSTGRES_USER", super::database::USER.to_owned()),
                 ("POSTGRES_PWD", password.clone()),
             ]);
@@ -143,6 +146,14 @@ impl Node {
             starts: RefCell::default(),
             name,
         }
+    }
+
+    /// The same node on another database of the server. It bypasses the pooler, whose connections would outlive it and
+    /// keep that database from being dropped.
+    pub(super) fn on_database(mut self, name: &str) -> Self {
+        self.variables.retain(|(variable, _)| !["DBNAME", "DB_PORT"].contains(variable));
+        self.variables.extend([("DBNAME", name.to_owned()), ("DB_PORT", super::database::PORT.to_string())]);
+        self
     }
 
     /// Starts it, and waits until it serves. One that ends meanwhile is started again: its database may be away.

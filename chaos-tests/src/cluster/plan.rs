@@ -170,6 +170,14 @@ pub enum ToDatabase {
     Hold,
     /// Its disk is full.
     Full,
+    /// It dies, and a replica is promoted that lacks what was committed while the fault lasted.
+    LossyFailover,
+    /// A dump of it is restored into another database, and a further node runs on that copy.
+    RestoreDrill,
+    /// The pooler in front of it dies, and is started again.
+    KillPooler,
+    /// The pooler in front of it stands still, and goes on.
+    HoldPooler,
 }
 
 /// Which nodes.
@@ -235,6 +243,21 @@ impl Plan {
                 false
             }
         })
+    }
+
+    /// Whether it has this fault of the database.
+    pub(super) fn has(&self, how: ToDatabase) -> bool {
+        self.faults.iter().any(|fault| fault.what == What::Database(how))
+    }
+
+    /// Whether its nodes reach the database through a pooler.
+    pub(super) fn needs_pooler(&self) -> bool {
+        self.has(ToDatabase::KillPooler) || self.has(ToDatabase::HoldPooler)
+    }
+
+    /// One host for each node, and one for the node of a restore drill.
+    pub(super) fn host_count(&self) -> u8 {
+        self.nodes.saturating_add(self.has(ToDatabase::RestoreDrill).into())
     }
 
     /// Whether its nodes need certificates.

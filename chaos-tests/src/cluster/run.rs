@@ -20,11 +20,13 @@ use super::{
     Own, Plan, Say,
     certificates::Certificates,
     clocks::Clocks,
-    database::Database,
+    database::{self, Database},
+    drill::{self, Drill},
     faults,
     hosts::Hosts,
     nodes::{Common, Node, STARTS_WITHIN},
     plan::{self, Kept, ToDatabase, ToNode, What},
+    pooler::{self, Pooler},
     story::Story,
 };
 use crate::{
@@ -130,7 +132,11 @@ pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> 
             followed = followed.and(Err(format!("nodes ended by themselves, {crashes} times")));
         }
         found.facts.extend(restarts(&own.nodes).map(|text| ("Restarts", text)));
-        join_all(own.nodes.iter().map(|node| node.kill())).await;
+        let drill = own.drill.iter().map(|drill| &drill.node);
+        join_all(own.nodes.iter().map(Rc::as_ref).chain(drill).map(Node::kill)).await;
+        if let Some(pooler) = &own.pooler {
+            pooler.kill().await;
+        }
         if let Some(database) = &own.database {
             database.remove(followed.is_err() || !found.broken.is_empty()).await;
         }
@@ -203,7 +209,7 @@ impl<'a> Course<'a> {
             Cluster::Users { channels, token } => (None, channels.clone(), token.clone()),
             Cluster::Own { program, hosts } => {
                 let folder = folder.insert(new_folder()?).path().to_owned();
-                let hosts = Hosts::new(*hosts, options.plan.nodes, random.next_u64()).await?;
+                let hosts = Hosts::new(*hosts, options.plan.host_count(), random.next_u64()).await?;
                 let files = (program.clone(), folder, options.namespace.clone());
                 let own = make(&options.plan, hosts, files, story, random.next_u64()).await?;
                 let channels = own.nodes.iter().map(|node| node.channel.clone()).collect();
@@ -220,6 +226,9 @@ impl<'a> Course<'a> {
         let workload = Workload::with(counts, channels.clone(), &options.namespace, load, seed);
         if options.plan.faults.iter().all(|fault| matches!(fault.what, What::Node(ToNode::Restart, _))) {
             workload.expect_planned_moves();
+        }
+        if options.plan.has(ToDatabase::LossyFailover) {
+            workload.expect_lossy_failovers();
         }
         if own.is_none() {
             story.mark(CLIENTS, format!("will also make the namespace {}, and delete it", workload.own_namespace()));
@@ -254,6 +263,10 @@ impl<'a> Course<'a> {
         }
         let (begun, ended) = self.workload.progress();
         found.facts.push(("Workflows and activities", format!("{ended} of {begun} ended")));
+        if let Some(losses) = self.workload.losses() {
+            self.story.mark(CLIENTS, format!("failovers have lost {losses}"));
+            found.facts.push(("Lost by failovers", losses.to_string()));
+        }
         self.story.mark(CLIENTS, "read everything back");
         found.broken.extend(self.workload.audit(AUDIT_WITHIN).await);
         // A user's database may be large, and his server another one.
@@ -269,7 +282,7 @@ impl<'a> Course<'a> {
         self.story.mark(CLIENTS, format!("begin {} workflows, {} activities", plan.workflows, plan.activities));
         let workload = self.workload.clone();
         let working = spawn_local(async move { workload.run().await });
-        faults::rage(plan, self.story, self.own.as_ref(), seed).await?;
+        faults::rage(plan, self.story, self.own.as_ref(), &self.workload, seed).await?;
         // Of a user's cluster neither the clocks are known, nor how long a command takes effect.
         if self.own.is_some() {
             let skew = if plan.needs_clocks() { 2 * plan::SHIFT_MAX } else { Duration::ZERO };
@@ -354,17 +367,25 @@ async fn make(
     story: &Story,
     seed: u64,
 ) -> Result<Own, String> {
-    let clocks = plan.needs_clocks().then(|| Clocks::new(folder.clone(), plan.nodes)).transpose()?;
+    let clocks = plan.needs_clocks().then(|| Clocks::new(folder.clone(), plan.host_count())).transpose()?;
     let database = match plan.database {
         Kept::File => None,
         Kept::Postgresql => {
             story.mark("database", "starts");
-            let fills = plan.faults.iter().any(|fault| fault.what == What::Database(ToDatabase::Full));
-            Some(Database::new(folder.join("database"), hosts.database(), fills, seed).await?)
+            Some(Database::new(folder.join("database"), hosts.database(), plan, seed).await?)
         }
     };
+    let pooler = match database.as_ref().filter(|_| plan.needs_pooler()) {
+        Some(database) => {
+            story.mark("pooler", "starts");
+            // PgBouncer answers no login for 15 s after one to a database that is missing.
+            database.create(database::NAME).await?;
+            Some(Pooler::new(folder.join("pooler"), hosts.database(), &database.password).await?)
+        }
+        None => None,
+    };
     let certificates = if plan.needs_certificates() {
-        let nodes = (1..=plan.nodes).map(|number| hosts.address(number));
+        let nodes = (1..=plan.host_count()).map(|number| hosts.address(number));
         Some(Certificates::new(folder.join("certificates"), nodes)?)
     } else {
         None
@@ -375,12 +396,15 @@ async fn make(
         folder,
         namespace,
         database: database.as_ref().map(|database| (hosts.database(), database.password.clone())),
+        database_port: if pooler.is_some() { pooler::PORT } else { database::PORT },
         tls: certificates.as_ref().map(|certificates| certificates.folder.clone()).zip(client),
         clocks,
     };
     common.write().map_err(|error| format!("{}: {error}", common.folder.display()))?;
-    let node = |number| Rc::new(Node::new(number, hosts.address(number), hosts.words(number), &common));
-    let nodes: Vec<_> = (1..=plan.nodes).map(node).collect();
+    let node = |number| Node::new(number, hosts.address(number), hosts.words(number), &common);
+    let nodes: Vec<_> = (1..=plan.nodes).map(node).map(Rc::new).collect();
+    let drill =
+        plan.has(ToDatabase::RestoreDrill).then(|| Drill { node: node(plan.host_count()).on_database(drill::COPY) });
     try_join_all(nodes.iter().map(|node| async move {
         story.mark(&node.name, "starts");
         node.start_once(Instant::now() + STARTS_WITHIN).await?;
@@ -388,5 +412,14 @@ async fn make(
         Ok::<_, String>(())
     }))
     .await?;
-    Ok(Own { hosts, certificates, clocks: common.clocks, database, database_turn: Mutex::new(()), nodes })
+    Ok(Own {
+        hosts,
+        certificates,
+        clocks: common.clocks,
+        database,
+        database_turn: Mutex::new(()),
+        pooler,
+        drill,
+        nodes,
+    })
 }

@@ -1,13 +1,16 @@
 //! Plans that are built in, to use and to begin one's own with.
 
 /// Their names and texts.
-pub const SAMPLES: [(&str, &str); 10] = [
+pub const SAMPLES: [(&str, &str); 13] = [
     ("kill-nodes", include_str!("../../plans/kill-nodes.yaml")),
     ("kill-server", include_str!("../../plans/kill-server.yaml")),
     ("rolling-restart", include_str!("../../plans/rolling-restart.yaml")),
     ("partition", include_str!("../../plans/partition.yaml")),
     ("slow-network", include_str!("../../plans/slow-network.yaml")),
     ("database", include_str!("../../plans/database.yaml")),
+    ("pooler", include_str!("../../plans/pooler.yaml")),
+    ("lossy-failover", include_str!("../../plans/lossy-failover.yaml")),
+    ("restore-drill", include_str!("../../plans/restore-drill.yaml")),
     ("full-disk", include_str!("../../plans/full-disk.yaml")),
     ("certificates", include_str!("../../plans/certificates.yaml")),
     ("clocks", include_str!("../../plans/clocks.yaml")),

@@ -27,6 +27,8 @@ pub struct Ledger {
     anew: BTreeSet<(String, String)>,
     /// Workflow tasks that workers have had, where none may come twice: run, started event, attempt, when it was scheduled.
     pub(super) workflow_tasks: Option<BTreeSet<(String, i64, i32, Timestamp)>>,
+    /// Whether a failover is about to lose what is committed now. Results then keep an unknown outcome.
+    pub(super) at_risk: bool,
     /// What has turned out already.
     pub broken: Vec<Broken>,
 }
@@ -126,7 +128,7 @@ impl Ledger {
 
     /// A result was acknowledged.
     pub fn acknowledge(&mut self, result: &str) {
-        if let Some(sent) = self.results.get_mut(result) {
+        if let Some(sent) = self.results.get_mut(result).filter(|_| !self.at_risk) {
             sent.acknowledged = true;
             tracing::debug!(run_id = sent.run_id, result, "the result was acknowledged");
         }

@@ -16,6 +16,7 @@ pub mod calls;
 mod client;
 mod cluster;
 mod deletions;
+pub(crate) mod failovers;
 mod histories;
 mod interventions;
 pub mod latencies;
@@ -61,6 +62,7 @@ use tokio::{
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
 use calls::{Answer, Counts, OperatorRpc, Rpc, SHORT_CALL, may_retry, until_acknowledged, with_deadline};
+use failovers::Failovers;
 use latencies::Latencies;
 use ledger::Ledger;
 use reached::{Reached, refusal};
@@ -107,6 +109,7 @@ struct Shared {
     queue: String,
     load: Load,
     punctuality: Cell<Option<Punctuality>>,
+    failovers: Failovers,
     random: RefCell<SplitMix>,
     ledger: RefCell<Ledger>,
     reached: RefCell<Reached>,
@@ -138,6 +141,7 @@ impl Workload {
             queue: format!("chaos-{seed}"),
             load,
             punctuality: Cell::new(None),
+            failovers: Failovers::default(),
             random: RefCell::new(SplitMix::new(seed)),
             ledger: RefCell::default(),
             reached: RefCell::default(),
@@ -147,15 +151,19 @@ impl Workload {
 
     /// Lets clients and workers loose; ends when all that clients have begun has ended. Workers stay until the audit.
     pub async fn run(&self) {
-        let workers = (0..self.0.load.workers).map(|slot| spawn_local(worker::keep(self.clone(), slot)));
-        self.0.workers.replace(workers.collect());
+        self.restart_workers();
+        let lossy = self.0.failovers.are_expected();
         let Load { workflows, activities, within, .. } = self.0.load;
         let spread = move |number: u32, of: u32| within.mul_f64(f64::from(number) / f64::from(of.max(1)));
         let clients = (0..workflows).map(|number| {
             let (this, random) = (self.clone(), self.fork());
             spawn_local(async move {
                 sleep(spread(number, workflows)).await;
-                client::session(this, number, random).await;
+                if lossy {
+                    failovers::clients::workflow(this, number, random).await;
+                } else {
+                    client::session(this, number, random).await;
+                }
             })
         });
         let clients: Vec<_> = clients.collect();
@@ -163,14 +171,27 @@ impl Workload {
             let this = self.clone();
             spawn_local(async move {
                 sleep(spread(number, activities)).await;
-                standalone::session(this, number).await;
+                if lossy {
+                    failovers::clients::activity(this, number).await;
+                } else {
+                    standalone::session(this, number).await;
+                }
             })
         });
         let alone: Vec<_> = alone.collect();
-        let founder = spawn_local(namespaces::session(self.clone()));
-        let planner = spawn_local(schedules::session(self.clone()));
-        let operator = spawn_local(batches::session(self.clone()));
-        join_all(clients.into_iter().chain(alone).chain([founder, planner, operator])).await;
+        // Each of their steps relies on the one before, which a lossy failover may undo.
+        let operators = (!lossy).then(|| {
+            let founder = spawn_local(namespaces::session(self.clone()));
+            let planner = spawn_local(schedules::session(self.clone()));
+            [founder, planner, spawn_local(batches::session(self.clone()))]
+        });
+        join_all(clients.into_iter().chain(alone).chain(operators.into_iter().flatten())).await;
+    }
+
+    /// Starts workers with empty caches, in place of those that run.
+    fn restart_workers(&self) {
+        let workers = (0..self.0.load.workers).map(|slot| spawn_local(worker::keep(self.clone(), slot)));
+        self.0.workers.replace(workers.collect()).iter().for_each(JoinHandle::abort);
     }
 
     /// Says that shards and queues move only because nodes are stopped in good order, or join. No worker's call may fail for

@@ -82,6 +82,11 @@ pub(super) async fn session(workload: Workload, number: u32) {
     }
 }
 
+/// Begins an activity that nobody interferes with.
+pub(super) async fn start_plain(workload: Workload, number: u32) -> Option<Solo> {
+    start(workload, number, Fate::Completes).await
+}
+
 async fn start(workload: Workload, number: u32, fate: Fate) -> Option<Solo> {
     let activity_id = format!("{}-activity-{number}", workload.0.queue);
     workload.0.ledger.borrow_mut().activities.entry(activity_id.clone()).or_default();

@@ -48,6 +48,22 @@ fn a_plan_is_read() {
 }
 
 #[test]
+fn a_fault_brings_the_pooler_or_the_host_that_it_needs() {
+    for (fault, needs) in [
+        ("kill-pooler", (true, 3)),
+        ("hold-pooler", (true, 3)),
+        ("restore-drill", (false, 4)),
+        ("lossy-failover", (false, 3)),
+    ] {
+        let faults = format!("faults: [{{do: {fault}}}]\n");
+        let plan = Plan::read(&faults).unwrap();
+        assert_eq!((plan.needs_pooler(), plan.host_count()), needs, "{fault}");
+        assert!(plan.fits(true).is_err(), "{fault} must not be done to a user's cluster");
+        assert!(wrong(&format!("database: file\nnodes: 1\n{faults}")).contains("does not go with"));
+    }
+}
+
+#[test]
 fn clocks_are_set_either_way() {
     let by = Duration::from_secs(5);
     for (text, shift) in [("5s", Shift::Ahead(by)), ("+5s", Shift::Ahead(by)), ("-5", Shift::Behind(by))] {

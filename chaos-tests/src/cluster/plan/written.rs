@@ -88,6 +88,10 @@ enum Kind {
     KillDatabase,
     HoldDatabase,
     FillDisk,
+    LossyFailover,
+    RestoreDrill,
+    KillPooler,
+    HoldPooler,
     ExpireCertificate,
     #[serde(alias = "clock")]
     SetClock,
@@ -198,6 +202,10 @@ impl WrittenFault {
             Kind::KillDatabase => (What::Database(ToDatabase::Kill), 2),
             Kind::HoldDatabase => (What::Database(ToDatabase::Hold), 5),
             Kind::FillDisk => (What::Database(ToDatabase::Full), 5),
+            Kind::LossyFailover => (What::Database(ToDatabase::LossyFailover), 5),
+            Kind::RestoreDrill => (What::Database(ToDatabase::RestoreDrill), 30),
+            Kind::KillPooler => (What::Database(ToDatabase::KillPooler), 2),
+            Kind::HoldPooler => (What::Database(ToDatabase::HoldPooler), 5),
             Kind::Command => {
                 let run = self.run.clone().filter(|run| !run.trim().is_empty());
                 let run = run.ok_or("run: is missing: what a shell is given, such as kubectl delete pod perdure-0")?;

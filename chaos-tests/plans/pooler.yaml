@@ -1,0 +1,12 @@
+# Nodes reach the database through PgBouncer in transaction mode. It dies and stands still; so do the database and a node.
+name: Pooler
+nodes: 3
+lasts: 60s
+workflows: 90
+activities: 20
+workers: 4
+faults:
+  - {at: 8s, do: kill-pooler, lasts: 2s}
+  - {at: 18s, do: hold-pooler, lasts: 5s}
+  - {at: 28s, do: kill, on: any}
+  - {at: 38s, do: restart-database, lasts: 1s}
