@@ -18,7 +18,7 @@ use crate::{
     Ask, Caller, Courier, QueueName, Route,
     ask::calls,
     courier::{Destination, NotHere, carry},
-    maintenance::{DescribeShard, MendRun, RemoveRun, ShardDescription, TakeOver},
+    maintenance::{AwaitHandOver, DescribeShard, MendRun, RemoveRun, ShardDescription, TakeOver},
     other_workflows::{ChildClosed, ChildStart, ExternalCancel, ExternalSignal, FirstTask, ParentClosed},
 };
 
@@ -238,6 +238,8 @@ calls! {
         42 ReturnTask(Box<ReturnTask>) -> bool;
         /// Waits for the end of a run's fast-forward.
         43 PollTimeSkipping(ws::PollWorkflowExecutionTimeSkippingRequest) -> ws::PollWorkflowExecutionTimeSkippingResponse;
+        /// To a shard's new owner from the last one. Release 41bf351 rejects it, and waits half a second as always.
+        44 AwaitHandOver(AwaitHandOver) -> ();
     }
 }
 
@@ -320,10 +322,22 @@ impl HistoryClient {
 
     /// Tells the new owner of a shard that its last one has let it go.
     pub fn pass_on(&self, shard: ShardId) {
+        self.tell_shard(shard, TakeOver);
+    }
+
+    /// Tells the new owner of a shard that its last one is alive and has begun to let it go.
+    pub fn announce_hand_over(&self, shard: ShardId) {
+        self.tell_shard(shard, AwaitHandOver);
+    }
+
+    fn tell_shard<Q>(&self, shard: ShardId, request: Q)
+    where
+        HistoryCall: From<Ask<Q, ()>>,
+    {
         let caller = Caller::server(Arc::new(Namespace::new(NamespaceId::from(""), "")));
         let address = Address::workflow(&caller.namespace.id, "", "");
-        let ask = Ask { caller, request: TakeOver, reply: Reply::ignored(), permit: None };
-        self.send_to_shard(shard, Addressed { address, call: HistoryCall::TakeOver(ask) });
+        let ask = Ask { caller, request, reply: Reply::ignored(), permit: None };
+        self.send_to_shard(shard, Addressed { address, call: ask.into() });
     }
 
     /// Sends a request and waits for its answer.
@@ -356,7 +370,9 @@ impl Destination for ToShard {
 
     fn to(&self, call: &HistoryCall) -> To {
         match call {
-            HistoryCall::DescribeShard(_) | HistoryCall::TakeOver(_) => To::Shard(self.shard.0),
+            HistoryCall::DescribeShard(_) | HistoryCall::TakeOver(_) | HistoryCall::AwaitHandOver(_) => {
+                To::Shard(self.shard.0)
+            }
             _about_an_execution => To::Execution((&self.address).into()),
         }
     }

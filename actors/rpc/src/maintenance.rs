@@ -16,6 +16,10 @@ pub struct MendRun;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DescribeShard;
 
+/// Wait for the shard: its last owner is storing what it has decided, and sends [`TakeOver`] then.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AwaitHandOver;
+
 /// Take the shard at once: its last owner has let it go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TakeOver;

@@ -55,6 +55,9 @@ impl Shard {
         if self.stay == Stay::Stays {
             tracing::debug!(shard = %self.parts.id, "shard moves to another node");
             self.stay = Stay::Moves;
+            if self.ledger.is_open() {
+                self.parts.history.announce_hand_over(self.parts.id);
+            }
             self.deliveries.stop();
             self.ledger.visibility.stop();
         }

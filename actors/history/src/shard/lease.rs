@@ -33,6 +33,9 @@ const LAST_MOMENT: Duration = Duration::from_secs(2);
 /// How long a shard that was given to this node waits for its last owner to let it go.
 const PATIENCE: Duration = Duration::from_millis(500);
 
+/// How long it waits for a last owner that has said that it is letting go. That takes it two writes.
+const HAND_OVER_MAX: Duration = Duration::from_secs(8);
+
 /// Wait before a lease is taken back that another node has taken; it doubles with every further loss.
 const LOSS_DELAY: Duration = Duration::from_millis(250);
 
@@ -94,6 +97,13 @@ impl Claim {
         self.at = (self.shared && !self.restarted).then(|| now + PATIENCE);
         if self.at.is_some() {
             self.predecessor = Predecessor::Awaited;
+        }
+    }
+
+    /// The last owner is alive, and letting go.
+    pub(super) fn wait_longer(&mut self, now: Timestamp) {
+        if self.awaits_predecessor() {
+            self.at = Some(now + HAND_OVER_MAX);
         }
     }
 

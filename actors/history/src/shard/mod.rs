@@ -279,6 +279,10 @@ impl Actor for Shard {
                 self.claim_lease(ctx);
                 self.doubt_lease(ctx);
             }
+            ShardMsg::Call(Addressed { call: HistoryCall::AwaitHandOver(ask), .. }) => {
+                ask.reply.send(Ok(()));
+                self.claim.wait_longer(ctx.now());
+            }
             ShardMsg::DoubtLease => self.doubt_lease(ctx),
             ShardMsg::Release => self.release(),
             ShardMsg::Trim => self.evict(),

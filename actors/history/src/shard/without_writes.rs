@@ -47,6 +47,7 @@ pub(super) fn only_reads(job: &Job) -> bool {
         Job::Call(call) => match call {
             C::DescribeShard(_)
             | C::TakeOver(_)
+            | C::AwaitHandOver(_)
             | C::AwaitsWorker(_)
             | C::Act(_)
             | C::DescribeWorkflow(_)

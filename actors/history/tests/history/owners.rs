@@ -151,6 +151,23 @@ fn a_task_that_both_owners_of_a_moved_shard_have_offered_starts_once() {
 }
 
 #[test]
+fn a_new_owner_waits_for_a_slow_hand_over() {
+    run(async {
+        let (mut cluster, both) = (Cluster::new(SHARDS), ["a:1", "b:1"]);
+        cluster.world.settings.lazy_flush = secs(3_600);
+        cluster.start("a:1", &both).await;
+        cluster.start("b:1", &both).await;
+        let id = cluster.id_at("a:1", &both);
+        cluster.node("a:1").ask(&id, start(&id)).await.unwrap();
+        let task = cluster.node("a:1").take_workflow_task(&cluster.world.matching.task().await).await.unwrap();
+        cluster.world.script.hold_next(Operation::Commit, Moment::Call);
+        cluster.all_see(&["b:1"]);
+        settle().await;
+        cluster.node("b:1").decide(&task, vec![complete_workflow()]).await.unwrap();
+    });
+}
+
+#[test]
 fn a_queue_that_has_moved_leaves_a_recent_start_to_its_last_owner() {
     run(async {
         let mut cluster = Cluster::new(1);

@@ -45,6 +45,7 @@ impl Repeats for HistoryCall {
             | Self::ResetSticky(_)
             | Self::RemoveRun(_)
             | Self::MendRun(_)
+            | Self::AwaitHandOver(_)
             | Self::TakeOver(_) => true,
             // They change nothing.
             Self::DescribeWorkflow(_)

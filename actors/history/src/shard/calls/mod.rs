@@ -38,6 +38,7 @@ impl Shard {
             C::MendRun(ask) => self.mend_run(at, ask),
             C::DescribeShard(ask) => ask.reply.send(Ok(self.describe(ctx.now()))),
             C::TakeOver(ask) => ask.reply.send(Ok(())),
+            C::AwaitHandOver(ask) => ask.reply.send(Ok(())),
             C::AwaitsWorker(ask) => self.tell_whether_awaited(at, &ask.request, ask.reply, ctx),
             C::ReturnTask(ask) => self.task_returned(at, ask),
 
