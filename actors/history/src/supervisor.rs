@@ -152,6 +152,7 @@ impl History {
                 history: Arc::clone(&history),
                 spawn: Arc::clone(&spawn),
                 views: Some(views.clone()),
+                deaths: views.current().deaths(),
             });
         }
     }
@@ -330,6 +331,8 @@ struct Keeper {
     spawn: Spawn,
     /// Taken by the wait for the next one.
     views: Option<Views>,
+    /// [`View::deaths`] of the last view.
+    deaths: u64,
 }
 
 enum KeeperMsg {
@@ -366,6 +369,10 @@ impl Actor for Keeper {
 
     fn handle(&mut self, msg: KeeperMsg, ctx: &mut Ctx<Self>) {
         if let KeeperMsg::ViewChanged(views) = msg {
+            let deaths = views.current().deaths();
+            if std::mem::replace(&mut self.deaths, deaths) != deaths {
+                self.history.tell_all(|| ShardMsg::CacheIsStale);
+            }
             Self::wait(ctx, views);
             self.history.tell_all(|| ShardMsg::DoubtLease);
         }

@@ -1,5 +1,7 @@
 //! Forgetting executions that were not used for long.
 
+use perdure_kernel::BusinessKey;
+
 use super::{Shard, memory::executions::Executions};
 
 /// Entries looked at in one round before eviction gives up: those in use go to the back of the line.
@@ -10,13 +12,25 @@ impl Shard {
     pub(super) fn evict(&mut self) {
         for _ in 0..EVICTIONS_PER_ROUND_MAX {
             let Some(key) = self.cache.pop_exceeding() else { return };
-            let Some(executions) = self.memory.get_mut(&key) else { continue };
-            if !executions.is_forgettable() {
-                self.cache.touch(&key, executions);
-            } else if let Some(executions) = self.memory.remove(&key) {
-                self.cache.forget(&executions);
-                self.forget_wakes(&executions);
-            }
+            self.evict_one(&key);
+        }
+    }
+
+    /// Forgets all that nobody is using. Reads then come from the store, even while a lease check waits for a slow one.
+    pub(super) fn evict_all(&mut self) {
+        let keys: Vec<BusinessKey> = self.memory.keys().cloned().collect();
+        for key in keys {
+            self.evict_one(&key);
+        }
+    }
+
+    fn evict_one(&mut self, key: &BusinessKey) {
+        let Some(executions) = self.memory.get_mut(key) else { return };
+        if !executions.is_forgettable() {
+            self.cache.touch(key, executions);
+        } else if let Some(executions) = self.memory.remove(key) {
+            self.cache.forget(&executions);
+            self.forget_wakes(&executions);
         }
     }
 

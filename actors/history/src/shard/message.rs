@@ -77,6 +77,8 @@ pub(crate) enum ShardMsg {
     Release,
     /// Other nodes have come or gone: one of them may have taken the lease while it saw this one dead.
     DoubtLease,
+    /// The database has changed, or other nodes have taken this one for dead.
+    CacheIsStale,
     /// The node's memory for executions is used up: give back what is more than this shard's share.
     Trim,
     /// The time of day has jumped: runs may be due.

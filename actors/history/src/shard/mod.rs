@@ -284,6 +284,7 @@ impl Actor for Shard {
                 self.claim.wait_longer(ctx.now());
             }
             ShardMsg::DoubtLease => self.doubt_lease(ctx),
+            ShardMsg::CacheIsStale => self.evict_all(),
             ShardMsg::Release => self.release(),
             ShardMsg::Trim => self.evict(),
             ShardMsg::Call(Addressed { address, call }) => {

@@ -168,6 +168,23 @@ fn a_new_owner_waits_for_a_slow_hand_over() {
 }
 
 #[test]
+fn after_a_failover_reads_come_from_the_store_before_the_lease_check_returns() {
+    run(async {
+        let mut cluster = Cluster::new(1);
+        cluster.start("a:1", &["a:1"]).await;
+        cluster.node("a:1").ask("order", start("order")).await.unwrap();
+        cluster.world.matching.task().await;
+        cluster.world.script.hold();
+        cluster.sees_failover("a:1", &["a:1"]);
+        settle().await;
+        let loads = cluster.world.script.count(Operation::LoadExecution);
+        cluster.node("a:1").events("order", "").await;
+        assert_eq!(cluster.world.script.count(Operation::LoadExecution), loads + 1);
+        cluster.world.script.release();
+    });
+}
+
+#[test]
 fn a_queue_that_has_moved_leaves_a_recent_start_to_its_last_owner() {
     run(async {
         let mut cluster = Cluster::new(1);

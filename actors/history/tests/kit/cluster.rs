@@ -64,6 +64,12 @@ impl Cluster {
         views.send(self.view(address, members));
     }
 
+    /// A node learns that its leases may have been revoked.
+    pub(crate) fn sees_failover(&self, address: &str, members: &[&str]) {
+        let (_, _, views) = self.nodes.iter().find(|(name, ..)| *name == address).unwrap();
+        views.send(self.view(address, members).after_deaths(1));
+    }
+
     /// All nodes see the same.
     pub(crate) fn all_see(&self, members: &[&str]) {
         for (address, ..) in &self.nodes {
