@@ -9,7 +9,7 @@ use sqlx::{
 use tokio::time::timeout;
 
 use super::error::{NO_DATABASE, STRANGER, TOO_MANY, number, words};
-use crate::server::{ServerAddress, ServerOpenError, ServerOptions, ServerPem, pool::Connect};
+use crate::server::{ServerAddress, ServerOpenError, ServerOptions, ServerPem, ServerTls, pool::Connect, relay};
 
 /// How long a connection may take to come about, unless `timeout` says otherwise.
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
@@ -160,17 +160,22 @@ impl Connector {
 
     /// A connection to a database of the server, or to none, as it comes.
     pub(super) async fn connect(&self, database: Option<&str>) -> Result<MySqlConnection, ServerOpenError> {
-        let mut connect = self.target();
-        if let Some(database) = database {
-            connect = connect.database(database);
-        }
-        if let Some(password) = self.options.password.read().await? {
-            connect = connect.password(&password);
-        }
-        self.in_time(connect.connect()).await?.map_err(|error| self.failed(&error))
+        let password = self.options.password.read().await?;
+        let server_name = self.options.tls.as_ref().and_then(ServerTls::verified_name);
+        let dialled = relay::dial(&self.options.address, server_name, |address| {
+            let mut target = self.target(&address);
+            if let Some(database) = database {
+                target = target.database(database);
+            }
+            if let Some(password) = &password {
+                target = target.password(password);
+            }
+            async move { target.connect().await }
+        });
+        self.in_time(dialled).await?.map_err(|error| self.failed(&error))
     }
 
-    fn target(&self) -> MySqlConnectOptions {
+    fn target(&self, address: &ServerAddress) -> MySqlConnectOptions {
         // What sessions are like is said in one place, above.
         let options = MySqlConnectOptions::new()
             .username(&self.options.user)
@@ -181,7 +186,7 @@ impl Connector {
             .enable_cleartext_plugin(self.sends_passwords)
             .statement_cache_capacity(0)
             .disable_statement_logging();
-        let options = match &self.options.address {
+        let options = match address {
             ServerAddress::Tcp { host, port } => options.host(host).port(*port),
             ServerAddress::Unix(path) => options.socket(path),
         };
@@ -191,9 +196,9 @@ impl Connector {
             (false, Some(_)) => options.ssl_mode(MySqlSslMode::VerifyCa),
             (false, None) => options.ssl_mode(MySqlSslMode::Required),
         };
-        let options = match &tls.server_name {
-            Some(name) if tls.verify_host => options.host(name),
-            Some(_) | None => options,
+        let options = match tls.verified_name() {
+            Some(name) => options.host(name),
+            None => options,
         };
         let options = match &tls.authorities {
             Some(ServerPem::File(path)) => options.ssl_ca(path),

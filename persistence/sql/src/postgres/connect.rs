@@ -16,7 +16,7 @@ use super::{
     attributes::Attributes,
     error::{NO_DATABASE, TOO_MANY, code, words},
 };
-use crate::server::{ServerAddress, ServerOpenError, ServerOptions, ServerPem, pool::Connect};
+use crate::server::{ServerAddress, ServerOpenError, ServerOptions, ServerPem, ServerTls, pool::Connect, relay};
 
 /// Prepared statements that a connection keeps: ours, and the latest filters of lists.
 const STATEMENT_CACHE: usize = 256;
@@ -160,14 +160,18 @@ impl Connector {
     /// A connection to a database of the server, as it comes. Of several hosts it is to the first that is no standby.
     pub(super) async fn connect(&self, database: &str) -> Result<PgConnection, ServerOpenError> {
         let password = self.options.password.read().await?;
+        let server_name = self.options.tls.as_ref().and_then(ServerTls::verified_name);
         let mut failure = ServerOpenError::ReadOnly { server: self.server() };
         for address in &self.addresses {
-            let mut target = self.target(address).database(database);
-            if let Some(password) = &password {
-                target = target.password(password);
-            }
             let connect = async {
-                let mut conn = target.connect().await?;
+                let dialled = relay::dial(address, server_name, |address| {
+                    let mut target = self.target(&address).database(database);
+                    if let Some(password) = &password {
+                        target = target.password(password);
+                    }
+                    async move { target.connect().await }
+                });
+                let mut conn = dialled.await?;
                 let skipped = self.addresses.len() > 1
                     && sqlx::raw_sql(STATE).fetch_one(&mut conn).await?.try_get::<bool, _>(0)?;
                 Ok((!skipped).then_some(conn))
@@ -207,9 +211,9 @@ impl Connector {
             (false, Some(_)) => options.ssl_mode(PgSslMode::VerifyCa),
             (false, None) => options.ssl_mode(PgSslMode::Require),
         };
-        let options = match &tls.server_name {
-            Some(name) if tls.verify_host => options.host(name),
-            Some(_) | None => options,
+        let options = match tls.verified_name() {
+            Some(name) => options.host(name),
+            None => options,
         };
         let options = match &tls.authorities {
             Some(ServerPem::File(path)) => options.ssl_root_cert(path),

@@ -6,6 +6,7 @@ mod open;
 mod options;
 mod password;
 pub(crate) mod pool;
+pub(crate) mod relay;
 pub(crate) mod store;
 pub(crate) mod writer;
 

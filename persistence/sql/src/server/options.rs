@@ -110,8 +110,7 @@ pub struct ServerTls {
     pub authorities: Option<ServerPem>,
     /// Whether the server's certificate must name the host.
     pub verify_host: bool,
-    /// With `verify_host`: the host that is connected to, by the name that its certificate has. As in Temporal it
-    /// stands for the address's host.
+    /// With `verify_host`: the name that the certificate must have, in place of the address's host. It is never dialled.
     pub server_name: Option<String>,
     /// This side's certificate and its key.
     pub identity: Option<(ServerPem, ServerPem)>,
@@ -159,6 +158,13 @@ impl ServerOptions {
             attributes: Vec::new(),
             call_timeout: Duration::from_secs(10),
         }
+    }
+}
+
+impl ServerTls {
+    /// The name that the certificate is checked for, if that is not the address's host.
+    pub(crate) fn verified_name(&self) -> Option<&str> {
+        self.server_name.as_deref().filter(|_| self.verify_host)
     }
 }
 

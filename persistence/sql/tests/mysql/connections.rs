@@ -8,7 +8,11 @@ use perdure_persistence_sql::{
 };
 use sqlx::{AssertSqlSafe, MySqlConnection, Row};
 
-use super::{SHARD, Server, commit, key, server::run, servers::until};
+use super::{
+    SHARD, Server, commit, key,
+    server::run,
+    servers::{under_another_name, until},
+};
 
 /// The connection to a database that waits for another's lock, once there is one.
 async fn until_one_waits(conn: &mut MySqlConnection, database: &str) -> i64 {
@@ -212,7 +216,8 @@ async fn tls_proves_who_is_who() {
         ..tls.clone()
     };
     let any_name = ServerTls { verify_host: false, server_name: None, ..tls.clone() };
-    let options = ServerOptions { user, ..server.new_database() };
+    let mut options = ServerOptions { user, ..server.new_database() };
+    options.address = under_another_name(&options.address).await;
     for tls in [&tls, &as_data, &any_name] {
         let store = MysqlStore::open(ServerOptions { tls: Some(tls.clone()), ..options.clone() }).await.unwrap();
         store.cluster_record("x").await.unwrap();
@@ -221,8 +226,9 @@ async fn tls_proves_who_is_who() {
     let unknown = MysqlStore::open(options.clone()).await.unwrap_err();
     assert!(matches!(unknown, ServerOpenError::Refused { .. }), "{unknown}");
     let wrong_name = ServerTls { server_name: None, ..tls.clone() };
+    let other_name = ServerTls { server_name: Some("other.invalid".to_owned()), ..tls.clone() };
     let unknown_authority = ServerTls { authorities: None, ..tls };
-    for tls in [wrong_name, unknown_authority] {
+    for tls in [wrong_name, other_name, unknown_authority] {
         let refused = MysqlStore::open(ServerOptions { tls: Some(tls), ..options.clone() }).await.unwrap_err();
         assert!(refused.to_string().contains("certificate"), "{refused}");
     }

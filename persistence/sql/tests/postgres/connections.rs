@@ -8,7 +8,10 @@ use perdure_persistence_sql::{
 };
 use sqlx::{AssertSqlSafe, PgConnection, Row};
 
-use super::{SHARD, Server, commit, key, servers::until};
+use super::{
+    SHARD, Server, commit, key,
+    servers::{under_another_name, until},
+};
 
 /// Somebody else's lock on a shard's row, so that a commit waits in the database.
 async fn hold_shard(server: &Server, options: &ServerOptions) -> PgConnection {
@@ -245,6 +248,7 @@ async fn tls_proves_who_is_who() {
     let any_name = ServerTls { verify_host: false, server_name: None, ..tls.clone() };
     for tls in [&tls, &as_data, &any_name] {
         let mut options = ServerOptions { tls: Some(tls.clone()), ..server.new_schema().await };
+        options.address = under_another_name(&options.address).await;
         let name = server.unique();
         options.attributes.push(("application_name".to_owned(), name.clone()));
         let store = PostgresStore::open(options).await.unwrap();
@@ -255,8 +259,9 @@ async fn tls_proves_who_is_who() {
     }
 
     let wrong_name = ServerTls { server_name: None, ..tls.clone() };
+    let other_name = ServerTls { server_name: Some("other.invalid".to_owned()), ..tls.clone() };
     let unknown_authority = ServerTls { authorities: None, ..tls };
-    for tls in [wrong_name, unknown_authority] {
+    for tls in [wrong_name, other_name, unknown_authority] {
         let options = ServerOptions { tls: Some(tls), ..server.new_database() };
         let refused = PostgresStore::open(options).await.unwrap_err();
         assert!(refused.to_string().contains("certificate"), "{refused}");

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use perdure_kernel::{ExecutionKey, NamespaceId, ShardId};
 use perdure_persistence::shard::{CurrentRunWrite, ExecutionOp, ExecutionWrite, HistoryBatch, ShardCommit};
 use perdure_persistence_sql::{ServerAddress, ServerOptions};
+use tokio::net::{TcpListener, TcpStream};
 
 use crate::{Server, Store};
 use faulty_ways::{Nodes, Proxy};
@@ -40,6 +41,19 @@ async fn two_nodes() -> Option<Nodes> {
     let address = ServerAddress::Tcp { host: proxy.address.ip().to_string(), port: proxy.address.port() };
     let far = Arc::new(Store::open(ServerOptions { address, ..options }).await.unwrap());
     Some(Nodes { proxy, far, near })
+}
+
+/// A way to the server that the name in its certificate, `localhost`, does not lead to. It ends with the test's runtime.
+pub(crate) async fn under_another_name(address: &ServerAddress) -> ServerAddress {
+    let (listener, server) = (TcpListener::bind("127.0.0.2:0").await.unwrap(), address.to_string());
+    let address = ServerAddress::parse(&listener.local_addr().unwrap().to_string(), 0).unwrap();
+    tokio::spawn(async move {
+        while let Ok((mut near, _)) = listener.accept().await {
+            let mut far = TcpStream::connect(&server).await.unwrap();
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
+        }
+    });
+    address
 }
 
 pub(crate) fn key(n: u32) -> ExecutionKey {
