@@ -56,6 +56,11 @@ const SETTINGS: &str = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; 
 /// What stands against using this server.
 const STATE: &str = "SELECT version(), @@global.read_only, @@global.innodb_read_only, @@max_allowed_packet";
 
+/// A user sees this of its own sessions. One commit of a group waits for the replica, and the others for that one. `time`
+/// counts whole seconds.
+const STALLED: &str = "SELECT 1 FROM information_schema.processlist WHERE db = database() AND time > 1 \
+     AND (state LIKE 'Waiting for semi-sync ACK%' OR state = 'waiting for handler commit') LIMIT 1";
+
 /// Makes the connections of one database.
 #[derive(Clone, Debug)]
 pub(super) struct Connector {
@@ -77,6 +82,10 @@ impl Connect for Connector {
     /// One that may write too: a server that takes no writes may be a replica, which lags behind.
     async fn session_to_read(&self) -> Result<MySqlConnection, ServerOpenError> {
         self.session().await
+    }
+
+    async fn is_stalled(conn: &mut MySqlConnection) -> sqlx::Result<bool> {
+        Ok(!sqlx::raw_sql(STALLED).fetch_all(conn).await?.is_empty())
     }
 }
 

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use futures::TryStreamExt;
-use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult};
+use perdure_persistence::{Operation, StoreError, StoreResult};
 use sqlx::{AssertSqlSafe, MySqlConnection, mysql::MySqlRow};
 
 use super::{
@@ -45,7 +45,7 @@ impl From<StoreError> for Ended {
 impl Pool {
     /// Runs statements that read. When they fail nothing has changed.
     pub(super) async fn read(&self, operation: Operation, script: Script) -> StoreResult<Vec<MySqlRow>> {
-        self.call(operation, script, kind_of_read).await.map_err(|ended| ended.error)
+        self.call(operation, script, false).await.map_err(|ended| ended.error)
     }
 
     /// Runs statements that read lists, and may look at many rows.
@@ -55,21 +55,17 @@ impl Pool {
 
     /// Runs one writing statement, or a transaction. A failure says whether it may have been applied.
     pub(super) async fn write(&self, operation: Operation, script: Script) -> Result<Vec<MySqlRow>, Ended> {
-        self.call(operation, script, kind_of_write).await
+        self.call(operation, script, true).await
     }
 
-    async fn call(
-        &self,
-        operation: Operation,
-        script: Script,
-        kind: impl Fn(&sqlx::Error) -> StoreErrorKind,
-    ) -> Result<Vec<MySqlRow>, Ended> {
+    async fn call(&self, operation: Operation, script: Script, writes: bool) -> Result<Vec<MySqlRow>, Ended> {
+        let kind = if writes { kind_of_write } else { kind_of_read };
         let is_transaction = script.is_transaction;
         let packets = script.into_packets();
         let mut tries = 0;
         loop {
             tries += 1;
-            let mut lent = self.lend(operation).await?;
+            let mut lent = if writes { self.lend_to_write(operation).await? } else { self.lend(operation).await? };
             let mut rows = Vec::new();
             let answer = self.in_time(run(&mut lent.conn, &packets, &mut rows)).await;
             let is_good = match &answer {

@@ -44,6 +44,10 @@ const IS_DIRECT: &str =
 const STATE: &str = "SELECT pg_is_in_recovery(), current_setting('default_transaction_read_only')::boolean, \
      current_setting('server_encoding')";
 
+/// A role sees this of its own sessions.
+const STALLED: &str = "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() \
+     AND wait_event = 'SyncRep' AND query_start < now() - interval '1 second')";
+
 /// Makes the connections of one database.
 #[derive(Debug)]
 pub(super) struct Connector {
@@ -64,6 +68,10 @@ impl Connect for Connector {
 
     async fn session_to_read(&self) -> Result<PgConnection, ServerOpenError> {
         self.session_with_primary().await.map(|(conn, _)| conn)
+    }
+
+    async fn is_stalled(conn: &mut PgConnection) -> sqlx::Result<bool> {
+        sqlx::raw_sql(STALLED).fetch_one(conn).await?.try_get(0)
     }
 }
 

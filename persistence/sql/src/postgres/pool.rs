@@ -22,7 +22,7 @@ pub(super) type Statement = Query<'static, Postgres, PgArguments>;
 impl Pool {
     /// Runs a reading statement. When it fails nothing has changed.
     pub(super) async fn read(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
-        self.call(operation, statement, kind_of_read).await
+        self.call(self.lend(operation).await?, operation, statement, kind_of_read).await
     }
 
     /// Runs a statement that reads lists, and may look at many rows.
@@ -32,16 +32,16 @@ impl Pool {
 
     /// Runs a writing statement, which is a transaction of its own. A failure says whether it may have been applied.
     pub(super) async fn write(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
-        self.call(operation, statement, kind_of_write).await
+        self.call(self.lend_to_write(operation).await?, operation, statement, kind_of_write).await
     }
 
     async fn call(
         &self,
+        mut lent: pool::Lent<PgConnection>,
         operation: Operation,
         statement: Statement,
         kind: impl Fn(&sqlx::Error) -> StoreErrorKind,
     ) -> StoreResult<Vec<PgRow>> {
-        let mut lent = self.lend(operation).await?;
         let answer = if self.connector().is_pooled() {
             self.in_time(Box::pin(self.in_transaction(&mut lent.conn, None, statement))).await
         } else {

@@ -2,6 +2,10 @@
 //!
 //! A connection that fails takes those with it that nobody uses: after a failover all of them lead to the old server.
 //! Lists take half of the connections at most, and end when the store closes: shards and a stop wait for none.
+//!
+//! A commit that waits for a synchronous replica has no time limit, and its session stays on the server when the connection
+//! is closed. So a write that got no answer counts as a connection until the server says that no commit is stuck, and until
+//! then no other write is sent. Writes never take the last connection: it serves reads, and that question.
 
 use std::{
     fmt,
@@ -39,6 +43,9 @@ pub(crate) trait Connect: fmt::Debug + Send + Sync + 'static {
 
     /// A session that reads at least. The server may have changed since the last one: names are resolved anew.
     fn session_to_read(&self) -> impl Future<Output = Result<Self::Connection, ServerOpenError>> + Send;
+
+    /// Whether a commit in this database has waited for a synchronous replica for more than a second.
+    fn is_stalled(conn: &mut Self::Connection) -> impl Future<Output = sqlx::Result<bool>> + Send;
 }
 
 /// The connections of one store.
@@ -60,6 +67,9 @@ struct Shared<C: Connect> {
     permits: Arc<Semaphore>,
     /// What lists need beside.
     lists: Semaphore,
+    /// What writes need in addition.
+    writes: Arc<Semaphore>,
+    unanswered: Unanswered,
     /// Those that nobody uses; the last one rests least.
     resting: Mutex<Vec<Resting<C::Connection>>>,
     /// Grows when a connection fails: older ones are not used again.
@@ -84,7 +94,25 @@ struct Life {
 pub(crate) struct Lent<T> {
     pub(crate) conn: T,
     life: Life,
-    _permit: OwnedSemaphorePermit,
+    slot: Slot,
+}
+
+/// The permits of writes whose sessions may still be on the server.
+type Unanswered = Arc<Mutex<Vec<OwnedSemaphorePermit>>>;
+
+/// The permits of one connection in use.
+struct Slot {
+    permit: Option<OwnedSemaphorePermit>,
+    /// Of a write: its second permit, and where both go if the slot is dropped before it is answered.
+    write: Option<(OwnedSemaphorePermit, Unanswered)>,
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        if let Some((write, unanswered)) = self.write.take() {
+            locked(&unanswered).extend(self.permit.take().into_iter().chain([write]));
+        }
+    }
 }
 
 impl<C: Connect> Pool<C> {
@@ -95,6 +123,8 @@ impl<C: Connect> Pool<C> {
             size,
             permits: Arc::new(Semaphore::new(size as usize)),
             lists: Semaphore::new(size as usize / 2),
+            writes: Arc::new(Semaphore::new(size as usize - 1)),
+            unanswered: Unanswered::default(),
             resting: Mutex::new(Vec::new()),
             era: AtomicU64::new(0),
             closed: watch::Sender::new(false),
@@ -107,21 +137,54 @@ impl<C: Connect> Pool<C> {
     }
 
     pub(crate) async fn lend(&self, operation: Operation) -> StoreResult<Lent<C::Connection>> {
+        self.is_stalled(operation).await?;
+        self.connection(operation).await
+    }
+
+    /// A connection for a write. Fails while an earlier write is stuck on the server.
+    pub(crate) async fn lend_to_write(&self, operation: Operation) -> StoreResult<Lent<C::Connection>> {
+        if self.is_stalled(operation).await? {
+            return Err(unavailable(operation, "commits wait for a synchronous standby that does not answer"));
+        }
+        let write = self.permit(operation, &self.shared.writes).await?;
+        let mut lent = self.connection(operation).await?;
+        lent.slot.write = Some((write, Arc::clone(&self.shared.unanswered)));
+        Ok(lent)
+    }
+
+    /// Asks the server only after a write that got no answer. Frees the permits of such writes unless it is stalled.
+    async fn is_stalled(&self, operation: Operation) -> StoreResult<bool> {
+        if locked(&self.shared.unanswered).is_empty() {
+            return Ok(false);
+        }
+        let mut lent = Box::pin(self.connection(operation)).await?;
+        let answer = Box::pin(self.in_time(C::is_stalled(&mut lent.conn))).await;
+        self.settle(lent, answer.is_ok());
+        let is_stalled = answer.map_err(|error| unavailable(operation, error.to_string()))?;
+        if !is_stalled {
+            locked(&self.shared.unanswered).clear();
+        }
+        Ok(is_stalled)
+    }
+
+    async fn permit(&self, operation: Operation, permits: &Arc<Semaphore>) -> StoreResult<OwnedSemaphorePermit> {
         let closed = || unavailable(operation, "the store is closed");
         if *self.shared.closed.borrow() {
             return Err(closed());
         }
-        let permit = Arc::clone(&self.shared.permits).acquire_owned();
-        let permit = timeout(self.shared.connector.options().call_timeout, permit);
-        let permit = permit.await.map_err(|_| busy(operation, self.shared.size))?;
-        let permit = permit.map_err(|_| closed())?;
+        let permit = timeout(self.shared.connector.options().call_timeout, Arc::clone(permits).acquire_owned());
+        permit.await.map_err(|_| busy(operation, self.shared.size))?.map_err(|_| closed())
+    }
+
+    async fn connection(&self, operation: Operation) -> StoreResult<Lent<C::Connection>> {
+        let slot = Slot { permit: Some(self.permit(operation, &self.shared.permits).await?), write: None };
         if let Some(Resting { conn, life, .. }) = self.shared.rested().await {
-            return Ok(Lent { conn, life, _permit: permit });
+            return Ok(Lent { conn, life, slot });
         }
         let life = Life { born: Instant::now(), era: self.shared.era.load(Ordering::Acquire) };
         let session = self.shared.connector.session_to_read().await;
         let conn = session.map_err(|error| unavailable(operation, error.to_string()))?;
-        Ok(Lent { conn, life, _permit: permit })
+        Ok(Lent { conn, life, slot })
     }
 
     /// Takes a connection back after a call, or forgets it, and those that were made before it, when it has failed.
@@ -163,8 +226,10 @@ impl<C: Connect> Pool<C> {
     pub(crate) async fn close(&self) {
         self.shared.closed.send_replace(true);
         let limit = self.shared.connector.options().call_timeout.saturating_add(GRACE);
+        locked(&self.shared.unanswered).clear();
         let all = timeout(limit, self.shared.permits.acquire_many(self.shared.size)).await;
         self.shared.permits.close();
+        self.shared.writes.close();
         drop(all);
         let resting = std::mem::take(&mut *self.shared.resting());
         for Resting { conn, .. } in resting {
@@ -172,6 +237,10 @@ impl<C: Connect> Pool<C> {
             drop(timeout(GRACE, conn.close()).await);
         }
     }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn unavailable(operation: Operation, words: impl Into<String>) -> StoreError {
@@ -184,7 +253,7 @@ fn busy(operation: Operation, connections: u32) -> StoreError {
 
 impl<C: Connect> Shared<C> {
     fn resting(&self) -> MutexGuard<'_, Vec<Resting<C::Connection>>> {
-        self.resting.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.resting)
     }
 
     /// A connection that rested and still answers.
@@ -205,7 +274,8 @@ impl<C: Connect> Shared<C> {
     }
 
     fn take_back(&self, lent: Lent<C::Connection>) {
-        let Lent { conn, life, _permit } = lent;
+        let Lent { conn, life, mut slot } = lent;
+        slot.write = None;
         let mut resting = self.resting();
         if self.is_good(life) && resting.len() < self.connector.options().max_idle_connections as usize {
             resting.push(Resting { conn, since: Instant::now(), life });

@@ -132,6 +132,37 @@ async fn an_abandoned_read_ends_in_the_database_too() {
     store.close().await;
 }
 
+/// The test server names a synchronous standby that never comes, and the trigger makes commits wait for it.
+#[tokio::test]
+async fn connections_stay_bounded_while_a_synchronous_standby_is_away() {
+    const AWAY: &str = "CREATE FUNCTION wait_for_standby() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+         PERFORM set_config('synchronous_commit', 'on', true); RETURN NULL; END $$; \
+         CREATE TRIGGER wait_for_standby AFTER INSERT ON cluster_record EXECUTE PROCEDURE wait_for_standby()";
+    const STUCK: &str = "FROM pg_stat_activity WHERE datname = $1 AND wait_event = 'SyncRep'";
+    let server = Server::newest();
+    let options = ServerOptions { max_connections: 3, call_timeout: Duration::from_secs(1), ..server.new_database() };
+    let store = PostgresStore::open(options.clone()).await.unwrap();
+    server.run(&options.database, AWAY).await;
+    let mut other = server.connect("postgres").await;
+    let mut of_stuck = async |what: &str| {
+        let query = sqlx::query(AssertSqlSafe(format!("SELECT {what} {STUCK}"))).bind(&options.database);
+        query.fetch_all(&mut other).await.unwrap().len()
+    };
+    let write = async |n: u32| store.put_cluster_record(&n.to_string(), None, "record".into()).await.unwrap_err();
+
+    let failed = futures::future::join_all((0..5).map(write)).await;
+    assert_eq!(failed.iter().filter(|error| error.kind == StoreErrorKind::OutcomeUnknown).count(), 2, "{failed:?}");
+    let refused = write(5).await;
+    assert!(refused.kind == StoreErrorKind::Unavailable && refused.message.contains("standby"), "{refused}");
+    assert_eq!(store.cluster_record("x").await, Ok(None));
+    assert_eq!(of_stuck("pid").await, 2);
+
+    // This ends the waits as the standby's return would.
+    until("no commit waits", async || (of_stuck("pg_cancel_backend(pid)").await == 0).then_some(())).await;
+    assert_eq!(store.acquire_shard(SHARD, "node").await.unwrap().range_id, 1);
+    store.close().await;
+}
+
 /// As PostgreSQL says it of its own disk.
 #[tokio::test]
 async fn a_full_disk_refuses_writes_and_nothing_else() {
