@@ -169,6 +169,7 @@ fn of_credentials(texts: &[&str]) -> Vec<Problem> {
         let global = &config.global;
         problems.extend(perdure_tls::check_node(&global.tls.internode, *global.membership.broadcast_address, now));
     }
+    problems.extend(crate::stores::servers::check(&config.persistence));
     problems
 }
 

@@ -3,7 +3,10 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use perdure_config::static_config::{ConnectProtocol, Item, Sql, StoreTls};
+use perdure_config::{
+    Cause, Problem,
+    static_config::{ConnectProtocol, Item, Persistence, Sql, SqlPlugin, StoreTls},
+};
 use perdure_persistence::{SharedStore, decorator::MetricsStore};
 use perdure_persistence_sql::{
     MysqlStore, PostgresStore, ServerAddress, ServerOpenError, ServerOptions, ServerPassword, ServerPem, ServerSchema,
@@ -85,6 +88,36 @@ pub(super) async fn open(product: Product, sql: &Sql) -> Result<(SharedStore, St
         }
         tokio::time::sleep(WAIT).await;
     }
+}
+
+/// What a start would reject in the SQL datastores that it opens, as far as that is known without connecting.
+pub(crate) fn check(persistence: &Persistence) -> Vec<Problem> {
+    let named = |name: &Item<String>| persistence.datastores.get(name.as_str());
+    let mut opened = vec![named(&persistence.default_store)];
+    // Only Cassandra leaves visibility to another SQL database.
+    if named(&persistence.default_store).is_some_and(|main| main.cassandra.is_some()) {
+        opened.extend([&persistence.visibility_store, &persistence.secondary_visibility_store].map(named));
+    }
+    opened.into_iter().filter_map(|store| store?.sql.as_ref()).flat_map(check_datastore).collect()
+}
+
+fn check_datastore(sql: &Sql) -> Vec<Problem> {
+    let (product, check): (_, fn(_) -> _) = match *sql.plugin_name {
+        Some(SqlPlugin::Postgres12 | SqlPlugin::Postgres12Pgx) => (Product::Postgres, PostgresStore::check_attributes),
+        Some(SqlPlugin::Mysql8) => (Product::Mysql, MysqlStore::check_attributes),
+        Some(SqlPlugin::Sqlite) | None => return Vec::new(),
+    };
+    let problem = |at, text| Problem { at, cause: Cause::Contradiction(text) };
+    let options = match options(product, sql) {
+        Ok(options) => options,
+        Err(error) => return vec![problem(sql.origin.at, error.to_string())],
+    };
+    // One at a time, so that each is reported, and at its own line.
+    let rejected = sql.connect_attributes.iter().filter_map(|(name, value)| {
+        let alone = ServerOptions { attributes: vec![(name.clone(), value.value.clone())], ..options.clone() };
+        check(alone).err().map(|error| problem(value.place(&sql.origin), error.to_string()))
+    });
+    rejected.collect()
 }
 
 /// The database in a few words.

@@ -1,6 +1,6 @@
 //! `perdure db` on the database of an operator's configuration, before and beside the servers on it.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Command};
 
 use crate::{Server, command_of, configuration, find_service, free_port, on_postgresql, postgres, run_workflow};
 
@@ -111,5 +111,34 @@ fn a_configured_file_is_made_beforehand() {
     ] {
         let (actual, said) = db(folder.path(), arguments);
         assert!(actual == code && said.contains(&expected), "{arguments:?}: {actual}, {said}");
+    }
+}
+
+#[test]
+fn config_check_reports_what_a_start_would_reject() {
+    let folder = tempfile::tempdir().unwrap();
+    let check = |plugin: &str, address: &str, attributes: &str| {
+        let text = configuration(folder.path(), free_port());
+        let (head, rest) = text.split_once("      sql:").unwrap();
+        let rest: Vec<_> = rest.lines().skip(1).skip_while(|line| line.starts_with("        ")).collect();
+        let sql = format!(
+            "      sql: {{pluginName: {plugin}, databaseName: d, connectAddr: '{address}', connectProtocol: tcp, \
+             connectAttributes: {{{attributes}}}}}"
+        );
+        let file = folder.path().join("cluster.yaml");
+        fs::write(&file, format!("{head}{sql}\n{}\n", rest.join("\n"))).unwrap();
+        let output = Command::new(env!("CARGO_BIN_EXE_perdure")).args(["config", "check"]).arg(file).output().unwrap();
+        (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+    };
+    for (plugin, address, attributes, rejected) in [
+        ("postgres12", "127.0.0.1", "sslmode: require, search_path: 'app,public'", &[][..]),
+        ("postgres12", "127.0.0.1", "sslmode: often, options: '-x'", &["attribute sslmode", "attribute options"]),
+        ("mysql8", "127.0.0.1", "tx_isolation: READ-COMMITTED, parseTime: 'true'", &[]),
+        ("mysql8", "127.0.0.1", "tls: custom, timeout: soon", &["attribute tls", "attribute timeout"]),
+        ("mysql8", "127.0.0.1,127.0.0.2", "", &["connectAddr takes host:port"]),
+    ] {
+        let (code, said) = check(plugin, address, attributes);
+        assert_eq!(code, if rejected.is_empty() { 0 } else { 2 }, "{said}");
+        assert!(rejected.iter().all(|words| said.contains(words)), "{said}");
     }
 }

@@ -66,6 +66,11 @@ macro_rules! server_store {
                 result
             }
 
+            /// Rejects the connection attributes that [`Self::open`] rejects before it connects.
+            pub fn check_attributes(options: ServerOptions) -> Result<(), ServerOpenError> {
+                Connector::new(options).map(drop)
+            }
+
             /// Makes the database and its schema, or brings that up to date, and tells what was there before.
             pub fn migrate(options: ServerOptions) -> Boxed<'static, Result<ServerSchema, ServerOpenError>> {
                 Box::pin(async { schema::bring_up_to_date(&Connector::new(options)?).await })
