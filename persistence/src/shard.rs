@@ -62,6 +62,23 @@ pub struct ExecutionWrite {
     pub current: Option<CurrentRunWrite>,
 }
 
+impl ExecutionWrite {
+    /// Approximate bytes of its record, items and history, with their keys.
+    pub fn size(&self) -> usize {
+        let key =
+            self.key.business.namespace_id.as_str().len() + self.key.business.business_id.len() + self.key.run_id.len();
+        match &self.op {
+            ExecutionOp::Put { record, items_put, items_deleted, history, .. } => {
+                let put = items_put.iter().map(|(item, value)| key + item.name.len() + value.len());
+                let deleted = items_deleted.iter().map(|item| key + item.name.len());
+                let events = history.iter().map(|batch| key + batch.events.len());
+                key + record.len() + put.chain(deleted).chain(events).sum::<usize>()
+            }
+            ExecutionOp::Delete => key,
+        }
+    }
+}
+
 /// What happens to an execution's rows.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ExecutionOp {

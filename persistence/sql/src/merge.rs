@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use perdure_persistence::shard::{ExecutionOp, ShardCommit};
+use perdure_persistence::shard::{ExecutionWrite, ShardCommit};
 
 /// Most writes in one transaction.
 pub(crate) const MAX_MERGED: usize = 256;
@@ -51,14 +51,7 @@ pub(crate) fn take<W: Mergeable>(waiting: &mut VecDeque<W>) -> Vec<W> {
 
 /// About how many bytes of values a commit brings.
 pub(crate) fn size_of_commit(commit: &ShardCommit) -> usize {
-    let executions = commit.executions.iter().map(|write| match &write.op {
-        ExecutionOp::Put { record, items_put, history, .. } => {
-            let items = items_put.iter().map(|(_, value)| value.len()).sum::<usize>();
-            record.len() + items + history.iter().map(|batch| batch.events.len()).sum::<usize>()
-        }
-        ExecutionOp::Delete => 0,
-    });
-    executions.sum()
+    commit.executions.iter().map(ExecutionWrite::size).sum()
 }
 
 #[cfg(test)]

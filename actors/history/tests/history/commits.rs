@@ -60,6 +60,30 @@ fn what_is_decided_during_a_commit_goes_out_as_one_commit() {
     });
 }
 
+#[test]
+fn large_decisions_do_not_share_a_commit() {
+    use perdure_proto::api::common::{Payload, Payloads};
+    run(async {
+        let mut world = World::new();
+        let node = world.boot().await;
+        world.script.hold();
+        let payload = Payload { data: vec![7; 1_500_000].into(), ..Payload::default() };
+        let mut starts = ["a", "b", "c", "d"].map(|id| {
+            let mut request = start(id);
+            request.input = Some(Payloads { payloads: vec![payload.clone()] });
+            node.send(id, request)
+        });
+        settle().await;
+        for answered in 1..=starts.len() {
+            world.script.release_one();
+            settle().await;
+            assert_eq!(starts.iter_mut().map(Pending::is_answered).filter(|is| *is).count(), answered);
+            assert_eq!(world.matching.take_all().len(), 1);
+        }
+        assert_eq!(node.breaches(), []);
+    });
+}
+
 /// Both runs are written by one commit, and another one is on its way when that returns.
 #[test]
 fn who_waits_for_a_run_and_its_successor_is_served_one_by_one() {

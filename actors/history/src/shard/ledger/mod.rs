@@ -1,8 +1,8 @@
 //! What a shard writes, and which rows it still needs.
 //!
-//! Everything decided while one commit is under way goes into the next one. A decision can bring rows of immediate
-//! tasks and of timers. They are deleted by range, inside later commits, once nobody needs them: neither what they
-//! ask for nor a row before them is still to be done.
+//! Everything decided while one commit is under way goes into the next one, up to [`COMMIT_BYTES_MAX`]. A decision can
+//! bring rows of immediate tasks and of timers. They are deleted by range, inside later commits, once nobody needs
+//! them: neither what they ask for nor a row before them is still to be done.
 //!
 //! The ledger is told what was decided, what is done and what became of a commit; it knows neither the actor nor the
 //! store. `A` is whatever is done when a decision's commit has ended.
@@ -32,6 +32,10 @@ use self::{
 
 /// Finished task rows that are worth a range delete.
 const FINISHED_ROWS_TO_ACK: usize = 256;
+
+/// Bytes that the decisions of one commit may have together; a larger decision is committed alone. By default Cassandra
+/// takes 16 MiB in a transaction, and MySQL 5.7 takes 4 MiB in a value, such as the row of a commit's tasks.
+const COMMIT_BYTES_MAX: usize = 2 << 20;
 
 /// The books of a shard.
 pub(super) struct Ledger<A> {
@@ -65,10 +69,37 @@ impl<A> Default for Batch<A> {
     }
 }
 
+impl<A> Batch<A> {
+    /// Takes the oldest decisions that fit into one commit, and at least one. Consecutive decisions about one business id
+    /// stay together: a run must not close without its successor.
+    fn take_commit(&mut self) -> Self {
+        let (mut decisions, mut bytes) = (0, 0);
+        for group in self.staged.chunk_by(|one, next| one.key == next.key) {
+            bytes += group.iter().map(|staged| staged.bytes).sum::<usize>();
+            if decisions > 0 && bytes > COMMIT_BYTES_MAX {
+                break;
+            }
+            decisions += group.len();
+        }
+        if decisions == self.staged.len() {
+            return std::mem::take(self);
+        }
+        let staged: Vec<_> = self.staged.drain(..decisions).collect();
+        Self {
+            executions: self.executions.drain(..staged.iter().filter(|staged| staged.key.is_some()).count()).collect(),
+            tasks: self.tasks.drain(..staged.iter().map(|staged| staged.tasks.len()).sum::<usize>()).collect(),
+            timers: self.timers.drain(..staged.iter().map(|staged| staged.wakes.len()).sum::<usize>()).collect(),
+            staged,
+        }
+    }
+}
+
 /// A decision that waits for its commit.
 pub(super) struct Staged<A> {
     /// `None`: nothing was decided, and somebody wants to know that the lease is still here.
     key: Option<BusinessKey>,
+    /// Approximate size of its write, tasks and timers.
+    bytes: usize,
     tasks: Vec<i64>,
     wakes: Vec<(Timestamp, i64, ExecutionKey)>,
     /// The wake-up that the run had before, if this gives it another: nobody need load the run for it.
@@ -89,7 +120,7 @@ impl<A> Staged<A> {
 
     fn nothing(after: A) -> Self {
         let (tasks, wakes, recording) = (Vec::new(), Vec::new(), Recording::default());
-        Self { key: None, tasks, wakes, void_wake: None, kept_row: None, ends: None, recording, after }
+        Self { key: None, bytes: 0, tasks, wakes, void_wake: None, kept_row: None, ends: None, recording, after }
     }
 
     /// The same, with a finished task's row that was kept until this is stored.
@@ -186,6 +217,7 @@ impl<A> Ledger<A> {
         let id = self.take_id()?;
         staged.void_wake = (!before.0.is_unset()).then_some(before);
         let task = records::WakeTask { execution: Some(execution_ref(key)) };
+        staged.bytes += task.encoded_len();
         self.open.timers.push(TimerRow { fire_at, id, task: task.encode_to_vec().into() });
         self.timers.stage((fire_at, id));
         staged.wakes.push((fire_at, id, key.clone()));
@@ -212,6 +244,7 @@ impl<A> Ledger<A> {
 
     fn put_task(&mut self, task: records::ImmediateTask, staged: &mut Staged<A>) {
         staged.tasks.push(task.id);
+        staged.bytes += task.encoded_len();
         self.immediate.stage(task.clone());
         self.open.tasks.push(task);
     }
@@ -219,6 +252,7 @@ impl<A> Ledger<A> {
     /// Puts a decision's write into the open batch.
     pub(super) fn push(&mut self, write: ExecutionWrite, mut staged: Staged<A>) {
         staged.recording = spans::commit(&self.trace, &write.key);
+        staged.bytes += write.size();
         self.open.executions.push(write);
         self.open.staged.push(staged);
     }
@@ -245,8 +279,8 @@ impl<A> Ledger<A> {
         self.in_flight.is_none() && self.open.staged.is_empty()
     }
 
-    /// The open batch, unless it is empty and the lease beyond doubt, or a commit is on its way. From here on it is on
-    /// its way itself.
+    /// As much of the open batch as fits, unless it is empty and the lease beyond doubt, or a commit is on its way. From
+    /// here on it is on its way itself.
     pub(super) fn next_commit(&mut self, now: Timestamp) -> Option<ShardCommit> {
         let due = self.in_flight.is_none() && (self.doubted || !self.open.staged.is_empty());
         if due { self.send(FINISHED_ROWS_TO_ACK, now) } else { None }
@@ -261,7 +295,7 @@ impl<A> Ledger<A> {
     /// Rows of finished tasks are deleted with the batch when there are `worth` of them.
     fn send(&mut self, worth: usize, now: Timestamp) -> Option<ShardCommit> {
         let lease = self.lease.as_ref()?;
-        let batch = std::mem::take(&mut self.open);
+        let batch = self.open.take_commit();
         let immediate = batch.tasks.first().map(|task| task.id).zip(batch.tasks.last().map(|task| task.id));
         let immediate = immediate.map(|(first_id, last_id)| {
             let tasks = records::ImmediateTasks { tasks: batch.tasks }.encode_to_vec().into();
@@ -426,6 +460,46 @@ mod tests {
             }
             assert!(rows.tasks.is_empty() && rows.timers.is_empty(), "seed {seed}");
         }
+    }
+
+    #[test]
+    fn a_large_batch_is_split_between_business_ids() {
+        let mut ledger = Ledger::new(ShardId(1), VisibilityQueue::new(None, 1));
+        ledger.open(&lease());
+        let third = COMMIT_BYTES_MAX / 3;
+        for (number, bytes) in [(1, third), (2, third), (3, 0), (3, third), (4, 9 * third), (5, 0), (6, 0)] {
+            let key = run(number);
+            let mut staged = Staged::new(&key.business, number);
+            ledger.add_task(&key, NewTask::AskParent, &mut staged);
+            ledger.add_wake(&key, START, (Timestamp::EPOCH, 0), &mut staged);
+            let op = ExecutionOp::Put {
+                expected_version: None,
+                version: 1,
+                record: vec![0; bytes].into(),
+                items_put: Vec::new(),
+                items_deleted: Vec::new(),
+                history: Vec::new(),
+                visibility: None,
+            };
+            ledger.push(ExecutionWrite { key, op, current: None }, staged);
+            if number == 1 {
+                ledger.push_nothing(0);
+            }
+        }
+        for expected in [&[1, 2][..], &[3, 3], &[4], &[5, 6]] {
+            let commit = ledger.next_commit(START).expect("decisions are left");
+            let runs: Vec<_> = expected.iter().copied().map(run).collect();
+            assert_eq!(commit.executions.iter().map(|write| write.key.clone()).collect::<Vec<_>>(), runs);
+            let mut rows = Rows::default();
+            rows.apply(commit);
+            let stored: Vec<_> = ledger.committed().filter(|stored| stored.key.is_some()).collect();
+            assert_eq!(stored.iter().map(|stored| stored.after).collect::<Vec<_>>(), expected);
+            let tasks: Vec<_> = stored.into_iter().flat_map(|stored| stored.tasks).collect();
+            // Each timer took the id after its decision's task.
+            assert_eq!(rows.timers, tasks.iter().map(|id| (START, id + 1)).collect());
+            assert_eq!(rows.tasks.into_values().flatten().collect::<Vec<_>>(), tasks);
+        }
+        assert!(ledger.is_settled());
     }
 
     #[test]
