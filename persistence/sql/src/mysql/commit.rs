@@ -10,7 +10,7 @@ use super::{
     identity::demand_known,
     pool::{DEMAND, OR_END, Pool},
     script::{Repeated, Script, Value, by_keys},
-    visibility,
+    split, visibility,
 };
 use crate::{
     commit::Keyed,
@@ -208,7 +208,7 @@ fn write_parts(puts: &[(Vec<u8>, &[u8], &ExecutionOp)], script: &mut Script) {
         let ExecutionOp::Put { items_put, items_deleted, history, .. } = op else { continue };
         gone.extend(items_deleted.iter().map(|key| (run, key)));
         items.extend(items_put.iter().map(|(key, value)| (run, key, value)));
-        batches.extend(history.iter().map(|batch| (run, batch)));
+        batches.extend(history.iter().flat_map(split::rows).map(|batch| (run, batch)));
     }
     let gone = gone.into_iter().map(|(run, key)| [run.into(), i64::from(key.kind).into(), key.name.as_str().into()]);
     script.repeat(&DELETE_ITEMS, gone);
@@ -216,8 +216,8 @@ fn write_parts(puts: &[(Vec<u8>, &[u8], &ExecutionOp)], script: &mut Script) {
         .into_iter()
         .map(|(run, key, value)| [run.into(), i64::from(key.kind).into(), key.name.as_str().into(), value.into()]);
     script.repeat(&PUT_ITEMS, items);
-    let batches = batches.into_iter().map(|(run, batch)| {
-        [run.into(), batch.first_event_id.into(), batch.last_event_id.into(), (&batch.events).into()]
+    let batches = batches.iter().map(|(run, batch)| {
+        [(*run).into(), batch.first_event_id.into(), batch.last_event_id.into(), (&batch.events).into()]
     });
     script.repeat(&PUT_HISTORY, batches);
 }

@@ -9,6 +9,8 @@ pub(super) const REFUSED: u16 = 1242;
 pub(super) const DEADLOCK: u16 = 1213;
 /// A row is there that was to be new.
 pub(super) const DUPLICATE: u16 = 1062;
+/// An integer overflows. Only the check of a long value has that happen: see [`super::script`].
+const VALUE_TOO_LONG: u16 = 1690;
 
 /// The database does not exist.
 pub(super) const NO_DATABASE: u16 = 1049;
@@ -75,6 +77,8 @@ pub(super) fn kind_of_write(error: &sqlx::Error) -> StoreErrorKind {
 /// Whether the connection may be used again after this failure.
 pub(super) fn spares_connection(error: &sqlx::Error) -> bool {
     match number(error) {
+        // A session keeps the `max_allowed_packet` that it began with; the next one may get a larger one.
+        Some(VALUE_TOO_LONG) => false,
         // A read-only server was the writable one before: the next connection may find the new one.
         Some(number) => refusal_of(error).is_some() && number != 4031 && !READ_ONLY.contains(&number),
         None => is_ours(error),
@@ -91,6 +95,9 @@ pub(super) fn words(error: &sqlx::Error) -> String {
     match number(error) {
         Some(number) if DISK_FULL.contains(&number) => return "no room is left on its disk".to_owned(),
         Some(number) if READ_ONLY.contains(&number) => return "it was told to take none".to_owned(),
+        Some(VALUE_TOO_LONG) => {
+            return "a value is longer than the server's max_allowed_packet; raise that to 16M or more".to_owned();
+        }
         Some(_) | None => {}
     }
     error.as_database_error().map_or_else(|| error.to_string(), |error| error.message().to_owned())

@@ -17,6 +17,7 @@ mod read;
 mod registry;
 mod schema;
 mod script;
+mod split;
 mod store;
 mod visibility;
 

@@ -218,6 +218,8 @@ impl Script {
             }
             self.push(&text);
         }
+        // Beyond `max_allowed_packet`, `concat` gives NULL and only warns. The sum then overflows, which is an error.
+        self.push(&format!("SET @fits = {} + ({name} IS NULL)", i64::MAX));
         name
     }
 }

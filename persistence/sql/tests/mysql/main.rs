@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod connections;
+mod packets;
 mod schemas;
 mod server;
 #[path = "../servers/mod.rs"]
