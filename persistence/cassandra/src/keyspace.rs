@@ -7,7 +7,7 @@ use scylla::{client::session::Session, statement::Statement};
 use crate::{
     CassandraOpenError, CassandraOptions,
     connect::datacenters,
-    schema::{TABLE_TIMEOUT, is_there, refused},
+    schema::{TABLE_TIMEOUT, WITHOUT_TABLETS, is_there, refused},
 };
 
 /// Replicas that a data centre has unless somebody says otherwise, if it has so many hosts: with three, one may be away.
@@ -59,7 +59,12 @@ pub(crate) async fn create(
     let replicas = replicas.iter().map(|(name, replicas)| format!(", '{}': {replicas}", name.replace('\'', "''")));
     let replication = format!("{{'class': 'NetworkTopologyStrategy'{}}}", replicas.collect::<String>());
     let keyspace = options.quoted_keyspace();
-    run(session, options, format!("CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {replication}")).await
+    let create = format!("CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {replication}");
+    match run(session, options, format!("{create} AND {WITHOUT_TABLETS}")).await {
+        // Cassandra and older ScyllaDB do not know the option, and newer ScyllaDB can be set to enforce tablets.
+        Err(CassandraOpenError::Failed { .. }) => run(session, options, create).await,
+        created => created,
+    }
 }
 
 /// Lets a role read and write what is in it.

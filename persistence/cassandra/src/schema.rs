@@ -35,6 +35,13 @@ const VERSIONS: &str = "perdure_schema";
 /// How long a change of a table may take until all hosts know of it.
 pub(crate) const TABLE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// ScyllaDB 6.0 to 2025.3 give a keyspace tablets unless it has this option, and reject lightweight transactions on those.
+pub(crate) const WITHOUT_TABLETS: &str = "tablets = {'enabled': false}";
+
+/// Part of that rejection. Later versions work with tablets, so the keyspace's options alone do not tell. The first
+/// lightweight transaction precedes all tables that hold data.
+const TABLETS_REJECTION: &str = "not yet supported with tablets";
+
 /// What is done with one keyspace.
 struct Keyspace<'a> {
     session: &'a Session,
@@ -236,7 +243,7 @@ impl Keyspace<'_> {
 /// Whether it is about a table that another node makes right now: a host lists it before it can use it.
 fn is_being_made(error: &CassandraOpenError) -> bool {
     match error {
-        CassandraOpenError::Failed { .. } => true,
+        CassandraOpenError::Failed { reason, .. } => !reason.contains(WITHOUT_TABLETS),
         CassandraOpenError::Away { reason, .. } => reason.contains("Unknown CF"),
         _ => false,
     }
@@ -255,6 +262,16 @@ fn table_id(keyspace: &str) -> String {
 pub(crate) fn refused(options: &CassandraOptions, error: &ExecutionError) -> CassandraOpenError {
     let (server, reason) = (options.server(), cause(&error.to_string()));
     match error {
+        ExecutionError::LastAttemptError(RequestAttemptError::DbError(_, words))
+            if words.contains(TABLETS_REJECTION) =>
+        {
+            let reason = format!(
+                "keyspace {} has tablets, with which this ScyllaDB rejects lightweight transactions; drop it and run \
+                 `perdure db create`, or create it with {WITHOUT_TABLETS}",
+                options.keyspace
+            );
+            CassandraOpenError::Failed { server, reason }
+        }
         ExecutionError::LastAttemptError(RequestAttemptError::DbError(DbError::Unauthorized, _)) => {
             let user = options.credentials.as_ref().map_or_else(|| "nobody".to_owned(), |known| known.user.clone());
             CassandraOpenError::Forbidden { keyspace: options.keyspace.clone(), user, reason }
@@ -271,6 +288,17 @@ pub(crate) fn refused(options: &CassandraOptions, error: &ExecutionError) -> Cas
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The text is that of ScyllaDB 6.0.
+    #[test]
+    fn a_keyspace_with_tablets_is_named_and_not_waited_for() {
+        let words =
+            "Cannot use LightWeight Transactions for table k.perdure_schema: LWT is not yet supported with tablets";
+        let error = ExecutionError::LastAttemptError(RequestAttemptError::DbError(DbError::Invalid, words.to_owned()));
+        let error = refused(&CassandraOptions::new(vec!["db:9042".to_owned()], "k"), &error);
+        assert!(error.to_string().contains("keyspace k has tablets"), "{error}");
+        assert!(!error.may_pass() && !is_being_made(&error));
+    }
 
     /// Nodes of two releases that create the table at once must agree on its id. The value comes from an independent
     /// implementation.
