@@ -8,7 +8,10 @@ use sqlx::{
 };
 use tokio::time::timeout;
 
-use super::error::{NO_DATABASE, STRANGER, TOO_MANY, number, words};
+use super::{
+    error::{NO_DATABASE, STRANGER, TOO_MANY, number, words},
+    identity::NOTE_START,
+};
 use crate::server::{ServerAddress, ServerOpenError, ServerOptions, ServerPem, ServerTls, pool::Connect, relay};
 
 /// How long a connection may take to come about, unless `timeout` says otherwise.
@@ -134,7 +137,7 @@ impl Connector {
             limit.as_millis(),
             limit.as_secs_f64(),
         );
-        let text = format!("{}{SETTINGS}; {limits}; {STATE}", self.attributes);
+        let text = format!("{}{SETTINGS}; {limits}; {NOTE_START}; {STATE}", self.attributes);
         let read = |error: sqlx::Error| self.failed(&error);
         let state = self.in_time(sqlx::raw_sql(AssertSqlSafe(text)).fetch_all(&mut conn)).await?.map_err(read)?;
         let state = state.first().ok_or_else(|| read(sqlx::Error::RowNotFound))?;

@@ -1,4 +1,7 @@
-//! Which server the database is on. A restart, or a restore into the same server, leaves its identity as it is.
+//! Which server the database is on, since when that runs, and when its tables were created.
+//!
+//! A failover changes the first, a restore of the data folder the second, and loading a dump the third. Every write under a
+//! lease checks the first two. The catalogue is too slow for that, so tables are checked only by [`adopt`].
 
 use perdure_persistence::{Operation, StoreResult};
 
@@ -10,33 +13,48 @@ use super::{
 };
 use crate::{server::RANGE_ID_GAP, visibility::Columns};
 
+/// Notes when the server started, for the session: reading its status is slow, and a restart ends all sessions. Both times are
+/// those of the statement's start, so the difference is exact.
+pub(super) const NOTE_START: &str = "SET @started = unix_timestamp() - (SELECT CAST(variable_value AS SIGNED) \
+     FROM /*!50708 performance_schema.global_status */ /*M! information_schema.global_status */ \
+     WHERE variable_name = 'Uptime')";
+
 /// MariaDB has no `server_uuid`, and skips the comment.
-const IDENTITY: &str = "CAST(concat_ws('/', @@server_id, @@port, md5(concat(@@hostname, @@datadir)), hex(database()) \
+const SERVER: &str = "CAST(concat_ws('/', @@server_id, @@port, md5(concat(@@hostname, @@datadir)), hex(database()), @started \
      /*!50708 , @@server_uuid */) AS BINARY)";
 
-/// Demands that the leases were given out by this server. Gives a row.
+/// 32 characters, which precede [`SERVER`] in the identity. A dump replaces one table after the other, and each changes them:
+/// the last reload follows the last table.
+const TABLES: &str = "(SELECT CAST(md5(concat_ws('/', count(*), sum(unix_timestamp(create_time)))) AS BINARY) \
+     FROM information_schema.tables WHERE table_schema = database() AND table_name IN \
+     ('current_run', 'execution', 'history', 'immediate', 'item', 'queue', 'queue_task', 'shard', 'timer'))";
+
+/// Demands that the leases were given out by this server since its start. Gives a row.
 pub(super) fn demand_known(script: &mut Script) {
-    script.add(&format!("{DEMAND}(SELECT identity FROM database_server WHERE id = 1) <=> {IDENTITY}{OR_END}"), &[]);
+    let known = "(SELECT substring(identity, 33) FROM database_server WHERE id = 1)";
+    script.add(&format!("{DEMAND}{known} <=> {SERVER}{OR_END}"), &[]);
 }
 
 /// The server's identity. If it is new, all leases are revoked first: their holders may remember writes that it lacks.
 pub(super) async fn adopt(pool: &Pool) -> StoreResult<String> {
     let operation = Operation::ClusterRecord;
-    let known = format!("SELECT identity FROM database_server WHERE id = 1 AND identity = {IDENTITY}");
-    let mut rows = pool.read(operation, Script::of(&known, &[])).await?;
+    let identify = format!("{NOTE_START}; SET @identity = concat({TABLES}, {SERVER})");
+    let known = "SELECT identity FROM database_server WHERE id = 1 AND identity = @identity";
+    let mut rows = pool.read(operation, Script::of(&format!("{identify}; {known}"), &[])).await?;
     if rows.is_empty() {
-        let first = format!("INSERT IGNORE INTO database_server (id, identity) VALUES (1, {IDENTITY})");
+        let first = format!("{identify}; INSERT IGNORE INTO database_server (id, identity) VALUES (1, @identity)");
         pool.write(operation, Script::of(&first, &[])).await.map_err(|ended| ended.error)?;
         let mut script = Script::transaction();
-        script.add(
-            &format!("SET @changed = (SELECT identity <> {IDENTITY} FROM database_server WHERE id = 1 FOR UPDATE)"),
-            &[],
-        );
-        script.add(&format!("UPDATE database_server SET identity = {IDENTITY} WHERE id = 1"), &[]);
+        script.add("SET @noted = (SELECT identity FROM database_server WHERE id = 1 FOR UPDATE)", &[]);
+        script.add(&identify, &[]);
+        script.add("UPDATE database_server SET identity = @identity WHERE id = 1", &[]);
         for table in ["shard", "queue"] {
-            script.add(&format!("UPDATE {table} SET range_id = range_id + ? WHERE @changed"), &[RANGE_ID_GAP.into()]);
+            script.add(
+                &format!("UPDATE {table} SET range_id = range_id + ? WHERE @noted <> @identity"),
+                &[RANGE_ID_GAP.into()],
+            );
         }
-        script.add(&known, &[]);
+        script.add(known, &[]);
         script.commit();
         rows = pool.look_through(operation, script).await?;
     }

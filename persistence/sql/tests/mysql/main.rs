@@ -4,6 +4,7 @@
 
 mod connections;
 mod packets;
+mod restores;
 mod schemas;
 mod server;
 #[path = "../servers/mod.rs"]
