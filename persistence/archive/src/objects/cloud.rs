@@ -70,6 +70,31 @@ impl Cloud {
         after: Option<&str>,
         limit: usize,
     ) -> Result<Vec<String>, ArchiveError> {
+        let keys = self.list_as_stored(prefix, after, limit).await?;
+        if !keys.is_empty() || !prefix.contains('\\') {
+            return Ok(keys);
+        }
+        // SeaweedFS takes a backslash for a slash in the key of an object, but not in the prefix of a listing.
+        let stored: String = prefix.replace('\\', "/").split_inclusive('/').filter(|part| *part != "/").collect();
+        let after = after.and_then(|after| after.strip_prefix(prefix)).map(|rest| format!("{stored}{rest}"));
+        let keys = self.list_as_stored(&stored, after.as_deref(), limit).await?;
+        let keys: Vec<_> =
+            keys.iter().filter_map(|key| key.strip_prefix(&stored)).map(|rest| format!("{prefix}{rest}")).collect();
+        let Some(first) = keys.first() else { return Ok(keys) };
+        match self.objects.head(&key(first)).await {
+            Ok(_) => Ok(keys),
+            // This server tells the two apart: the keys belong to another id.
+            Err(Error::NotFound { .. }) => Ok(Vec::new()),
+            Err(error) => Err(self.failed(&error)),
+        }
+    }
+
+    async fn list_as_stored(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<String>, ArchiveError> {
         let (mut keys, mut page_token) = (Vec::new(), None);
         // A page may be short, or empty, though more follow.
         for _ in 0..LIST_PAGES_MAX {

@@ -18,7 +18,8 @@ pub(crate) type Objects = Arc<Mutex<BTreeMap<String, Vec<u8>>>>;
 /// Most keys of a page. S3 may answer with fewer than were asked for, and say that more follow.
 const PAGE_MAX: usize = 1;
 
-/// Serves one bucket, `archive`, at the address that is given. Another one, `closed`, refuses everybody.
+/// Serves one bucket, `archive`, at the address that is given. Another one, `closed`, refuses everybody. Under `seaweed/`, keys
+/// of objects have slashes for backslashes, as in SeaweedFS.
 pub(crate) async fn serve() -> (SocketAddr, Objects) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -66,13 +67,17 @@ async fn connection(stream: TcpStream, objects: Objects) {
             "HTTP/1.1 {status}\r\nContent-Length: {}\r\nETag: \"1\"\r\nLast-Modified: Tue, 22 Dec 2026 21:30:58 GMT\r\n\r\n",
             content.len()
         );
+        let content = if method == "HEAD" { Vec::new() } else { content };
         stream.write_all(&[head.as_bytes(), &content].concat()).await.unwrap();
     }
 }
 
 fn answer(method: &str, target: &str, body: Vec<u8>, objects: &Objects) -> (&'static str, Vec<u8>) {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    let path = unescape(path);
+    let mut path = unescape(path);
+    if path.starts_with("/archive/seaweed/") {
+        path = path.replace('\\', "/").replace("//", "/");
+    }
     let bucket = path.trim_start_matches('/').split('/').next().unwrap();
     let mut objects = objects.lock().unwrap();
     match (bucket, method) {
@@ -82,7 +87,7 @@ fn answer(method: &str, target: &str, body: Vec<u8>, objects: &Objects) -> (&'st
             ("200 OK", Vec::new())
         }
         ("archive", "GET") if query.contains("list-type=2") => ("200 OK", list(&objects, query).into_bytes()),
-        ("archive", "GET") => match objects.get(&path) {
+        ("archive", "GET" | "HEAD") => match objects.get(&path) {
             Some(content) => ("200 OK", content.clone()),
             None => ("404 Not Found", b"<Error><Code>NoSuchKey</Code></Error>".to_vec()),
         },

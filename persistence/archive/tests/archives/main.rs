@@ -163,6 +163,27 @@ async fn any_id_comes_back_from_s3() {
 }
 
 #[tokio::test]
+async fn an_id_with_backslashes_comes_back_from_seaweedfs() {
+    let ((address, _), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
+    let archives = archives(&address.to_string(), folder.path());
+    for uri in ["s3://archive/seaweed", "s3://archive/exact"] {
+        for (number, id) in (1..).zip(["a/b", r"a\b", r"\c\"]) {
+            let query = format!("WorkflowId = '{}'", id.replace('\\', r"\\"));
+            assert!(found(&archives, uri, &query, 1).await.is_empty(), "{uri} {id}");
+            let run = ArchivedRun { workflow_id: id.into(), run_id: format!("run-{number}"), ..run() };
+            let mut writer = archives.history_writer(uri, "name", &run).unwrap();
+            writer.push(History { events: vec![event(number, 1)] }).await.unwrap();
+            writer.finish().await.unwrap();
+            let page = archives.history(uri, "name", &run, HistoryPlace::default(), 10).await;
+            assert_eq!(page.unwrap().events, [event(number, 1)], "{uri} {id}");
+            let record = VisibilityRecord { workflow_id: id.into(), ..record(number, "Order") };
+            archives.put_record(uri, &record).await.unwrap();
+            assert_eq!(found(&archives, uri, &query, 1).await, [run.run_id], "{uri} {id}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_history_that_lacks_a_part_is_damaged() {
     for lost in ["/0", "/1", "/2"] {
         let ((address, objects), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
