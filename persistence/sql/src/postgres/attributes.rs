@@ -36,8 +36,7 @@ pub(super) struct Attributes {
 }
 
 impl Attributes {
-    /// `has_tls`: the section `tls` is enabled, which excludes the `ssl*` parameters.
-    pub(super) fn parse(given: &[(String, String)], has_tls: bool) -> Result<Self, ServerOpenError> {
+    pub(super) fn parse(given: &[(String, String)]) -> Result<Self, ServerOpenError> {
         let mut parsed = Self {
             settings: Vec::new(),
             connect_limit: CONNECT_LIMIT,
@@ -49,12 +48,12 @@ impl Attributes {
         };
         for (name, value) in given {
             let refuse = |reason: &str| ServerOpenError::Attribute { name: name.clone(), reason: reason.to_owned() };
-            parsed.take(name, value, has_tls).map_err(refuse)?;
+            parsed.take(name, value).map_err(refuse)?;
         }
         Ok(parsed)
     }
 
-    fn take(&mut self, name: &str, value: &str, has_tls: bool) -> Result<(), &'static str> {
+    fn take(&mut self, name: &str, value: &str) -> Result<(), &'static str> {
         match name {
             _ if WITHOUT_EFFECT.contains(&name) => {}
             "connect_timeout" => {
@@ -72,9 +71,6 @@ impl Attributes {
                 for (name, value) in command_line_settings(value)? {
                     self.set(&name, &value)?;
                 }
-            }
-            "sslmode" | "sslrootcert" | "sslcert" | "sslkey" if has_tls => {
-                return Err("TLS is already set up by the section `tls`");
             }
             "sslmode" => {
                 let modes = "it is disable, allow, prefer, require, verify-ca or verify-full";
@@ -97,11 +93,11 @@ impl Attributes {
         Ok(())
     }
 
-    /// The TLS that the `ssl*` parameters ask for; none without `sslmode`.
-    pub(super) fn with_tls(&self, mut options: PgConnectOptions) -> PgConnectOptions {
-        let mode = match self.ssl_mode.unwrap_or(PgSslMode::Disable) {
+    /// Applies the `ssl*` parameters, which override the section `tls`, as on Temporal. `has_ca`: that section names a CA.
+    pub(super) fn with_tls(&self, mut options: PgConnectOptions, has_ca: bool) -> PgConnectOptions {
+        let mode = match self.ssl_mode.unwrap_or_else(|| options.get_ssl_mode()) {
             // As in libpq: a CA that is named is used.
-            PgSslMode::Require if self.ssl_root_cert.is_some() => PgSslMode::VerifyCa,
+            PgSslMode::Require if has_ca || self.ssl_root_cert.is_some() => PgSslMode::VerifyCa,
             mode => mode,
         };
         if let Some(file) = &self.ssl_root_cert {
@@ -144,7 +140,7 @@ mod tests {
     use super::*;
 
     fn parse(name: &str, value: &str) -> Result<Attributes, ServerOpenError> {
-        Attributes::parse(&[(name.to_owned(), value.to_owned())], false)
+        Attributes::parse(&[(name.to_owned(), value.to_owned())])
     }
 
     #[test]
@@ -170,6 +166,17 @@ mod tests {
             assert_eq!((parsed.settings.len(), parsed.pooled), (0, pooled), "{name}");
         }
         assert!(parse("target_session_attrs", "standby").is_err());
-        assert!(Attributes::parse(&[("sslmode".to_owned(), "disable".to_owned())], true).is_err());
+    }
+
+    #[test]
+    fn ssl_parameters_override_the_tls_section() {
+        let mode = |name, value, has_ca| {
+            let options = PgConnectOptions::new_without_pgpass().ssl_mode(PgSslMode::Require);
+            parse(name, value).unwrap().with_tls(options, has_ca).get_ssl_mode()
+        };
+        assert!(matches!(mode("sslmode", "verify-full", false), PgSslMode::VerifyFull));
+        assert!(matches!(mode("search_path", "app", false), PgSslMode::Require));
+        assert!(matches!(mode("sslrootcert", "ca.pem", false), PgSslMode::VerifyCa));
+        assert!(matches!(mode("sslmode", "require", true), PgSslMode::VerifyCa));
     }
 }

@@ -77,7 +77,7 @@ impl Connect for Connector {
 
 impl Connector {
     pub(super) fn new(options: ServerOptions) -> Result<Self, ServerOpenError> {
-        let attributes = Attributes::parse(&options.attributes, options.tls.is_some())?;
+        let attributes = Attributes::parse(&options.attributes)?;
         Ok(Self { addresses: options.address.each(), pooled: attributes.pooled.into(), options, attributes })
     }
 
@@ -213,12 +213,13 @@ impl Connector {
                 }
             }
         };
-        let Some(tls) = &self.options.tls else { return self.attributes.with_tls(options) };
-        let options = match (tls.verify_host, &tls.authorities) {
-            (true, _) => options.ssl_mode(PgSslMode::VerifyFull),
-            (false, Some(_)) => options.ssl_mode(PgSslMode::VerifyCa),
-            (false, None) => options.ssl_mode(PgSslMode::Require),
-        };
+        let has_ca = self.options.tls.as_ref().is_some_and(|tls| tls.authorities.is_some());
+        self.attributes.with_tls(self.with_tls_section(options), has_ca)
+    }
+
+    fn with_tls_section(&self, options: PgConnectOptions) -> PgConnectOptions {
+        let Some(tls) = &self.options.tls else { return options.ssl_mode(PgSslMode::Disable) };
+        let options = options.ssl_mode(if tls.verify_host { PgSslMode::VerifyFull } else { PgSslMode::Require });
         let options = match tls.verified_name() {
             Some(name) => options.host(name),
             None => options,
@@ -253,6 +254,10 @@ impl Connector {
         match (code(error).as_deref(), error) {
             (Some(TOO_MANY), _) => ServerOpenError::Crowded { server, reason },
             (Some(NO_DATABASE), _) => ServerOpenError::NoDatabase { database, user, reason },
+            // PgBouncer passes the server's text on under a code of its own.
+            (Some(_), _) if reason.contains(&format!("database \"{database}\" does not exist")) => {
+                ServerOpenError::NoDatabase { database, user, reason }
+            }
             (Some(code), _) => match code.get(..2) {
                 Some("28") => ServerOpenError::Refused { server, user, reason, rules: "its pg_hba.conf" },
                 // Full, starting, stopping.
