@@ -13,7 +13,7 @@ use perdure_membership::View;
 use perdure_outbound::CallbackSender;
 use perdure_persistence::{SharedStore, VisibilityWriter, visibility::VisibilityStore};
 use perdure_rpc::{
-    Addressed, Courier, HistoryClient, HistoryDirectory, MatchingClient, NamespaceSnapshots, Place, Route, Views,
+    Addressed, HistoryClient, HistoryDirectory, MatchingClient, NamespaceSnapshots, PeerClient, Place, Route, Views,
     routes::shard_place,
 };
 use perdure_runtime::{Actor, ActorRef, ActorSystem, Ctx, Placement, Recipient, Supervision, TimeSkipper, lock};
@@ -55,7 +55,7 @@ pub struct HistoryParts {
     /// commits, in `store`.
     pub visibility: Option<Arc<dyn VisibilityWriter>>,
     /// The way to other nodes, whose views say which shards are here; `None`: all are, for ever.
-    pub courier: Option<Courier>,
+    pub peer_client: Option<PeerClient>,
     /// Knobs.
     pub settings: HistorySettings,
     /// The system's clock, if it is one that skips time.
@@ -75,7 +75,7 @@ type Spawn = Arc<dyn Fn(usize, ShardId) -> ActorRef<ShardMsg> + Send + Sync>;
 
 /// The shards that were started, and what they share.
 struct Keeping {
-    courier: Option<Courier>,
+    peer_client: Option<PeerClient>,
     budget: Arc<Budget>,
     leases: Leases,
     slots: BTreeMap<ShardId, Slot>,
@@ -120,7 +120,7 @@ impl History {
         let keeping = self.keeping.get_or_init(|| {
             began = true;
             Keeping {
-                courier: parts.courier.clone(),
+                peer_client: parts.peer_client.clone(),
                 budget: Arc::new(Budget::new(parts.settings.cache_bytes)),
                 leases: Leases::default(),
                 slots: self.shard_map.shards().map(|id| (id, Slot::default())).collect(),
@@ -145,8 +145,8 @@ impl History {
         }
         let spawn = self.spawner(keeping, system.clone(), parts, matching);
         drop(self.settle(&spawn, true));
-        if let Some(courier) = &parts.courier {
-            let (history, views) = (Arc::clone(self), courier.views().clone());
+        if let Some(peer_client) = &parts.peer_client {
+            let (history, views) = (Arc::clone(self), peer_client.views().clone());
             let supervision = Supervision::new("shard keeper", STAGE);
             system.spawn(Placement::Thread(0), supervision, move || Keeper {
                 history: Arc::clone(&history),
@@ -179,7 +179,7 @@ impl History {
             metrics: Arc::new(WorkflowMetrics::new()),
             lists: Arc::clone(&parts.lists),
             visibility: parts.visibility.clone(),
-            courier: parts.courier.clone(),
+            peer_client: parts.peer_client.clone(),
             budget: Arc::clone(&keeping.budget),
             starts: Arc::new(Semaphore::new(STARTS_MAX)),
             settings: parts.settings.clone(),
@@ -254,7 +254,7 @@ impl History {
     /// Resolves when this node is in the cluster and all shards that belong to it have their lease.
     pub async fn loaded(&self) {
         let Some(keeping) = self.keeping.get() else { return };
-        let mut views = keeping.courier.as_ref().map(|courier| courier.views().clone());
+        let mut views = keeping.peer_client.as_ref().map(|peer_client| peer_client.views().clone());
         let mut leases = keeping.leases.changes();
         loop {
             let view = keeping.view();
@@ -296,7 +296,7 @@ impl History {
 impl Keeping {
     /// What says where shards belong; `None`: all belong here.
     fn view(&self) -> Option<Arc<View>> {
-        self.courier.as_ref().map(|courier| courier.views().current())
+        self.peer_client.as_ref().map(|peer_client| peer_client.views().current())
     }
 }
 
@@ -310,8 +310,8 @@ impl HistoryDirectory for History {
         if let Some(open) = keeping.slots.get(&shard).and_then(|slot| slot.open.load_full()) {
             return Route::Here(Recipient::clone(&open));
         }
-        match &keeping.courier {
-            Some(courier) => Courier::elsewhere(shard_place(&courier.views().current(), shard)),
+        match &keeping.peer_client {
+            Some(peer_client) => PeerClient::elsewhere(shard_place(&peer_client.views().current(), shard)),
             None => Route::Nowhere,
         }
     }
@@ -320,8 +320,8 @@ impl HistoryDirectory for History {
         Arc::clone(&self.shard_map)
     }
 
-    fn courier(&self) -> Option<Courier> {
-        self.keeping.get()?.courier.clone()
+    fn peer_client(&self) -> Option<PeerClient> {
+        self.keeping.get()?.peer_client.clone()
     }
 }
 

@@ -9,7 +9,7 @@ use perdure_kernel::{NamespaceId, Random, random::SplitMix, shard_map::Fnv};
 use perdure_membership::View;
 use perdure_persistence::TaskQueueStore;
 use perdure_rpc::{
-    Courier, HistoryClient, MatchingCall, MatchingClient, MatchingDirectory, Place, QueueKind, QueueName, Route,
+    HistoryClient, MatchingCall, MatchingClient, MatchingDirectory, PeerClient, Place, QueueKind, QueueName, Route,
     WorkersCall, routes,
 };
 use perdure_runtime::{ActorRef, ActorSystem, Placement, Recipient, Registry, Supervision, lock};
@@ -35,7 +35,7 @@ pub struct MatchingParts {
     /// Records starts.
     pub history: HistoryClient,
     /// Reaches the queues of other nodes; `None` where there are none.
-    pub courier: Option<Courier>,
+    pub peer_client: Option<PeerClient>,
     /// Keeps leases and backlogs.
     pub store: Arc<dyn TaskQueueStore>,
     /// Settings of queues.
@@ -80,7 +80,7 @@ struct Inner {
     /// Tasks dealt out, by queue and fairness key.
     deals: Vec<AtomicU32>,
     workers: ActorRef<WorkersCall>,
-    courier: Option<Courier>,
+    peer_client: Option<PeerClient>,
 }
 
 impl Matching {
@@ -92,7 +92,7 @@ impl Matching {
         let workers = parts.system.spawn(Placement::Hash(0), supervision, move || Workers::new(Arc::clone(&settings)));
         let inner = Arc::new_cyclic(|inner: &Weak<Inner>| Inner {
             workers,
-            courier: parts.courier,
+            peer_client: parts.peer_client,
             system: parts.system,
             stage: parts.stage,
             shared: Arc::new(Shared {
@@ -109,9 +109,9 @@ impl Matching {
             deaths: AtomicU64::new(0),
             deals: (0..DEALS).map(|_| AtomicU32::new(0)).collect(),
         });
-        if let Some(courier) = &inner.courier {
+        if let Some(peer_client) = &inner.peer_client {
             let queues = Arc::downgrade(&inner);
-            courier.views().clone().follow(&inner.system, Placement::Thread(0), "queues' owners", move |view| {
+            peer_client.views().clone().follow(&inner.system, Placement::Thread(0), "queues' owners", move |view| {
                 if let Some(inner) = queues.upgrade() {
                     inner.release(view);
                 }
@@ -147,12 +147,12 @@ impl MatchingDirectory for Matching {
     fn workers(&self, namespace_id: &NamespaceId) -> Route<WorkersCall> {
         match self.0.place(|view| routes::workers_place(view, namespace_id)) {
             Place::Here => Route::Here(self.0.workers.recipient()),
-            elsewhere @ (Place::There(_) | Place::Nowhere) => Courier::elsewhere(elsewhere),
+            elsewhere @ (Place::There(_) | Place::Nowhere) => PeerClient::elsewhere(elsewhere),
         }
     }
 
-    fn courier(&self) -> Option<Courier> {
-        self.0.courier.clone()
+    fn peer_client(&self) -> Option<PeerClient> {
+        self.0.peer_client.clone()
     }
 }
 
@@ -178,13 +178,13 @@ impl Inner {
 
     /// Where something belongs; here, when this node is all there is.
     fn place(&self, place: impl FnOnce(&View) -> Place) -> Place {
-        self.courier.as_ref().map_or(Place::Here, |courier| place(&courier.views().current()))
+        self.peer_client.as_ref().map_or(Place::Here, |peer_client| place(&peer_client.views().current()))
     }
 
     fn route(&self, queue: &QueueName) -> Route<MatchingCall> {
         match self.place(|view| routes::queue_place(view, queue)) {
             Place::Here => self.queue(queue).into(),
-            elsewhere @ (Place::There(_) | Place::Nowhere) => Courier::elsewhere(elsewhere),
+            elsewhere @ (Place::There(_) | Place::Nowhere) => PeerClient::elsewhere(elsewhere),
         }
     }
 
@@ -240,7 +240,7 @@ impl Inner {
             let dealt = lane.fetch_add(1, Ordering::Relaxed) % count;
             // Where a worker waits on this node, neither the task nor its start has to leave it. Nobody waits while there
             // is a backlog, so the shares hold.
-            let near = self.courier.as_ref().and_then(|_| self.shared.lines.take(queue, count, dealt));
+            let near = self.peer_client.as_ref().and_then(|_| self.shared.lines.take(queue, count, dealt));
             return near.unwrap_or(dealt);
         }
         let call = self.calls.fetch_add(1, Ordering::Relaxed);
@@ -264,8 +264,8 @@ impl MatchingDirectory for Directory {
         self.0.upgrade().map_or((1, 1), |inner| inner.partitions(namespace, queue))
     }
 
-    fn courier(&self) -> Option<Courier> {
-        self.0.upgrade()?.courier.clone()
+    fn peer_client(&self) -> Option<PeerClient> {
+        self.0.upgrade()?.peer_client.clone()
     }
 }
 

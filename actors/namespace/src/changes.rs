@@ -9,7 +9,7 @@ use perdure_proto::{
     api::{enums::IndexedValueType, operatorservice as os, workflowservice as ws},
     records,
 };
-use perdure_rpc::{Courier, NamespaceCall};
+use perdure_rpc::{NamespaceCall, PeerClient};
 
 use crate::{
     DeletionRulesSource, Settings, aliases,
@@ -29,7 +29,7 @@ pub(crate) struct Changes {
     pub(crate) new_id: Arc<dyn Fn() -> String + Send + Sync>,
     pub(crate) deletions: DeletionRulesSource,
     pub(crate) archives: Arc<Archives>,
-    pub(crate) courier: Option<Courier>,
+    pub(crate) peer_client: Option<PeerClient>,
     pub(crate) clock: Arc<dyn Clock>,
 }
 
@@ -68,8 +68,8 @@ impl Changes {
     /// Has the other nodes read what was written, so that whoever asked for it finds it at each of them. One that cannot
     /// be told reads by itself within the time that this takes at most.
     pub(crate) async fn tell_others(&self, id: &NamespaceId, version: i64) {
-        if let Some(courier) = &self.courier {
-            courier.tell_of_namespace(id, version, self.settings.refresh_interval).await;
+        if let Some(peer_client) = &self.peer_client {
+            peer_client.tell_of_namespace(id, version, self.settings.refresh_interval).await;
         }
     }
 

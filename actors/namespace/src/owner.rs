@@ -7,7 +7,7 @@ use std::{
 };
 
 use perdure_kernel::{ServiceError, shard_map::Fnv};
-use perdure_rpc::{Courier, NamespaceCall, NamespaceDirectory, Place, Route, routes::namespace_place};
+use perdure_rpc::{NamespaceCall, NamespaceDirectory, PeerClient, Place, Route, routes::namespace_place};
 use perdure_runtime::{Actor, ActorSystem, Ctx, Drained, Placement, Registry, Supervision, lock};
 
 use crate::changes::Changes;
@@ -102,10 +102,10 @@ impl Owners {
 
 impl NamespaceDirectory for Owners {
     fn owner(&self, name: &str) -> Route<NamespaceCall> {
-        if let Some(courier) = &self.changes.courier {
-            match namespace_place(&courier.views().current(), name) {
+        if let Some(peer_client) = &self.changes.peer_client {
+            match namespace_place(&peer_client.views().current(), name) {
                 Place::Here => {}
-                elsewhere @ (Place::There(_) | Place::Nowhere) => return Courier::elsewhere(elsewhere),
+                elsewhere @ (Place::There(_) | Place::Nowhere) => return PeerClient::elsewhere(elsewhere),
             }
         }
         let mut hash = Fnv::default();
@@ -123,7 +123,7 @@ impl NamespaceDirectory for Owners {
         owner.ok().map(|owner| owner.recipient()).into()
     }
 
-    fn courier(&self) -> Option<Courier> {
-        self.changes.courier.clone()
+    fn peer_client(&self) -> Option<PeerClient> {
+        self.changes.peer_client.clone()
     }
 }

@@ -25,8 +25,8 @@ use perdure_proto::{
     records,
 };
 use perdure_rpc::{
-    Courier, NamespaceClient, NamespaceDeletions, NamespaceDirectory, NamespaceService, NamespaceSnapshots,
-    NamespaceSource, namespaces::Deletion,
+    NamespaceClient, NamespaceDeletions, NamespaceDirectory, NamespaceService, NamespaceSnapshots, NamespaceSource,
+    PeerClient, namespaces::Deletion,
 };
 use perdure_runtime::{ActorRef, ActorSystem, Placement, Reply, Supervision};
 use tokio::sync::Mutex;
@@ -83,7 +83,7 @@ pub struct Options {
     /// The archives that namespaces may have.
     pub archives: Arc<Archives>,
     /// The way to other nodes, who are told of changes; `None` where there can be none.
-    pub courier: Option<Courier>,
+    pub peer_client: Option<PeerClient>,
     /// When the actor is stopped: see [`Supervision::stage`].
     pub stage: u32,
 }
@@ -141,7 +141,7 @@ impl Namespaces {
     ///
     /// The store fails.
     pub async fn start(system: &ActorSystem, options: Options) -> ServiceResult<Self> {
-        let Options { store, settings, limits, new_id, deletions, archives, courier, stage } = options;
+        let Options { store, settings, limits, new_id, deletions, archives, peer_client, stage } = options;
         let shared = Arc::new(Shared {
             store,
             snapshots: Snapshots::new(limits),
@@ -154,8 +154,15 @@ impl Namespaces {
             move || Reader::new(Arc::clone(&shared))
         });
         let clock = Arc::clone(system.clock());
-        let changes =
-            Arc::new(Changes { shared: Arc::clone(&shared), settings, new_id, deletions, archives, courier, clock });
+        let changes = Arc::new(Changes {
+            shared: Arc::clone(&shared),
+            settings,
+            new_id,
+            deletions,
+            archives,
+            peer_client,
+            clock,
+        });
         let owners = Arc::new(Owners::new(system.clone(), stage, Arc::clone(&changes)));
         let client = NamespaceClient::new(Arc::clone(&owners) as _);
         let namespaces = Self {

@@ -75,7 +75,7 @@ async fn node_with(store: &SharedStore, seed: u64, limits: LimitsSource) -> Name
         new_id: ids(seed),
         deletions: Arc::new(DeletionRules::default),
         archives: Arc::new(Archives::none()),
-        courier: None,
+        peer_client: None,
         stage: 1,
     };
     Namespaces::start(&system, options).await.unwrap()

@@ -226,7 +226,7 @@ macro_rules! calls {
             }
 
             #[cfg(test)]
-            fn visit_forms<V: $crate::wire::tests::FormVisitor>(visitor: &mut V) {
+            fn visit_calls<V: $crate::wire::tests::WireVisitor>(visitor: &mut V) {
                 $(visitor.visit::<Self, $request, $response>($number, stringify!($name));)*
             }
         }

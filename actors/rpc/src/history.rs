@@ -15,11 +15,11 @@ use perdure_proto::{
 use perdure_runtime::{Permit, Reply};
 
 use crate::{
-    Ask, Caller, Courier, QueueName, Route,
+    Ask, Caller, PeerClient, QueueName, Route,
     ask::calls,
-    courier::{Destination, NotHere, carry},
     maintenance::{AwaitHandOver, DescribeShard, MendRun, RemoveRun, ShardDescription, TakeOver},
     other_workflows::{ChildClosed, ChildStart, ExternalCancel, ExternalSignal, FirstTask, ParentClosed},
+    peer_client::{Destination, NotHere, carry},
 };
 
 /// The execution that a caller means.
@@ -255,7 +255,7 @@ pub trait HistoryDirectory: Send + Sync + 'static {
     fn shard_map(&self) -> Arc<ShardMap>;
 
     /// Who carries calls to other nodes; `None` where there are none.
-    fn courier(&self) -> Option<Courier> {
+    fn peer_client(&self) -> Option<PeerClient> {
         None
     }
 }
@@ -282,7 +282,7 @@ impl HistoryClient {
     fn send_to_shard(&self, shard: ShardId, call: Addressed) {
         if let Some((Addressed { address, call }, owner)) = self.directory.shard(shard).offer(call) {
             let to = ToShard { client: self.clone(), shard, address };
-            carry(self.directory.courier(), NotHere { to, call, owner });
+            carry(self.directory.peer_client(), NotHere { to, call, owner });
         }
     }
 

@@ -12,9 +12,9 @@ use perdure_proto::{
 use perdure_runtime::{Permit, Reply};
 
 use crate::{
-    Ask, Caller, Courier, Place, QueueKind, QueueName, Route, WorkersCall,
+    Ask, Caller, PeerClient, Place, QueueKind, QueueName, Route, WorkersCall,
     ask::calls,
-    courier::{Destination, NotHere, carry},
+    peer_client::{Destination, NotHere, carry},
     routes::queue_place,
 };
 
@@ -189,7 +189,7 @@ pub trait MatchingDirectory: Send + Sync + 'static {
     }
 
     /// Who carries calls to other nodes; `None` where there are none.
-    fn courier(&self) -> Option<Courier> {
+    fn peer_client(&self) -> Option<PeerClient> {
         None
     }
 }
@@ -237,15 +237,16 @@ impl MatchingClient {
     pub fn send_to_partition(&self, queue: &QueueName, call: MatchingCall) {
         if let Some((call, owner)) = self.offer(queue, call) {
             let to = ToQueue { client: self.clone(), queue: queue.clone() };
-            carry(self.directory.courier(), NotHere { to, call, owner });
+            carry(self.directory.peer_client(), NotHere { to, call, owner });
         }
     }
 
     /// Tells the new owner of a partition that this node has left tasks there.
     pub fn pass_on(&self, caller: Caller, left: TakeQueueOver) {
-        let is_elsewhere =
-            |courier: Courier| matches!(queue_place(&courier.views().current(), &left.queue), Place::There(_));
-        if self.directory.courier().is_some_and(is_elsewhere) {
+        let is_elsewhere = |peer_client: PeerClient| {
+            matches!(queue_place(&peer_client.views().current(), &left.queue), Place::There(_))
+        };
+        if self.directory.peer_client().is_some_and(is_elsewhere) {
             let queue = left.queue.clone();
             let ask = Ask { caller, request: left, reply: Reply::ignored(), permit: None };
             self.send_to_partition(&queue, ask.into());
@@ -308,9 +309,9 @@ impl MatchingClient {
 
     /// Internal address of the node that has a partition; `None` where this node is all there is, or nobody has it.
     pub fn owner(&self, queue: &QueueName) -> Option<Arc<str>> {
-        let courier = self.directory.courier()?;
-        match queue_place(&courier.views().current(), queue) {
-            Place::Here => Some(Arc::clone(courier.peers().me())),
+        let peer_client = self.directory.peer_client()?;
+        match queue_place(&peer_client.views().current(), queue) {
+            Place::Here => Some(Arc::clone(peer_client.peers().me())),
             Place::There(owner) => Some(Arc::clone(&owner.address)),
             Place::Nowhere => None,
         }
@@ -331,7 +332,7 @@ impl MatchingClient {
         let (ask, answer) = Ask::new(caller, request, permit);
         let to = ToWorkers { client: self.clone(), namespace_id: namespace_id.clone() };
         if let Some(not_here) = to.offer(ask.into()) {
-            carry(self.directory.courier(), not_here);
+            carry(self.directory.peer_client(), not_here);
         }
         answer.await
     }

@@ -9,9 +9,9 @@ use perdure_proto::{
 };
 
 use crate::{
-    Ask, Caller, Courier, Route,
+    Ask, Caller, PeerClient, Route,
     ask::calls,
-    courier::{Destination, NotHere, carry},
+    peer_client::{Destination, NotHere, carry},
 };
 
 calls! {
@@ -42,7 +42,7 @@ pub trait NamespaceDirectory: Send + Sync + 'static {
     fn owner(&self, name: &str) -> Route<NamespaceCall>;
 
     /// Who carries calls to other nodes; `None` where there are none.
-    fn courier(&self) -> Option<Courier> {
+    fn peer_client(&self) -> Option<PeerClient> {
         None
     }
 }
@@ -71,7 +71,7 @@ impl NamespaceClient {
         let (ask, answer) = Ask::new(Caller::server(Arc::clone(&NOBODYS)), request, None);
         let to = ToNamespace { client: self.clone(), name: name.to_owned() };
         if let Some(not_here) = to.offer(ask.into()) {
-            carry(self.directory.courier(), not_here);
+            carry(self.directory.peer_client(), not_here);
         }
         answer.await
     }

@@ -7,12 +7,12 @@ use perdure_kernel::{ErrorKind, NamespaceId};
 use perdure_proto::peer::{Call, call::To};
 use tokio::time::{sleep, timeout};
 
-use crate::{Courier, peer::End};
+use crate::{PeerClient, peer::End};
 
 /// Pause before a node that did not hear is told again.
 const PAUSE: Duration = Duration::from_millis(50);
 
-impl Courier {
+impl PeerClient {
     /// Has every other node take in a namespace that was changed to this version, or was removed. Resolves when all have
     /// that are there, or when `limit` is over.
     pub async fn tell_of_namespace(&self, id: &NamespaceId, version: i64, limit: Duration) {

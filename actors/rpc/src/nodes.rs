@@ -8,14 +8,14 @@ use prost::Message;
 use tokio::time::timeout;
 
 use crate::{
-    Courier,
-    peer::{End, Trip},
+    PeerClient,
+    peer::{End, SentCall},
 };
 
 /// How long a node may take to tell of itself.
 const FACTS_WITHIN: Duration = Duration::from_secs(1);
 
-impl Courier {
+impl PeerClient {
     /// What a node says of itself; `None` when it does not answer in time.
     pub async fn facts_of(&self, address: &Arc<str>) -> Option<NodeFacts> {
         if address == self.peers().me() {
@@ -38,7 +38,7 @@ impl Courier {
 
 struct Direct(Reply<End>);
 
-impl Trip for Direct {
+impl SentCall for Direct {
     fn end(self: Box<Self>, end: End) {
         self.0.send(end);
     }

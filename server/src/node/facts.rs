@@ -97,6 +97,6 @@ async fn describe(links: &Links, view: &View, member: &Member) -> admin::Cluster
         services: member.services.to_string(),
         started: Some(Timestamp::from_nanos(started).to_proto()),
         shards: u32::try_from(view.shards_of(&member.address).count()).unwrap_or(u32::MAX),
-        told: links.courier.facts_of(&member.address).await,
+        told: links.peer_client.facts_of(&member.address).await,
     }
 }

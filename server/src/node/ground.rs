@@ -153,7 +153,7 @@ async fn namespaces(
         new_id: cluster::ids(parts.seed.rotate_left(49)),
         deletions: settings::source(config),
         archives: Arc::clone(&parts.archives),
-        courier: links.map(|links| links.courier.clone()),
+        peer_client: links.map(|links| links.peer_client.clone()),
         stage: NAMESPACE_STAGE,
     };
     let namespaces =

@@ -8,7 +8,7 @@ use perdure_member::{Membership, Options, Problem};
 use perdure_membership::{Member, Services};
 use perdure_persistence::SharedStore;
 use perdure_rpc::{
-    Courier, Peers, Views,
+    PeerClient, Peers, Views,
     peer::{Identity, Owners},
     transport::{NodeTls, Tcp, Transport},
 };
@@ -19,7 +19,7 @@ use super::{failed, tls_probe};
 use crate::{StartError, cluster::Cluster};
 
 /// Stage of what carries calls to other nodes in the order of stopping: after all services, which call them.
-const COURIER_STAGE: u32 = 1;
+const PEER_CLIENT_STAGE: u32 = 1;
 
 /// Stage of the membership: last, since the others are told by it who owns what.
 const MEMBERSHIP_STAGE: u32 = 0;
@@ -46,7 +46,7 @@ pub(crate) enum Between {
 
 /// A node's links with others.
 pub(super) struct Links {
-    pub(super) courier: Courier,
+    pub(super) peer_client: PeerClient,
     peers: Peers,
     membership: Membership,
 }
@@ -82,8 +82,9 @@ impl Links {
         let membership = Membership::with_tls_probe(system, options, probe)
             .map_err(|error| failed("this node cannot join others", &error))?;
         peers.give_gossip_to(membership.inlet());
-        let courier = Courier::new(system, peers.clone(), membership.views(), Arc::clone(archetypes), COURIER_STAGE);
-        Ok(Self { courier, peers, membership })
+        let peer_client =
+            PeerClient::new(system, peers.clone(), membership.views(), Arc::clone(archetypes), PEER_CLIENT_STAGE);
+        Ok(Self { peer_client, peers, membership })
     }
 
     /// Who is there, and who owns what.

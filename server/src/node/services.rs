@@ -35,12 +35,12 @@ const JOBS_STAGE: u32 = 30;
 
 /// Shards and task queues: the two call each other.
 pub(super) fn history_and_matching(ground: &Ground) -> (Arc<History>, Matching) {
-    let courier = ground.links.as_ref().map(|links| links.courier.clone());
+    let peer_client = ground.links.as_ref().map(|links| links.peer_client.clone());
     let history = History::new(ground.cluster.shard_map.clone());
     let matching = Matching::new(MatchingParts {
         system: ground.system.clone(),
         history: history.client(),
-        courier: courier.clone(),
+        peer_client: peer_client.clone(),
         store: Arc::clone(&ground.stores.main) as _,
         settings: Arc::new(settings::Matching(ground.config.clone())),
         queues_max: QUEUES_MAX,
@@ -56,7 +56,7 @@ pub(super) fn history_and_matching(ground: &Ground) -> (Arc<History>, Matching) 
         archives: Arc::clone(&ground.archives),
         lists: ground.stores.listing(),
         visibility: ground.stores.lists.clone().map(|lists| lists as _),
-        courier,
+        peer_client,
         settings: HistorySettings {
             owner: ground.address.to_string(),
             cache_bytes: cache_bytes(&ground.config.settings()),

@@ -42,7 +42,7 @@ impl Shard {
     /// Whether the shard belongs to this node.
     pub(super) fn belongs_here(&self) -> bool {
         let place = |view: &_| shard_place(view, self.parts.id);
-        self.parts.courier.as_ref().is_none_or(|courier| place(&courier.views().current()) == Place::Here)
+        self.parts.peer_client.as_ref().is_none_or(|peer_client| place(&peer_client.views().current()) == Place::Here)
     }
 
     /// Whether whatever comes in is for another node.
@@ -159,7 +159,7 @@ impl Shard {
         caller: &Caller,
         request: &Q,
     ) -> Option<Spare<Q>> {
-        self.parts.courier.as_ref()?;
+        self.parts.peer_client.as_ref()?;
         let to = Address { key: key.clone(), run_id: asked.clone().into_run_id() };
         Some(Spare { to, caller: caller.clone(), request: request.clone() })
     }

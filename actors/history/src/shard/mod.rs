@@ -41,7 +41,7 @@ use perdure_execution::archetype::Registry;
 use perdure_kernel::{ServiceError, ShardId, Timestamp, random::SplitMix};
 use perdure_outbound::CallbackSender;
 use perdure_persistence::{SharedStore, VisibilityWriter, visibility::VisibilityStore};
-use perdure_rpc::{Address, Addressed, Courier, HistoryCall, HistoryClient, MatchingClient, NamespaceSnapshots};
+use perdure_rpc::{Address, Addressed, HistoryCall, HistoryClient, MatchingClient, NamespaceSnapshots, PeerClient};
 use perdure_runtime::{Actor, Ctx, Drained, TimeSkipper};
 use tokio::sync::Semaphore;
 
@@ -95,7 +95,7 @@ pub(crate) struct ShardParts {
     /// Where rows of lists go, if not with the commits.
     pub(crate) visibility: Option<Arc<dyn VisibilityWriter>>,
     /// Whose views say where the shard belongs; `None`: here, for ever.
-    pub(crate) courier: Option<Courier>,
+    pub(crate) peer_client: Option<PeerClient>,
     pub(crate) budget: Arc<Budget>,
     /// Bounds the shards of this node that start at a time.
     pub(crate) starts: Arc<Semaphore>,
@@ -138,7 +138,7 @@ impl Shard {
         let visibility = VisibilityQueue::new(parts.visibility.clone(), parts.settings.visibility_tasks_max);
         Self {
             random: SplitMix::new(parts.seed.wrapping_add(incarnation)),
-            claim: Claim::new(parts.courier.is_some(), incarnation > 1),
+            claim: Claim::new(parts.peer_client.is_some(), incarnation > 1),
             serving: None,
             waiting: VecDeque::new(),
             memory: Memory::with_hasher(seeded(parts.seed)),

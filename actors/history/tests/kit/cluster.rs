@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use perdure_kernel::{ShardId, ShardMap};
 use perdure_membership::{Member, Services, View};
 use perdure_rpc::{
-    Courier, Peers, Views, ViewsSender,
+    PeerClient, Peers, Views, ViewsSender,
     peer::{Identity, Owners},
     transport::Network,
 };
@@ -52,7 +52,7 @@ impl Cluster {
                 archetypes: Arc::clone(&archetypes),
                 facts: Arc::new(Default::default),
             });
-            Some(Courier::new(system, peers, views, archetypes, 0))
+            Some(PeerClient::new(system, peers, views, archetypes, 0))
         });
         let node = node.await;
         self.nodes.push((address, node, sender));

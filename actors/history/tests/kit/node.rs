@@ -5,7 +5,7 @@ use std::{future::Future, pin::Pin, sync::Arc, time::Duration};
 use futures::FutureExt;
 use perdure_history::{History, HistoryParts};
 use perdure_kernel::{BusinessKey, Clock, NamespaceId, ServiceResult, ShardMap};
-use perdure_rpc::{Address, Ask, Caller, Courier, HistoryCall, HistoryClient};
+use perdure_rpc::{Address, Ask, Caller, HistoryCall, HistoryClient, PeerClient};
 use perdure_runtime::{ActorSystem, Breach, ShutdownReport, TokioClock};
 use tokio::task::{JoinHandle, LocalSet};
 
@@ -70,7 +70,7 @@ impl Node {
     pub(super) async fn start_with(
         world: &World,
         seed: u64,
-        connect: impl FnOnce(&ActorSystem, &Arc<History>) -> Option<Courier>,
+        connect: impl FnOnce(&ActorSystem, &Arc<History>) -> Option<PeerClient>,
     ) -> Self {
         let set = LocalSet::new();
         let clock = Arc::clone(&world.clock);
@@ -85,7 +85,7 @@ impl Node {
             archives: Arc::clone(&world.archives),
             lists: Arc::clone(&world.store) as _,
             visibility: world.visibility.clone(),
-            courier: None,
+            peer_client: None,
             settings: world.settings.clone(),
             time: None,
             seed,
@@ -95,7 +95,7 @@ impl Node {
         let system = set
             .run_until(async move {
                 let system = ActorSystem::local(clock);
-                parts.courier = connect(&system, &service);
+                parts.peer_client = connect(&system, &service);
                 service.start(&system, &parts, &matching);
                 system
             })

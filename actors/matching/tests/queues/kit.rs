@@ -24,7 +24,7 @@ use perdure_proto::{
     records::{ExecutionRef, QueuedTask},
 };
 use perdure_rpc::{
-    Addressed, Ask, Caller, Courier, HistoryCall, HistoryClient, HistoryDirectory, MatchingCall, MatchingClient,
+    Addressed, Ask, Caller, HistoryCall, HistoryClient, HistoryDirectory, MatchingCall, MatchingClient, PeerClient,
     QueueName, Route, TaskType,
     matching::{AddTask, DescribeQueue, DirectQuery, Poll},
 };
@@ -156,7 +156,7 @@ impl Node {
     pub(crate) fn start_with(
         settings: FixedSettings,
         store: Arc<dyn TaskQueueStore>,
-        courier: impl FnOnce(&ActorSystem) -> Option<Courier>,
+        peer_client: impl FnOnce(&ActorSystem) -> Option<PeerClient>,
     ) -> Self {
         let base = Timestamp::from_nanos(1_700_000_000_000_000_000);
         let clock: Arc<dyn Clock> = Arc::new(TokioClock::new(base));
@@ -165,7 +165,7 @@ impl Node {
         let matching = Matching::new(MatchingParts {
             system: system.clone(),
             history: HistoryClient::new(Arc::new(history.clone())),
-            courier: courier(&system),
+            peer_client: peer_client(&system),
             store: store.clone(),
             settings: Arc::new(settings),
             queues_max: 100,

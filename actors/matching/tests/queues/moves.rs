@@ -16,7 +16,7 @@ use perdure_proto::api::workflowservice::{
     DescribeTaskQueueRequest, PollWorkflowTaskQueueRequest, PollWorkflowTaskQueueResponse, UpdateTaskQueueConfigRequest,
 };
 use perdure_rpc::{
-    Courier, NamespaceSnapshots, NamespaceSource, QueueName, TaskType, Views, ViewsSender,
+    NamespaceSnapshots, NamespaceSource, PeerClient, QueueName, TaskType, Views, ViewsSender,
     matching::{AddTask, Configure, Poll},
     peer::{Identity, Owners, Peers},
     transport::Network,
@@ -90,7 +90,7 @@ fn start(network: &Network, me: &str, store: &Arc<dyn TaskQueueStore>) -> (Node,
         let identity = Identity { cluster_id: "tests".to_owned(), address: me.into() };
         let peers = Peers::start(system, identity, transport);
         told = Some(peers.clone());
-        Some(Courier::new(system, peers, views, Arc::clone(&archetypes), 0))
+        Some(PeerClient::new(system, peers, views, Arc::clone(&archetypes), 0))
     });
     told.unwrap().give_calls_to(Owners {
         history: None,

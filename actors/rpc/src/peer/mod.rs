@@ -4,7 +4,7 @@
 //! calls and answers, many at a time: cheaper than a stream for each call, and it is always known whether a call
 //! was written. Gossip goes beside it.
 
-mod lane;
+mod peer_connection;
 mod serve;
 
 use std::{
@@ -34,8 +34,8 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-pub(crate) use self::lane::{End, Trip};
-use self::lane::{Lane, Outbound};
+pub(crate) use self::peer_connection::{End, SentCall};
+use self::peer_connection::{Outbound, PeerConnection};
 pub use self::serve::Owners;
 use crate::{
     GossipInlet, GossipWire,
@@ -43,7 +43,7 @@ use crate::{
 };
 
 /// Connections to one peer. Calls about the same thing go over the same one, so they keep their order.
-const LANES_MAX: usize = 4;
+const CONNECTIONS_PER_PEER_MAX: usize = 4;
 
 /// How long a connection may take to be made.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -74,7 +74,7 @@ const CALLS_MAX: usize = 400_000;
 
 /// Why a peer could not be talked to.
 #[derive(Debug)]
-enum Trouble {
+enum PeerError {
     /// No connection could be made.
     Unreachable(String),
     /// The connection broke.
@@ -83,7 +83,7 @@ enum Trouble {
     Stranger(String),
 }
 
-impl Trouble {
+impl PeerError {
     fn log(&self, peer: &str) {
         match self {
             // Nodes come and go: gossip finds out, and says what it comes to.
@@ -111,7 +111,7 @@ struct Inner {
     system: ActorSystem,
     identity: Identity,
     transport: Arc<dyn Transport>,
-    peers: RwLock<BTreeMap<Arc<str>, Lanes>>,
+    peers: RwLock<BTreeMap<Arc<str>, PeerConnections>>,
     /// Takes gossip, once it is there.
     inlet: OnceLock<Arc<dyn GossipInlet>>,
     /// Take calls, once they are there. They lead back here, so the tasks that serve keep them, and not this.
@@ -120,12 +120,12 @@ struct Inner {
     permits: Permits,
 }
 
-type Lanes = [Option<Handle>; LANES_MAX];
+type PeerConnections = [Option<Handle>; CONNECTIONS_PER_PEER_MAX];
 
 /// A connection that is there or being made.
 #[derive(Clone)]
 struct Handle {
-    lane: Arc<Lane>,
+    peer_connection: Arc<PeerConnection>,
     packets: mpsc::Sender<Bytes>,
 }
 
@@ -174,65 +174,67 @@ impl Peers {
     /// Lets go of peers that are not wanted any more: their connections end with the last call under way.
     pub fn keep(&self, wanted: impl Fn(&str) -> bool) {
         let mut peers = self.0.peers.write().unwrap_or_else(PoisonError::into_inner);
-        peers.retain(|address, lanes| {
+        peers.retain(|address, peer_connections| {
             let wanted = wanted(address);
             if !wanted {
-                lanes.iter().flatten().for_each(|handle| handle.lane.retire());
+                peer_connections.iter().flatten().for_each(|handle| handle.peer_connection.retire());
             }
             wanted
         });
     }
 
     /// Sends a call to the node at `address`. Calls of one `spread` keep their order.
-    pub(crate) fn call(&self, address: &Arc<str>, spread: u64, mut call: Call, mut trip: Box<dyn Trip>) {
+    pub(crate) fn call(&self, address: &Arc<str>, spread: u64, mut call: Call, mut sent_call: Box<dyn SentCall>) {
         if call.request.len() > PAYLOAD_SIZE_MAX {
-            return trip.end(End::refused(too_large(call.request.len())));
+            return sent_call.end(End::refused(too_large(call.request.len())));
         }
-        let lanes = self.0.system.thread_count().clamp(1, LANES_MAX) as u64;
-        let index = usize::try_from(spread % lanes).unwrap_or(0);
+        let peer_connections = self.0.system.thread_count().clamp(1, CONNECTIONS_PER_PEER_MAX) as u64;
+        let index = usize::try_from(spread % peer_connections).unwrap_or(0);
         // A connection may end just now; then another is made for this call.
         for _ in 0..2 {
-            match self.lane(address, index).lane.push(call, trip) {
+            match self.peer_connection(address, index).peer_connection.push(call, sent_call) {
                 None => return,
-                Some(back) => (call, trip) = back,
+                Some(back) => (call, sent_call) = back,
             }
         }
-        trip.end(End::Unreached);
+        sent_call.end(End::Unreached);
     }
 
     /// The connection number `index` to a peer; a new one if there is none.
-    fn lane(&self, address: &Arc<str>, index: usize) -> Handle {
-        let there = |lanes: &Lanes| lanes[index].clone().filter(|handle| !handle.lane.is_closed());
+    fn peer_connection(&self, address: &Arc<str>, index: usize) -> Handle {
+        let there = |peer_connections: &PeerConnections| {
+            peer_connections[index].clone().filter(|handle| !handle.peer_connection.is_closed())
+        };
         let peers = self.0.peers.read().unwrap_or_else(PoisonError::into_inner);
         if let Some(handle) = peers.get(address).and_then(there) {
             return handle;
         }
         drop(peers);
         let mut peers = self.0.peers.write().unwrap_or_else(PoisonError::into_inner);
-        let lanes = peers.entry(Arc::clone(address)).or_default();
-        if let Some(handle) = there(lanes) {
+        let peer_connections = peers.entry(Arc::clone(address)).or_default();
+        if let Some(handle) = there(peer_connections) {
             return handle;
         }
         let handle = self.connect(address, index);
-        lanes[index] = Some(handle.clone());
+        peer_connections[index] = Some(handle.clone());
         handle
     }
 
     fn connect(&self, address: &Arc<str>, index: usize) -> Handle {
-        let (lane, words) = Lane::new();
+        let (peer_connection, words) = PeerConnection::new();
         let (packets, waiting) = mpsc::channel(PACKETS_WAITING_MAX);
-        let handle = Handle { lane: Arc::clone(&lane), packets };
+        let handle = Handle { peer_connection: Arc::clone(&peer_connection), packets };
         let greeting = Greeting {
             cluster_id: self.0.identity.cluster_id.clone(),
             from: self.0.identity.address.to_string(),
             to: address.to_string(),
         };
         // Ends the calls wherever the task ends, and also when there is none because the system stops.
-        let closing = Closing(Arc::clone(&lane));
+        let closing = Closing(Arc::clone(&peer_connection));
         let (inner, address) = (Arc::clone(&self.0), Arc::clone(address));
         self.0.system.spawn_task(Placement::Thread(index), format!("connection to {address}"), move || async move {
             let closing = closing;
-            let outbound = Outbound { lane, greeting: Some(greeting), words };
+            let outbound = Outbound { peer_connection, greeting: Some(greeting), words };
             if let Err(trouble) = talk(&*inner.transport, &address, outbound, waiting).await {
                 trouble.log(&address);
                 // First, so that the calls find a view that knows.
@@ -255,11 +257,11 @@ fn too_large(bytes: usize) -> ServiceError {
 impl GossipWire for Peers {
     fn send(&self, to: &Arc<str>, packet: Bytes) {
         // Waiting for room would not make it fresher.
-        let _ = self.lane(to, 0).packets.try_send(packet);
+        let _ = self.peer_connection(to, 0).packets.try_send(packet);
     }
 }
 
-struct Closing(Arc<Lane>);
+struct Closing(Arc<PeerConnection>);
 
 impl Drop for Closing {
     fn drop(&mut self) {
@@ -273,9 +275,10 @@ async fn talk(
     address: &str,
     outbound: Outbound,
     packets: mpsc::Receiver<Bytes>,
-) -> Result<(), Trouble> {
-    let unreachable = |why: &dyn fmt::Display| Trouble::Unreachable(why.to_string());
-    let (lane, greeting) = (Arc::clone(&outbound.lane), outbound.greeting.clone().unwrap_or_default());
+) -> Result<(), PeerError> {
+    let unreachable = |why: &dyn fmt::Display| PeerError::Unreachable(why.to_string());
+    let (peer_connection, greeting) =
+        (Arc::clone(&outbound.peer_connection), outbound.greeting.clone().unwrap_or_default());
     let connecting = async {
         let connection = transport.connect(address).await.map_err(|error| unreachable(&error))?;
         let endpoint = Endpoint::from_static("http://peer")
@@ -294,7 +297,7 @@ async fn talk(
     };
     let connected = timeout(CONNECT_TIMEOUT, Box::pin(connecting)).await;
     let (client, answers) = connected.map_err(|_| unreachable(&"it does not answer"))??;
-    lane.open();
+    peer_connection.open();
     let packets = ReceiverStream::new(packets).map(move |packet| {
         let Greeting { cluster_id, from, .. } = greeting.clone();
         GossipPacket { cluster_id, from, packet }
@@ -308,9 +311,9 @@ async fn talk(
             // Seldom, and nobody hears of a node that cannot gossip for all its calls.
             () = &mut gossip => {}
             heard = answers.message() => match heard {
-                Ok(Some(message)) => lane.hear(message),
+                Ok(Some(message)) => peer_connection.hear(message),
                 Ok(None) => return Ok(()),
-                Err(status) => return Err(Trouble::Broken(status.to_string())),
+                Err(status) => return Err(PeerError::Broken(status.to_string())),
             },
         }
     }
@@ -336,10 +339,10 @@ async fn gossip(
 }
 
 /// What it means that a greeting was not taken.
-fn trouble(status: &Status) -> Trouble {
+fn trouble(status: &Status) -> PeerError {
     match status.code() {
-        Code::FailedPrecondition => Trouble::Stranger(status.message().to_owned()),
-        _ => Trouble::Unreachable(status.to_string()),
+        Code::FailedPrecondition => PeerError::Stranger(status.message().to_owned()),
+        _ => PeerError::Unreachable(status.to_string()),
     }
 }
 

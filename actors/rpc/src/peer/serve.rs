@@ -309,12 +309,12 @@ impl Peers {
             Ok(Done::Answered(answer, delivery)) if answer.len() <= PAYLOAD_SIZE_MAX => {
                 return (Outcome::Done(answer), delivery);
             }
-            Ok(Done::Answered(answer, _lost)) => Outcome::Refused(refusal::to_form(too_large(answer.len()))),
+            Ok(Done::Answered(answer, _lost)) => Outcome::Refused(refusal::to_wire(too_large(answer.len()))),
             Ok(Done::NotTaken(owner)) => {
                 let owner = owner.map(|owner| owner.address.to_string()).unwrap_or_default();
                 Outcome::NotTaken(NotTaken { owner })
             }
-            Err(error) => Outcome::Refused(refusal::to_form(error)),
+            Err(error) => Outcome::Refused(refusal::to_wire(error)),
         };
         (outcome, Delivery::careless())
     }
@@ -324,11 +324,11 @@ impl Peers {
         // A node that starts hears calls before it can carry them out.
         let owners = self.0.owners.upgrade();
         let Some(owners) = owners.as_deref().and_then(OnceLock::get) else { return Ok(Done::NotTaken(None)) };
-        let permit = self.0.permits.try_acquire().ok_or_else(no_room)?;
+        let permit = self.0.permits.try_acquire().ok_or_else(too_many_calls)?;
         let namespace = owners.namespace(namespace_id, namespace_version).await?;
         let now = self.0.system.clock().now();
         let deadline = time_left.map(|left| now + Duration::from_nanos(left));
-        let caller = Caller { namespace, deadline, client_name: client_name.into(), trace: Trace::from_form(trace) };
+        let caller = Caller { namespace, deadline, client_name: client_name.into(), trace: Trace::from_wire(trace) };
         let codec = Codec { archetypes: Arc::clone(&owners.archetypes), archetype: Archetype::WORKFLOW, now };
         let mut asked = Asked { number, request, caller, permit, codec };
         let Owners { history, matching, .. } = owners;
@@ -406,7 +406,7 @@ where
     }
 }
 
-fn no_room() -> ServiceError {
+fn too_many_calls() -> ServiceError {
     ServiceError::exhausted(
         ResourceExhaustedCause::ConcurrentLimit,
         ResourceExhaustedScope::System,

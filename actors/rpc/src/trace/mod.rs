@@ -164,20 +164,20 @@ impl Trace {
     }
 
     /// The place as other nodes hear of it.
-    pub(crate) fn to_form(&self) -> Option<peer::Trace> {
+    pub(crate) fn to_wire(&self) -> Option<peer::Trace> {
         let place = self.0.as_ref()?;
         let (high, low) = ((place.trace_id >> 64) as u64, place.trace_id as u64);
         Some(peer::Trace { trace_id_high: high, trace_id_low: low, span_id: place.span_id })
     }
 
     /// The place of a call from another node; none where this process records nothing.
-    pub(crate) fn from_form(form: Option<peer::Trace>) -> Self {
-        let place = |form: peer::Trace| {
-            let trace_id = (u128::from(form.trace_id_high) << 64) | u128::from(form.trace_id_low);
+    pub(crate) fn from_wire(encoded: Option<peer::Trace>) -> Self {
+        let place = |encoded: peer::Trace| {
+            let trace_id = (u128::from(encoded.trace_id_high) << 64) | u128::from(encoded.trace_id_low);
             // Whoever takes the call here says what he is.
-            Arc::new(Place { trace_id, span_id: form.span_id, part: Part::Frontend })
+            Arc::new(Place { trace_id, span_id: encoded.span_id, part: Part::Frontend })
         };
-        Self(form.filter(|form| form.span_id != 0 && RECORDER.get().is_some()).map(place))
+        Self(encoded.filter(|encoded| encoded.span_id != 0 && RECORDER.get().is_some()).map(place))
     }
 }
 

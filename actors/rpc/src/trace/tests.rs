@@ -95,7 +95,7 @@ fn a_call_is_recorded_with_its_parts_or_not_at_all() {
 fn a_place_travels() {
     drop(recording());
     let place = Trace(Some(Arc::new(Place { trace_id: 5 << 70 | 7, span_id: 9, part: Part::Frontend })));
-    assert_eq!(Trace::from_form(place.to_form()), place);
-    assert_eq!(Trace::from_form(None), Trace::default());
-    assert_eq!(Trace::from_form(Some(peer::Trace::default())), Trace::default());
+    assert_eq!(Trace::from_wire(place.to_wire()), place);
+    assert_eq!(Trace::from_wire(None), Trace::default());
+    assert_eq!(Trace::from_wire(Some(peer::Trace::default())), Trace::default());
 }

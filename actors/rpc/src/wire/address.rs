@@ -18,19 +18,19 @@ impl From<&Address> for Execution {
 }
 
 /// The execution that a caller on another node means.
-pub(crate) fn execution(form: Execution) -> ServiceResult<Address> {
-    let archetype = u16::try_from(form.archetype).map_err(|_| ServiceError::internal("no such archetype"))?;
+pub(crate) fn execution(encoded: Execution) -> ServiceResult<Address> {
+    let archetype = u16::try_from(encoded.archetype).map_err(|_| ServiceError::internal("no such archetype"))?;
     let key = BusinessKey {
-        namespace_id: NamespaceId(form.namespace_id.into()),
+        namespace_id: NamespaceId(encoded.namespace_id.into()),
         archetype: Archetype(archetype),
-        business_id: form.business_id.into(),
+        business_id: encoded.business_id.into(),
     };
-    Ok(Address::new(key, &form.run_id))
+    Ok(Address::new(key, &encoded.run_id))
 }
 
 /// A run that must be named.
-pub(super) fn run(form: Option<Execution>) -> ServiceResult<ExecutionKey> {
-    let Address { key, run_id } = execution(form.ok_or_else(|| missing("run"))?)?;
+pub(super) fn run(encoded: Option<Execution>) -> ServiceResult<ExecutionKey> {
+    let Address { key, run_id } = execution(encoded.ok_or_else(|| missing("run"))?)?;
     Ok(ExecutionKey { business: key, run_id })
 }
 
@@ -56,15 +56,15 @@ impl From<&QueueName> for Queue {
 }
 
 /// The queue that a caller on another node means.
-pub(crate) fn queue(form: Option<Queue>) -> ServiceResult<QueueName> {
-    let form = form.ok_or_else(|| missing("task queue"))?;
+pub(crate) fn queue(encoded: Option<Queue>) -> ServiceResult<QueueName> {
+    let encoded = encoded.ok_or_else(|| missing("task queue"))?;
     let types = [TaskType::Workflow, TaskType::Activity];
-    let task_type = types.into_iter().find(|known| *known as u32 == form.task_type);
+    let task_type = types.into_iter().find(|known| *known as u32 == encoded.task_type);
     Ok(QueueName {
-        namespace_id: NamespaceId(form.namespace_id.into()),
-        name: form.name.into(),
+        namespace_id: NamespaceId(encoded.namespace_id.into()),
+        name: encoded.name.into(),
         task_type: task_type.ok_or_else(|| missing("type of task"))?,
-        kind: if form.sticky { QueueKind::Sticky } else { QueueKind::Normal },
-        partition: form.partition,
+        kind: if encoded.sticky { QueueKind::Sticky } else { QueueKind::Normal },
+        partition: encoded.partition,
     })
 }

@@ -52,69 +52,69 @@ impl Codec {
 }
 
 impl Wire for Act {
-    type Form = peer::ArchetypeValue;
+    type Encoded = peer::ArchetypeValue;
 
-    fn into_form(self, codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, codec: &Codec) -> ServiceResult<Self::Encoded> {
         Ok(peer::ArchetypeValue { value: codec.machine()?.write_input(self.input)? })
     }
 
-    fn from_form(form: Self::Form, codec: &Codec) -> ServiceResult<Self> {
-        Ok(Self { input: codec.machine()?.read_input(form.value)? })
+    fn from_wire(encoded: Self::Encoded, codec: &Codec) -> ServiceResult<Self> {
+        Ok(Self { input: codec.machine()?.read_input(encoded.value)? })
     }
 }
 
 impl Wire for Acted {
-    type Form = peer::ArchetypeValue;
+    type Encoded = peer::ArchetypeValue;
 
-    fn into_form(self, codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, codec: &Codec) -> ServiceResult<Self::Encoded> {
         Ok(peer::ArchetypeValue { value: codec.machine()?.write_reply(self.0)? })
     }
 
-    fn from_form(form: Self::Form, codec: &Codec) -> ServiceResult<Self> {
-        Ok(Self(codec.machine()?.read_reply(form.value)?))
+    fn from_wire(encoded: Self::Encoded, codec: &Codec) -> ServiceResult<Self> {
+        Ok(Self(codec.machine()?.read_reply(encoded.value)?))
     }
 }
 
 impl Wire for UpdateWorkflow {
-    type Form = peer::UpdateWorkflow;
+    type Encoded = peer::UpdateWorkflow;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         let Self { request, renewals } = self;
         Ok(peer::UpdateWorkflow { request: Some(request), renewals })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
-        let peer::UpdateWorkflow { request, renewals } = form;
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
+        let peer::UpdateWorkflow { request, renewals } = encoded;
         Ok(Self { request: request.unwrap_or_default(), renewals })
     }
 }
 
 impl Wire for UpdateWithStart {
-    type Form = peer::UpdateWithStart;
+    type Encoded = peer::UpdateWithStart;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         let Self { start, update, renewals, aborted_once } = self;
         Ok(peer::UpdateWithStart { start: Some(start), update: Some(update), renewals, aborted_once })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
-        let peer::UpdateWithStart { start, update, renewals, aborted_once } = form;
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
+        let peer::UpdateWithStart { start, update, renewals, aborted_once } = encoded;
         Ok(Self { start: start.unwrap_or_default(), update: update.unwrap_or_default(), renewals, aborted_once })
     }
 }
 
 /// Requests with a token: both sides are messages.
 macro_rules! with_token {
-    ($($token:ty, $request:ty => $form:ident, $wrap:expr, $unwrap:expr;)*) => {
+    ($($token:ty, $request:ty => $encoded:ident, $wrap:expr, $unwrap:expr;)*) => {
         $(impl Wire for WithToken<$token, $request> {
-            type Form = peer::$form;
+            type Encoded = peer::$encoded;
 
-            fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
-                Ok(peer::$form { token: $wrap(self.token), request: Some(self.request) })
+            fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
+                Ok(peer::$encoded { token: $wrap(self.token), request: Some(self.request) })
             }
 
-            fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
-                Ok(Self { token: $unwrap(form.token), request: form.request.unwrap_or_default() })
+            fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
+                Ok(Self { token: $unwrap(encoded.token), request: encoded.request.unwrap_or_default() })
             }
         })*
     };
@@ -129,9 +129,9 @@ with_token! {
 }
 
 impl Wire for WithToken<tokens::ActivityTask, ActivityOutcome> {
-    type Form = peer::ActivityOutcome;
+    type Encoded = peer::ActivityOutcome;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         let outcome = match self.request {
             ActivityOutcome::Completed(request) => Outcome::Completed(request),
             ActivityOutcome::Failed(request) => Outcome::Failed(*request),
@@ -140,34 +140,34 @@ impl Wire for WithToken<tokens::ActivityTask, ActivityOutcome> {
         Ok(peer::ActivityOutcome { token: Some(self.token), outcome: Some(outcome) })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
-        let request = match form.outcome.ok_or_else(|| missing("outcome"))? {
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
+        let request = match encoded.outcome.ok_or_else(|| missing("outcome"))? {
             Outcome::Completed(request) => ActivityOutcome::Completed(request),
             Outcome::Failed(request) => ActivityOutcome::Failed(Box::new(request)),
             Outcome::Canceled(request) => ActivityOutcome::Canceled(request),
         };
-        Ok(Self { token: form.token.unwrap_or_default(), request })
+        Ok(Self { token: encoded.token.unwrap_or_default(), request })
     }
 }
 
 /// A poller took a task of either kind.
 macro_rules! task_start {
-    ($($start:ident => $form:ident;)*) => {
+    ($($start:ident => $encoded:ident;)*) => {
         $(impl Wire for $start {
-            type Form = peer::$form;
+            type Encoded = peer::$encoded;
 
-            fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+            fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
                 let Self { task, request_id, queue, poll } = self;
                 let poll = Some(Arc::unwrap_or_clone(poll));
-                Ok(peer::$form { task: Some(task), request_id, queue: Some(queue.into()), poll })
+                Ok(peer::$encoded { task: Some(task), request_id, queue: Some(queue.into()), poll })
             }
 
-            fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
+            fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
                 Ok(Self {
-                    task: form.task.unwrap_or_default(),
-                    request_id: form.request_id,
-                    queue: queue(form.queue)?,
-                    poll: Arc::new(form.poll.unwrap_or_default()),
+                    task: encoded.task.unwrap_or_default(),
+                    request_id: encoded.request_id,
+                    queue: queue(encoded.queue)?,
+                    poll: Arc::new(encoded.poll.unwrap_or_default()),
                 })
             }
         })*
@@ -180,21 +180,21 @@ task_start! {
 }
 
 impl Wire for QueryTaskStart {
-    type Form = peer::StartQueryTask;
+    type Encoded = peer::StartQueryTask;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         Ok(peer::StartQueryTask { sticky: self.sticky })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
-        Ok(Self { sticky: form.sticky })
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
+        Ok(Self { sticky: encoded.sticky })
     }
 }
 
 impl Wire for ChildStart {
-    type Form = peer::StartChild;
+    type Encoded = peer::StartChild;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         let Self { request, parent_namespace_id, parent_namespace, parent, initiated_event_id, root, time_skipping } =
             self;
         Ok(peer::StartChild {
@@ -208,86 +208,86 @@ impl Wire for ChildStart {
         })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
         Ok(Self {
-            request: form.request.unwrap_or_default(),
-            parent_namespace_id: form.parent_namespace_id,
-            parent_namespace: form.parent_namespace,
-            parent: form.parent.unwrap_or_default(),
-            initiated_event_id: form.initiated_event_id,
-            root: form.root.unwrap_or_default(),
-            time_skipping: form.time_skipping,
+            request: encoded.request.unwrap_or_default(),
+            parent_namespace_id: encoded.parent_namespace_id,
+            parent_namespace: encoded.parent_namespace,
+            parent: encoded.parent.unwrap_or_default(),
+            initiated_event_id: encoded.initiated_event_id,
+            root: encoded.root.unwrap_or_default(),
+            time_skipping: encoded.time_skipping,
         })
     }
 }
 
 impl Wire for ExternalSignal {
-    type Form = peer::SignalExternal;
+    type Encoded = peer::SignalExternal;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         let Self { request, from, child_only } = self;
         Ok(peer::SignalExternal { request: Some(request), from: Some(from), child_only })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
-        let peer::SignalExternal { request, from, child_only } = form;
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
+        let peer::SignalExternal { request, from, child_only } = encoded;
         Ok(Self { request: request.unwrap_or_default(), from: from.unwrap_or_default(), child_only })
     }
 }
 
 impl Wire for ExternalCancel {
-    type Form = peer::CancelExternal;
+    type Encoded = peer::CancelExternal;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         let Self { request, from, initiated_event_id, child_only } = self;
         Ok(peer::CancelExternal { request: Some(request), from: Some(from), initiated_event_id, child_only })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
         Ok(Self {
-            request: form.request.unwrap_or_default(),
-            from: form.from.unwrap_or_default(),
-            initiated_event_id: form.initiated_event_id,
-            child_only: form.child_only,
+            request: encoded.request.unwrap_or_default(),
+            from: encoded.from.unwrap_or_default(),
+            initiated_event_id: encoded.initiated_event_id,
+            child_only: encoded.child_only,
         })
     }
 }
 
 impl Wire for ChildClosed {
-    type Form = peer::ChildClosed;
+    type Encoded = peer::ChildClosed;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         let Self { initiated_event_id, child, first_run_id, close_event } = self;
         let (child, close_event) = (Some(child), Some(close_event));
         Ok(peer::ChildClosed { initiated_event_id, child, first_run_id, close_event })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
         Ok(Self {
-            initiated_event_id: form.initiated_event_id,
-            child: form.child.unwrap_or_default(),
-            first_run_id: form.first_run_id,
-            close_event: form.close_event.unwrap_or_default(),
+            initiated_event_id: encoded.initiated_event_id,
+            child: encoded.child.unwrap_or_default(),
+            first_run_id: encoded.first_run_id,
+            close_event: encoded.close_event.unwrap_or_default(),
         })
     }
 }
 
 impl Wire for ParentClosed {
-    type Form = peer::ParentClosed;
+    type Encoded = peer::ParentClosed;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         let Self { first_run_id, parent, initiated_event_id, policy, identity } = self;
         let policy = policy.into();
         Ok(peer::ParentClosed { first_run_id, parent: Some(parent), initiated_event_id, policy, identity })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
         Ok(Self {
-            policy: ParentClosePolicy::try_from(form.policy).map_err(|_| missing("policy"))?,
-            first_run_id: form.first_run_id,
-            parent: form.parent.unwrap_or_default(),
-            initiated_event_id: form.initiated_event_id,
-            identity: form.identity,
+            policy: ParentClosePolicy::try_from(encoded.policy).map_err(|_| missing("policy"))?,
+            first_run_id: encoded.first_run_id,
+            parent: encoded.parent.unwrap_or_default(),
+            initiated_event_id: encoded.initiated_event_id,
+            identity: encoded.identity,
         })
     }
 }
@@ -296,13 +296,13 @@ impl Wire for ParentClosed {
 macro_rules! nothing_more {
     ($($request:ident),*) => {
         $(impl Wire for $request {
-            type Form = peer::Nothing;
+            type Encoded = peer::Nothing;
 
-            fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+            fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
                 Ok(peer::Nothing {})
             }
 
-            fn from_form(_form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
+            fn from_wire(_encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
                 Ok(Self)
             }
         })*
@@ -312,9 +312,9 @@ macro_rules! nothing_more {
 nothing_more!(FirstTask, RemoveRun, MendRun, DescribeShard, TakeOver, AwaitHandOver);
 
 impl Wire for ShardDescription {
-    type Form = peer::ShardDescription;
+    type Encoded = peer::ShardDescription;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         Ok(peer::ShardDescription {
             shard: self.shard.0,
             owner: self.owner,
@@ -333,22 +333,22 @@ impl Wire for ShardDescription {
         })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
         Ok(Self {
-            shard: ShardId(form.shard),
-            owner: form.owner,
-            range_id: form.range_id,
-            renewals: form.renewals,
-            executions: count(form.executions),
-            cache_bytes: count(form.cache_bytes),
-            cache_bytes_max: count(form.cache_bytes_max),
-            tasks: count(form.tasks),
-            timers: count(form.timers),
-            next_timer: form.next_timer.as_ref().map(Timestamp::from_proto),
-            timer_horizon: form.timer_horizon.as_ref().map(Timestamp::from_proto),
-            long_polls: count(form.long_polls),
-            waiting: count(form.waiting),
-            commit_age: form.commit_age.map(Duration::from_nanos),
+            shard: ShardId(encoded.shard),
+            owner: encoded.owner,
+            range_id: encoded.range_id,
+            renewals: encoded.renewals,
+            executions: count(encoded.executions),
+            cache_bytes: count(encoded.cache_bytes),
+            cache_bytes_max: count(encoded.cache_bytes_max),
+            tasks: count(encoded.tasks),
+            timers: count(encoded.timers),
+            next_timer: encoded.next_timer.as_ref().map(Timestamp::from_proto),
+            timer_horizon: encoded.timer_horizon.as_ref().map(Timestamp::from_proto),
+            long_polls: count(encoded.long_polls),
+            waiting: count(encoded.waiting),
+            commit_age: encoded.commit_age.map(Duration::from_nanos),
         })
     }
 }

@@ -36,32 +36,32 @@ pub struct Codec {
 /// A value that has a protobuf form. Messages are their own form.
 pub trait Wire: Sized + Send + 'static {
     /// The message that travels.
-    type Form: Message + Default + fmt::Debug;
+    type Encoded: Message + Default + fmt::Debug;
 
     /// The value as it travels.
     ///
     /// # Errors
     ///
     /// An archetype's value that cannot leave its node.
-    fn into_form(self, codec: &Codec) -> ServiceResult<Self::Form>;
+    fn into_wire(self, codec: &Codec) -> ServiceResult<Self::Encoded>;
 
     /// The value that has arrived.
     ///
     /// # Errors
     ///
     /// Something is missing in it, or unknown to this release.
-    fn from_form(form: Self::Form, codec: &Codec) -> ServiceResult<Self>;
+    fn from_wire(encoded: Self::Encoded, codec: &Codec) -> ServiceResult<Self>;
 }
 
 impl<M: Message + Default + fmt::Debug + 'static> Wire for M {
-    type Form = M;
+    type Encoded = M;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<M> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<M> {
         Ok(self)
     }
 
-    fn from_form(form: M, _codec: &Codec) -> ServiceResult<M> {
-        Ok(form)
+    fn from_wire(encoded: M, _codec: &Codec) -> ServiceResult<M> {
+        Ok(encoded)
     }
 }
 
@@ -69,14 +69,14 @@ impl<M: Message + Default + fmt::Debug + 'static> Wire for M {
 macro_rules! boxed {
     ($($type:ty),* $(,)?) => {
         $(impl $crate::wire::Wire for Box<$type> {
-            type Form = <$type as $crate::wire::Wire>::Form;
+            type Encoded = <$type as $crate::wire::Wire>::Encoded;
 
-            fn into_form(self, codec: &$crate::wire::Codec) -> ::perdure_kernel::ServiceResult<Self::Form> {
-                (*self).into_form(codec)
+            fn into_wire(self, codec: &$crate::wire::Codec) -> ::perdure_kernel::ServiceResult<Self::Encoded> {
+                (*self).into_wire(codec)
             }
 
-            fn from_form(form: Self::Form, codec: &$crate::wire::Codec) -> ::perdure_kernel::ServiceResult<Self> {
-                <$type as $crate::wire::Wire>::from_form(form, codec).map(Box::new)
+            fn from_wire(encoded: Self::Encoded, codec: &$crate::wire::Codec) -> ::perdure_kernel::ServiceResult<Self> {
+                <$type as $crate::wire::Wire>::from_wire(encoded, codec).map(Box::new)
             }
         })*
     };
@@ -95,7 +95,7 @@ pub(crate) fn unknown(set: &str, number: u32) -> ServiceError {
 }
 
 /// Which calls may be made again.
-pub trait Repeats: Sized {
+pub trait Idempotency: Sized {
     /// Whether the call may be made again when it is not known what became of it: it changes nothing, or carries
     /// an identity by which its receiver recognises it.
     fn repeats(&self, codec: &Codec) -> bool;
@@ -108,7 +108,7 @@ pub trait Repeats: Sized {
 }
 
 /// A set of calls that may leave the node. Made by the macro `calls`.
-pub trait Calls: Repeats + Send + 'static {
+pub trait Calls: Idempotency + Send + 'static {
     /// The service that is asked.
     const SERVICE: &'static str;
 
@@ -145,7 +145,7 @@ pub trait Calls: Repeats + Send + 'static {
 
     /// Shows every call's number, name and types.
     #[cfg(test)]
-    fn visit_forms<V: tests::FormVisitor>(visitor: &mut V);
+    fn visit_calls<V: tests::WireVisitor>(visitor: &mut V);
 }
 
 /// The encoded answer of a call that came from another node, and the care that it arrives there.
@@ -162,19 +162,19 @@ pub struct Packed<S> {
     /// Held until the answer is here.
     pub permit: Option<Permit>,
     /// Who waits for the answer.
-    pub asker: Box<dyn Asker<S>>,
+    pub remote_caller: Box<dyn RemoteCaller<S>>,
 }
 
 impl<S> Packed<S> {
     /// The call as it was. `None`: it was answered with an error.
     pub(crate) fn restore(self, codec: &Codec) -> Option<S> {
-        let Self { request, caller, permit, asker, .. } = self;
-        asker.restore(request, caller, permit, codec)
+        let Self { request, caller, permit, remote_caller, .. } = self;
+        remote_caller.restore(request, caller, permit, codec)
     }
 }
 
 /// Whoever waits for the answer of a call that is under way elsewhere.
-pub trait Asker<S>: Send {
+pub trait RemoteCaller<S>: Send {
     /// Hands the answer over, with the care that it arrives.
     fn answer(self: Box<Self>, answer: ServiceResult<Bytes>, delivery: Delivery, codec: &Codec);
 
@@ -190,7 +190,7 @@ struct Typed<Q, R> {
     request: PhantomData<fn(Q)>,
 }
 
-impl<S, Q, R> Asker<S> for Typed<Q, R>
+impl<S, Q, R> RemoteCaller<S> for Typed<Q, R>
 where
     S: From<Ask<Q, R>>,
     Q: Wire,
@@ -220,9 +220,9 @@ where
 }
 
 fn read<T: Wire>(bytes: Bytes, codec: &Codec) -> ServiceResult<T> {
-    let form = T::Form::decode(bytes)
+    let encoded = T::Encoded::decode(bytes)
         .map_err(|error| ServiceError::internal(format!("a message from another node is damaged: {error}")))?;
-    T::from_form(form, codec)
+    T::from_wire(encoded, codec)
 }
 
 /// See [`Calls::pack`].
@@ -233,13 +233,13 @@ where
     R: Wire,
 {
     let Ask { caller, request, reply, permit } = ask;
-    match request.into_form(codec) {
-        Ok(form) => Some(Packed {
+    match request.into_wire(codec) {
+        Ok(encoded) => Some(Packed {
             number,
-            request: form.encode_to_vec().into(),
+            request: encoded.encode_to_vec().into(),
             caller,
             permit,
-            asker: Box::new(Typed::<Q, R> { reply, request: PhantomData }),
+            remote_caller: Box::new(Typed::<Q, R> { reply, request: PhantomData }),
         }),
         Err(error) => {
             reply.send(Err(error));
@@ -264,8 +264,8 @@ where
     let (ask, answer) = Ask::<Q, R>::with_delivery(caller, request, permit);
     let outcome: Outcome = Box::pin(async move {
         let (answer, delivery) = answer.await;
-        let form = answer.and_then(|answer| answer.into_form(&codec));
-        (form.map(|form| form.encode_to_vec().into()), delivery)
+        let encoded = answer.and_then(|answer| answer.into_wire(&codec));
+        (encoded.map(|encoded| encoded.encode_to_vec().into()), delivery)
     });
     Ok((ask.into(), outcome))
 }

@@ -10,49 +10,49 @@ use perdure_proto::{
 };
 
 /// The form of a refusal.
-pub(crate) fn to_form(error: ServiceError) -> Refusal {
+pub(crate) fn to_wire(error: ServiceError) -> Refusal {
     let ServiceError { kind, message } = error;
-    let mut form = Refusal { message: message.into_owned(), ..Refusal::default() };
+    let mut encoded = Refusal { message: message.into_owned(), ..Refusal::default() };
     let kind = match kind {
         ErrorKind::InvalidArgument => Kind::InvalidArgument,
         ErrorKind::NotFound => Kind::NotFound,
         ErrorKind::NamespaceNotFound { namespace } => {
-            form.namespace = namespace;
+            encoded.namespace = namespace;
             Kind::NamespaceNotFound
         }
         ErrorKind::NamespaceAlreadyExists => Kind::NamespaceAlreadyExists,
         ErrorKind::NamespaceInvalidState { namespace, state, allowed } => {
-            form.namespace = namespace;
-            form.set_state(state);
-            form.allowed_states = allowed.into_iter().map(i32::from).collect();
+            encoded.namespace = namespace;
+            encoded.set_state(state);
+            encoded.allowed_states = allowed.into_iter().map(i32::from).collect();
             Kind::NamespaceInvalidState
         }
         ErrorKind::WorkflowExecutionAlreadyStarted { start_request_id, run_id, first_execution_run_id } => {
-            form.start_request_id = start_request_id;
-            form.run_id = run_id;
-            form.first_execution_run_id = first_execution_run_id;
+            encoded.start_request_id = start_request_id;
+            encoded.run_id = run_id;
+            encoded.first_execution_run_id = first_execution_run_id;
             Kind::WorkflowExecutionAlreadyStarted
         }
         ErrorKind::ActivityExecutionAlreadyStarted { start_request_id, run_id } => {
-            form.start_request_id = start_request_id;
-            form.run_id = run_id;
+            encoded.start_request_id = start_request_id;
+            encoded.run_id = run_id;
             Kind::ActivityExecutionAlreadyStarted
         }
         ErrorKind::FailedPrecondition => Kind::FailedPrecondition,
         ErrorKind::WorkflowNotReady => Kind::WorkflowNotReady,
         ErrorKind::QueryFailed { failure } => {
-            form.failure = failure.map(|failure| *failure);
+            encoded.failure = failure.map(|failure| *failure);
             Kind::QueryFailed
         }
         ErrorKind::ResourceExhausted { cause, scope } => {
-            form.set_cause(cause);
-            form.set_scope(scope);
+            encoded.set_cause(cause);
+            encoded.set_scope(scope);
             Kind::ResourceExhausted
         }
         ErrorKind::Aborted => Kind::Aborted,
         ErrorKind::MultiOperation { operations } => {
-            let operation = |error: Option<ServiceError>| Operation { refusal: error.map(to_form) };
-            form.operations = operations.into_iter().map(operation).collect();
+            let operation = |error: Option<ServiceError>| Operation { refusal: error.map(to_wire) };
+            encoded.operations = operations.into_iter().map(operation).collect();
             Kind::MultiOperation
         }
         ErrorKind::MultiOperationAborted => Kind::MultiOperationAborted,
@@ -66,41 +66,42 @@ pub(crate) fn to_form(error: ServiceError) -> Refusal {
         ErrorKind::StaleTask => Kind::StaleTask,
         ErrorKind::StickyWorkerUnavailable => Kind::StickyWorkerUnavailable,
     };
-    form.set_kind(kind);
-    form
+    encoded.set_kind(kind);
+    encoded
 }
 
 /// The refusal that arrived. A kind of a later release is taken for an internal error.
-pub(crate) fn from_form(form: Refusal) -> ServiceError {
-    let kind = match form.kind() {
+pub(crate) fn from_wire(encoded: Refusal) -> ServiceError {
+    let kind = match encoded.kind() {
         Kind::Unspecified | Kind::Internal => ErrorKind::Internal,
         Kind::InvalidArgument => ErrorKind::InvalidArgument,
         Kind::NotFound => ErrorKind::NotFound,
-        Kind::NamespaceNotFound => ErrorKind::NamespaceNotFound { namespace: form.namespace },
+        Kind::NamespaceNotFound => ErrorKind::NamespaceNotFound { namespace: encoded.namespace },
         Kind::NamespaceAlreadyExists => ErrorKind::NamespaceAlreadyExists,
         Kind::NamespaceInvalidState => ErrorKind::NamespaceInvalidState {
-            state: form.state(),
-            allowed: form.allowed_states.iter().filter_map(|state| NamespaceState::try_from(*state).ok()).collect(),
-            namespace: form.namespace,
+            state: encoded.state(),
+            allowed: encoded.allowed_states.iter().filter_map(|state| NamespaceState::try_from(*state).ok()).collect(),
+            namespace: encoded.namespace,
         },
         Kind::WorkflowExecutionAlreadyStarted => ErrorKind::WorkflowExecutionAlreadyStarted {
-            start_request_id: form.start_request_id,
-            run_id: form.run_id,
-            first_execution_run_id: form.first_execution_run_id,
+            start_request_id: encoded.start_request_id,
+            run_id: encoded.run_id,
+            first_execution_run_id: encoded.first_execution_run_id,
         },
-        Kind::ActivityExecutionAlreadyStarted => {
-            ErrorKind::ActivityExecutionAlreadyStarted { start_request_id: form.start_request_id, run_id: form.run_id }
-        }
+        Kind::ActivityExecutionAlreadyStarted => ErrorKind::ActivityExecutionAlreadyStarted {
+            start_request_id: encoded.start_request_id,
+            run_id: encoded.run_id,
+        },
         Kind::FailedPrecondition => ErrorKind::FailedPrecondition,
         Kind::WorkflowNotReady => ErrorKind::WorkflowNotReady,
-        Kind::QueryFailed => ErrorKind::QueryFailed { failure: form.failure.map(Box::new) },
+        Kind::QueryFailed => ErrorKind::QueryFailed { failure: encoded.failure.map(Box::new) },
         Kind::ResourceExhausted => ErrorKind::ResourceExhausted {
-            cause: ResourceExhaustedCause::try_from(form.cause).unwrap_or_default(),
-            scope: ResourceExhaustedScope::try_from(form.scope).unwrap_or_default(),
+            cause: ResourceExhaustedCause::try_from(encoded.cause).unwrap_or_default(),
+            scope: ResourceExhaustedScope::try_from(encoded.scope).unwrap_or_default(),
         },
         Kind::Aborted => ErrorKind::Aborted,
         Kind::MultiOperation => ErrorKind::MultiOperation {
-            operations: form.operations.into_iter().map(|operation| operation.refusal.map(from_form)).collect(),
+            operations: encoded.operations.into_iter().map(|operation| operation.refusal.map(from_wire)).collect(),
         },
         Kind::MultiOperationAborted => ErrorKind::MultiOperationAborted,
         Kind::PermissionDenied => ErrorKind::PermissionDenied,
@@ -112,5 +113,5 @@ pub(crate) fn from_form(form: Refusal) -> ServiceError {
         Kind::StaleTask => ErrorKind::StaleTask,
         Kind::StickyWorkerUnavailable => ErrorKind::StickyWorkerUnavailable,
     };
-    ServiceError::new(kind, form.message)
+    ServiceError::new(kind, encoded.message)
 }

@@ -6,10 +6,10 @@ use perdure_proto::api::{
     workflowservice::SignalWithStartWorkflowExecutionRequest,
 };
 
-use super::{Codec, Repeats};
+use super::{Codec, Idempotency};
 use crate::{HistoryCall, MatchingCall, NamespaceCall, WorkersCall};
 
-impl Repeats for HistoryCall {
+impl Idempotency for HistoryCall {
     fn repeats(&self, codec: &Codec) -> bool {
         match self {
             Self::Act(ask) => codec.repeats(&ask.request.input),
@@ -81,7 +81,7 @@ fn replaces_open_run(request: &SignalWithStartWorkflowExecutionRequest) -> bool 
         || request.workflow_id_conflict_policy() == WorkflowIdConflictPolicy::TerminateExisting
 }
 
-impl Repeats for MatchingCall {
+impl Idempotency for MatchingCall {
     fn repeats(&self, _codec: &Codec) -> bool {
         match self {
             // A task that comes twice is started once: the shard knows.
@@ -101,7 +101,7 @@ impl Repeats for MatchingCall {
     }
 }
 
-impl Repeats for WorkersCall {
+impl Idempotency for WorkersCall {
     fn repeats(&self, _codec: &Codec) -> bool {
         match self {
             Self::Record(_) | Self::List(_) | Self::Count(_) | Self::Describe(_) => true,
@@ -109,7 +109,7 @@ impl Repeats for WorkersCall {
     }
 }
 
-impl Repeats for NamespaceCall {
+impl Idempotency for NamespaceCall {
     fn repeats(&self, _codec: &Codec) -> bool {
         match self {
             // The second time they find everything as the first one left it.

@@ -28,7 +28,7 @@ use super::{Calls, Codec, Wire, refusal};
 use crate::{Ask, HistoryCall, MatchingCall, NamespaceCall, WorkersCall};
 
 /// Sees every call of a set.
-pub trait FormVisitor {
+pub trait WireVisitor {
     fn visit<S: From<Ask<Q, R>>, Q: Wire, R: Wire>(&mut self, number: u32, name: &'static str);
 }
 
@@ -176,8 +176,8 @@ struct RoundTrips {
 }
 
 impl RoundTrips {
-    fn sample<T: Wire>(&mut self, call: &str, inner: &str) -> T::Form {
-        let bytes = match type_name::<T::Form>() {
+    fn sample<T: Wire>(&mut self, call: &str, inner: &str) -> T::Encoded {
+        let bytes = match type_name::<T::Encoded>() {
             "()" => Vec::new(),
             "bool" | "u32" => vec![8, 1],
             "alloc::string::String" => b"\x0a\x05run-1".to_vec(),
@@ -190,23 +190,23 @@ impl RoundTrips {
                 };
                 perdure_proto::peer::ArchetypeValue { value: value.into() }.encode_to_vec()
             }
-            _ => self.sampler.message(&proto_name::<T::Form>(), DEPTH_MAX),
+            _ => self.sampler.message(&proto_name::<T::Encoded>(), DEPTH_MAX),
         };
-        T::Form::decode(bytes.as_slice()).unwrap_or_else(|error| panic!("{call}: {error}"))
+        T::Encoded::decode(bytes.as_slice()).unwrap_or_else(|error| panic!("{call}: {error}"))
     }
 
     fn there_and_back<T: Wire>(&mut self, call: &str, inner: &str) {
         for _ in 0..SAMPLES {
             let sent = self.sample::<T>(call, inner);
             let (bytes, text) = (sent.encode_to_vec(), format!("{sent:?}"));
-            let value = T::from_form(sent, &self.codec).unwrap_or_else(|error| panic!("{call}: {error}: {text}"));
-            let again = value.into_form(&self.codec).unwrap();
+            let value = T::from_wire(sent, &self.codec).unwrap_or_else(|error| panic!("{call}: {error}: {text}"));
+            let again = value.into_wire(&self.codec).unwrap();
             assert!(again.encode_to_vec() == bytes, "{call}\nsent    {text}\narrived {again:?}");
         }
     }
 }
 
-impl FormVisitor for RoundTrips {
+impl WireVisitor for RoundTrips {
     fn visit<S: From<Ask<Q, R>>, Q: Wire, R: Wire>(&mut self, _number: u32, name: &'static str) {
         self.calls += 1;
         self.there_and_back::<Q>(name, INPUT);
@@ -216,18 +216,18 @@ impl FormVisitor for RoundTrips {
 
 #[test]
 fn nothing_is_lost_on_the_way() {
-    let mut trips = RoundTrips { sampler: Sampler::new(), codec: codec(), calls: 0 };
-    HistoryCall::visit_forms(&mut trips);
-    MatchingCall::visit_forms(&mut trips);
-    WorkersCall::visit_forms(&mut trips);
-    NamespaceCall::visit_forms(&mut trips);
-    assert!(trips.calls > 50, "{}", trips.calls);
+    let mut sent_calls = RoundTrips { sampler: Sampler::new(), codec: codec(), calls: 0 };
+    HistoryCall::visit_calls(&mut sent_calls);
+    MatchingCall::visit_calls(&mut sent_calls);
+    WorkersCall::visit_calls(&mut sent_calls);
+    NamespaceCall::visit_calls(&mut sent_calls);
+    assert!(sent_calls.calls > 50, "{}", sent_calls.calls);
 }
 
 /// The numbers of a set, as they are listed in `wire.txt`.
 struct Numbers(&'static str, Vec<String>, BTreeSet<u32>);
 
-impl FormVisitor for Numbers {
+impl WireVisitor for Numbers {
     fn visit<S: From<Ask<Q, R>>, Q: Wire, R: Wire>(&mut self, number: u32, name: &'static str) {
         assert!(self.2.insert(number), "{} {number} is there twice", self.0);
         self.1.push(format!("{} {number} {name}", self.0));
@@ -244,10 +244,10 @@ fn numbers_stay_what_they_are() {
         visit(&mut numbers);
         lines.append(&mut numbers.1);
     };
-    list("HistoryCall", HistoryCall::visit_forms);
-    list("MatchingCall", MatchingCall::visit_forms);
-    list("WorkersCall", WorkersCall::visit_forms);
-    list("NamespaceCall", NamespaceCall::visit_forms);
+    list("HistoryCall", HistoryCall::visit_calls);
+    list("MatchingCall", MatchingCall::visit_calls);
+    list("WorkersCall", WorkersCall::visit_calls);
+    list("NamespaceCall", NamespaceCall::visit_calls);
     for (name, message) in Sampler::new().messages {
         let Some(name) = name.strip_prefix(".perdure.peer.v1.") else { continue };
         for field in &message.field {
@@ -309,6 +309,6 @@ fn refusals_arrive_whole() {
     ];
     for kind in kinds {
         let error = ServiceError::new(kind, "what happened");
-        assert_eq!(refusal::from_form(refusal::to_form(error.clone())), error);
+        assert_eq!(refusal::from_wire(refusal::to_wire(error.clone())), error);
     }
 }

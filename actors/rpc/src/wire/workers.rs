@@ -7,29 +7,29 @@ use super::{Codec, Wire};
 use crate::workers::{AboutWorkers, RecordHeartbeats};
 
 impl Wire for RecordHeartbeats {
-    type Form = peer::RecordHeartbeats;
+    type Encoded = peer::RecordHeartbeats;
 
-    fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
+    fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
         Ok(peer::RecordHeartbeats { namespace_id: self.namespace_id.to_string(), heartbeats: self.heartbeats })
     }
 
-    fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
-        Ok(Self { namespace_id: NamespaceId(form.namespace_id.into()), heartbeats: form.heartbeats })
+    fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
+        Ok(Self { namespace_id: NamespaceId(encoded.namespace_id.into()), heartbeats: encoded.heartbeats })
     }
 }
 
 macro_rules! about_workers {
-    ($($request:ident => $form:ident;)*) => {
+    ($($request:ident => $encoded:ident;)*) => {
         $(impl Wire for AboutWorkers<ws::$request> {
-            type Form = peer::$form;
+            type Encoded = peer::$encoded;
 
-            fn into_form(self, _codec: &Codec) -> ServiceResult<Self::Form> {
-                Ok(peer::$form { namespace_id: self.namespace_id.to_string(), request: Some(self.request) })
+            fn into_wire(self, _codec: &Codec) -> ServiceResult<Self::Encoded> {
+                Ok(peer::$encoded { namespace_id: self.namespace_id.to_string(), request: Some(self.request) })
             }
 
-            fn from_form(form: Self::Form, _codec: &Codec) -> ServiceResult<Self> {
-                let namespace_id = NamespaceId(form.namespace_id.into());
-                Ok(Self { namespace_id, request: form.request.unwrap_or_default() })
+            fn from_wire(encoded: Self::Encoded, _codec: &Codec) -> ServiceResult<Self> {
+                let namespace_id = NamespaceId(encoded.namespace_id.into());
+                Ok(Self { namespace_id, request: encoded.request.unwrap_or_default() })
             }
         })*
     };

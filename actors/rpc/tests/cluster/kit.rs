@@ -16,8 +16,9 @@ use perdure_proto::{
     peer::NodeFacts,
 };
 use perdure_rpc::{
-    Address, Addressed, Caller, Courier, GossipInlet, HistoryClient, HistoryDirectory, MatchingCall, MatchingClient,
-    MatchingDirectory, NamespaceSnapshots, NamespaceSource, Place, QueueName, Route, Views, ViewsSender, WorkersCall,
+    Address, Addressed, Caller, GossipInlet, HistoryClient, HistoryDirectory, MatchingCall, MatchingClient,
+    MatchingDirectory, NamespaceSnapshots, NamespaceSource, PeerClient, Place, QueueName, Route, Views, ViewsSender,
+    WorkersCall,
     peer::{Identity, Owners, Peers},
     routes::{queue_place, shard_place, workers_place},
     transport::{Network, Transport},
@@ -57,7 +58,7 @@ pub(crate) struct Node {
     pub(crate) gossip: Arc<Gossip>,
     pub(crate) namespaces: Arc<Namespaces>,
     pub(crate) system: ActorSystem,
-    pub(crate) courier: Courier,
+    pub(crate) peer_client: PeerClient,
     views: ViewsSender,
 }
 
@@ -93,7 +94,7 @@ impl Node {
         peers.give_gossip_to(Arc::clone(&gossip) as _);
         let (sender, views) = Views::new(view(address, members));
         let archetypes = Arc::<Registry>::default();
-        let courier = Courier::new(&system, peers.clone(), views, Arc::clone(&archetypes), 0);
+        let peer_client = PeerClient::new(&system, peers.clone(), views, Arc::clone(&archetypes), 0);
 
         let (shard, shards) = ActorRef::inbox("shards");
         let (queue, queues) = ActorRef::inbox("queues");
@@ -102,7 +103,7 @@ impl Node {
             shard: shard.recipient(),
             queue: queue.recipient(),
             workers: registry.recipient(),
-            courier: courier.clone(),
+            peer_client: peer_client.clone(),
         });
         let namespaces = Arc::new(Namespaces::default());
         peers.give_calls_to(Owners {
@@ -124,7 +125,7 @@ impl Node {
             gossip,
             namespaces,
             system,
-            courier,
+            peer_client,
             views: sender,
         }
     }
@@ -209,43 +210,43 @@ struct Directory {
     shard: Recipient<Addressed>,
     queue: Recipient<MatchingCall>,
     workers: Recipient<WorkersCall>,
-    courier: Courier,
+    peer_client: PeerClient,
 }
 
 impl Directory {
     fn route<M: Send + 'static>(place: Place, here: &Recipient<M>) -> Route<M> {
         match place {
             Place::Here => Route::Here(here.clone()),
-            elsewhere @ (Place::There(_) | Place::Nowhere) => Courier::elsewhere(elsewhere),
+            elsewhere @ (Place::There(_) | Place::Nowhere) => PeerClient::elsewhere(elsewhere),
         }
     }
 }
 
 impl HistoryDirectory for Directory {
     fn shard(&self, shard: ShardId) -> Route<Addressed> {
-        Self::route(shard_place(&self.courier.views().current(), shard), &self.shard)
+        Self::route(shard_place(&self.peer_client.views().current(), shard), &self.shard)
     }
 
     fn shard_map(&self) -> Arc<ShardMap> {
         Arc::new(ShardMap::uniform(SHARDS))
     }
 
-    fn courier(&self) -> Option<Courier> {
-        Some(self.courier.clone())
+    fn peer_client(&self) -> Option<PeerClient> {
+        Some(self.peer_client.clone())
     }
 }
 
 impl MatchingDirectory for Directory {
     fn queue(&self, queue: &QueueName) -> Route<MatchingCall> {
-        Self::route(queue_place(&self.courier.views().current(), queue), &self.queue)
+        Self::route(queue_place(&self.peer_client.views().current(), queue), &self.queue)
     }
 
     fn workers(&self, namespace_id: &NamespaceId) -> Route<WorkersCall> {
-        Self::route(workers_place(&self.courier.views().current(), namespace_id), &self.workers)
+        Self::route(workers_place(&self.peer_client.views().current(), namespace_id), &self.workers)
     }
 
-    fn courier(&self) -> Option<Courier> {
-        Some(self.courier.clone())
+    fn peer_client(&self) -> Option<PeerClient> {
+        Some(self.peer_client.clone())
     }
 }
 

@@ -543,15 +543,15 @@ fn a_change_of_a_namespace_is_known_everywhere() {
         let known = |node: &Node| node.namespaces.by_id(&id).unwrap().name.clone();
         b.namespaces.rename("orders");
         assert_eq!(known(&b), "tests");
-        a.courier.tell_of_namespace(&id, 1, secs(2)).await;
+        a.peer_client.tell_of_namespace(&id, 1, secs(2)).await;
         assert_eq!(known(&b), "orders");
 
         // One that cannot be reached holds the others up for as long as was said, or until it is gone.
         network.kill("b:1");
         let begun = Instant::now();
-        a.courier.tell_of_namespace(&id, 2, secs(2)).await;
+        a.peer_client.tell_of_namespace(&id, 2, secs(2)).await;
         assert_eq!(begun.elapsed(), secs(2));
-        let (told, ()) = tokio::join!(timeout(secs(1), a.courier.tell_of_namespace(&id, 2, secs(5))), async {
+        let (told, ()) = tokio::join!(timeout(secs(1), a.peer_client.tell_of_namespace(&id, 2, secs(5))), async {
             settle().await;
             a.sees(&["a:1"]);
         });
@@ -564,9 +564,9 @@ fn nodes_tell_of_themselves() {
     run(async {
         let (network, a, _b) = two();
         for address in BOTH {
-            assert_eq!(a.courier.facts_of(&address.into()).await.unwrap().version, "1", "{address}");
+            assert_eq!(a.peer_client.facts_of(&address.into()).await.unwrap().version, "1", "{address}");
         }
         network.kill("b:1");
-        assert_eq!(a.courier.facts_of(&"b:1".into()).await, None);
+        assert_eq!(a.peer_client.facts_of(&"b:1".into()).await, None);
     });
 }

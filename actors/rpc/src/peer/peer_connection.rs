@@ -26,7 +26,7 @@ const CALLS_MAX: usize = 100_000;
 const WAITING_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// A call on its way to another node.
-pub(crate) trait Trip: Send {
+pub(crate) trait SentCall: Send {
     /// It has come to an end.
     fn end(self: Box<Self>, end: End);
 
@@ -34,7 +34,7 @@ pub(crate) trait Trip: Send {
     fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>);
 }
 
-/// How a [`Trip`] ends.
+/// How a [`SentCall`] ends.
 #[derive(Debug)]
 pub(crate) enum End {
     /// The owner has answered. It may want to hear whether the answer arrived.
@@ -55,7 +55,7 @@ impl End {
 }
 
 /// What the owner is told about a call that it has.
-pub(super) enum Word {
+pub(super) enum ControlMessage {
     /// Nobody waits for its answer any more.
     Cancel(u64),
     /// What became of its answer.
@@ -63,11 +63,11 @@ pub(super) enum Word {
 }
 
 /// A connection as those see it who call over it.
-pub(super) struct Lane {
+pub(super) struct PeerConnection {
     state: Mutex<State>,
     /// What is to be said beside the calls, at most two words for each. A channel, since whoever gives up holds
     /// locks of his own.
-    words: mpsc::UnboundedSender<Word>,
+    words: mpsc::UnboundedSender<ControlMessage>,
 }
 
 struct State {
@@ -79,7 +79,7 @@ struct State {
     written: u64,
     waiting: VecDeque<Call>,
     waiting_bytes: usize,
-    trips: BTreeMap<u64, Box<dyn Trip>>,
+    sent_calls: BTreeMap<u64, Box<dyn SentCall>>,
     /// Answers whose delivery the peer has not been told of yet. If the connection ended, it would send them to other workers.
     unreported: usize,
     writer: Option<Waker>,
@@ -92,9 +92,9 @@ enum Phase {
     Closed,
 }
 
-impl Lane {
+impl PeerConnection {
     /// A lane whose connection is still to be made, and what is to be written to it beside the calls.
-    pub(super) fn new() -> (Arc<Self>, mpsc::UnboundedReceiver<Word>) {
+    pub(super) fn new() -> (Arc<Self>, mpsc::UnboundedReceiver<ControlMessage>) {
         let (words, said) = mpsc::unbounded_channel();
         let state = State {
             phase: Phase::Connecting,
@@ -103,7 +103,7 @@ impl Lane {
             written: 0,
             waiting: VecDeque::new(),
             waiting_bytes: 0,
-            trips: BTreeMap::new(),
+            sent_calls: BTreeMap::new(),
             unreported: 0,
             writer: None,
         };
@@ -115,14 +115,14 @@ impl Lane {
     }
 
     /// Takes a call in. Gives it back when the connection has ended.
-    pub(super) fn push(&self, mut call: Call, trip: Box<dyn Trip>) -> Option<(Call, Box<dyn Trip>)> {
+    pub(super) fn push(&self, mut call: Call, sent_call: Box<dyn SentCall>) -> Option<(Call, Box<dyn SentCall>)> {
         let mut state = lock(&self.state);
         if state.phase == Phase::Closed {
-            return Some((call, trip));
+            return Some((call, sent_call));
         }
-        if state.trips.len() >= CALLS_MAX || state.waiting_bytes + call.request.len() > WAITING_BYTES_MAX {
+        if state.sent_calls.len() >= CALLS_MAX || state.waiting_bytes + call.request.len() > WAITING_BYTES_MAX {
             drop(state);
-            trip.end(End::refused(ServiceError::exhausted(
+            sent_call.end(End::refused(ServiceError::exhausted(
                 ResourceExhaustedCause::SystemOverloaded,
                 ResourceExhaustedScope::System,
                 "too many calls to another node are under way; try again later",
@@ -132,14 +132,14 @@ impl Lane {
         state.last += 1;
         let id = state.last;
         let words = self.words.clone();
-        trip.on_abandoned(Box::new(move || {
+        sent_call.on_abandoned(Box::new(move || {
             // Without a connection there is nobody to tell.
-            let _ = words.send(Word::Cancel(id));
+            let _ = words.send(ControlMessage::Cancel(id));
         }));
         call.id = id;
         state.waiting_bytes += call.request.len();
         state.waiting.push_back(call);
-        state.trips.insert(id, trip);
+        state.sent_calls.insert(id, sent_call);
         let writer = state.writer.take();
         drop(state);
         if let Some(writer) = writer {
@@ -168,12 +168,12 @@ impl Lane {
             Some(from_owner::Message::Answer(Answer { id, outcome, must_arrive })) => {
                 // Dropped where nobody waits for the answer any more.
                 let delivery = if must_arrive { self.delivery(id) } else { Delivery::careless() };
-                let trip = self.change(|state| {
+                let sent_call = self.change(|state| {
                     state.unreported += usize::from(must_arrive);
-                    state.trips.remove(&id)
+                    state.sent_calls.remove(&id)
                 });
-                if let Some(trip) = trip {
-                    trip.end(end_of(outcome, delivery));
+                if let Some(sent_call) = sent_call {
+                    sent_call.end(end_of(outcome, delivery));
                 }
             }
             Some(from_owner::Message::Leaving(taken)) => self.close(Some(taken)),
@@ -186,22 +186,22 @@ impl Lane {
     fn delivery(&self, id: u64) -> Delivery {
         let words = self.words.clone();
         Delivery::telling(move |fate| {
-            let _ = words.send(Word::Arrival(id, fate));
+            let _ = words.send(ControlMessage::Arrival(id, fate));
         })
     }
 
     /// Ends every call. Those that were written may have been carried out, unless the peer said how far it has
     /// taken them.
     pub(super) fn close(&self, taken: Option<u64>) {
-        let (trips, written) = self.change(|state| {
+        let (sent_calls, written) = self.change(|state| {
             state.phase = Phase::Closed;
             state.waiting.clear();
-            (std::mem::take(&mut state.trips), state.written)
+            (std::mem::take(&mut state.sent_calls), state.written)
         });
         let taken = taken.unwrap_or(written);
         // In the order in which they came, so that they are made again in that order.
-        for (id, trip) in trips {
-            trip.end(if id > taken { End::Unreached } else { End::Unknown });
+        for (id, sent_call) in sent_calls {
+            sent_call.end(if id > taken { End::Unreached } else { End::Unknown });
         }
     }
 
@@ -223,13 +223,13 @@ impl Lane {
             while let Some(call) = state.waiting.pop_front() {
                 state.waiting_bytes -= call.request.len();
                 // Those that were given up meanwhile are not sent at all.
-                if state.trips.contains_key(&call.id) {
+                if state.sent_calls.contains_key(&call.id) {
                     state.written = call.id;
                     return Poll::Ready(Some(call));
                 }
             }
         }
-        if state.phase == Phase::Closed || (state.retired && state.trips.is_empty() && state.unreported == 0) {
+        if state.phase == Phase::Closed || (state.retired && state.sent_calls.is_empty() && state.unreported == 0) {
             state.phase = Phase::Closed;
             return Poll::Ready(None);
         }
@@ -240,16 +240,16 @@ impl Lane {
     /// Forgets a call. Says whether the peer must hear of it.
     fn cancel(&self, id: u64) -> bool {
         let mut state = lock(&self.state);
-        let (trip, written) = (state.trips.remove(&id), id <= state.written);
+        let (sent_call, written) = (state.sent_calls.remove(&id), id <= state.written);
         drop(state);
-        trip.is_some() && written
+        sent_call.is_some() && written
     }
 }
 
 fn end_of(outcome: Option<Outcome>, delivery: Delivery) -> End {
     match outcome {
         Some(Outcome::Done(answer)) => End::Answered(Ok(answer), delivery),
-        Some(Outcome::Refused(refused)) => End::Answered(Err(refusal::from_form(refused)), delivery),
+        Some(Outcome::Refused(refused)) => End::Answered(Err(refusal::from_wire(refused)), delivery),
         Some(Outcome::NotTaken(not_taken)) => {
             End::NotTaken((!not_taken.owner.is_empty()).then(|| not_taken.owner.into()))
         }
@@ -259,10 +259,10 @@ fn end_of(outcome: Option<Outcome>, delivery: Delivery) -> End {
 
 /// What is written to a connection.
 pub(super) struct Outbound {
-    pub(super) lane: Arc<Lane>,
+    pub(super) peer_connection: Arc<PeerConnection>,
     /// Said first.
     pub(super) greeting: Option<Greeting>,
-    pub(super) words: mpsc::UnboundedReceiver<Word>,
+    pub(super) words: mpsc::UnboundedReceiver<ControlMessage>,
 }
 
 impl Stream for Outbound {
@@ -275,15 +275,17 @@ impl Stream for Outbound {
         }
         while let Poll::Ready(Some(word)) = self.words.poll_recv(cx) {
             match word {
-                Word::Cancel(id) if self.lane.cancel(id) => return say(from_caller::Message::Cancel(id)),
-                Word::Cancel(_) => {}
-                Word::Arrival(id, fate) => {
-                    lock(&self.lane.state).unreported -= 1;
+                ControlMessage::Cancel(id) if self.peer_connection.cancel(id) => {
+                    return say(from_caller::Message::Cancel(id));
+                }
+                ControlMessage::Cancel(_) => {}
+                ControlMessage::Arrival(id, fate) => {
+                    lock(&self.peer_connection.state).unreported -= 1;
                     return say(from_caller::Message::Arrival(Arrival { id, lost: fate == Fate::Lost }));
                 }
             }
         }
-        self.lane
+        self.peer_connection
             .poll_call(cx)
             .map(|call| call.map(|call| FromCaller { message: Some(from_caller::Message::Call(call)) }))
     }

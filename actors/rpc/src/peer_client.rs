@@ -2,7 +2,7 @@
 //!
 //! A call that certainly changed nothing is nobody's business but ours: it is held and made again, by the newest
 //! view, until its caller's deadline or `HOLD_MAX`. One whose outcome is not known is made again only when its
-//! receiver would recognise it ([`crate::wire::Repeats`]).
+//! receiver would recognise it ([`crate::wire::Idempotency`]).
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -15,9 +15,9 @@ use perdure_runtime::{Actor, ActorRef, ActorSystem, Ctx, Delivery, Drained, Gone
 use crate::{
     Peers, Place, Route, Views,
     meters::Meters,
-    peer::{End, Trip},
+    peer::{End, SentCall},
     trace::Recording,
-    wire::{Calls, Codec, Packed, Repeats},
+    wire::{Calls, Codec, Idempotency, Packed},
 };
 
 /// How long a call is held that nobody takes.
@@ -73,16 +73,16 @@ pub(crate) struct NotHere<D: Destination> {
 }
 
 /// Takes on a call that was not taken on this node. Without a courier this node is all there is.
-pub(crate) fn carry<D: Destination>(courier: Option<Courier>, call: NotHere<D>) {
-    match courier {
-        Some(courier) => courier.forward(call, Journey::default()),
+pub(crate) fn carry<D: Destination>(peer_client: Option<PeerClient>, call: NotHere<D>) {
+    match peer_client {
+        Some(peer_client) => peer_client.forward(call, CallProgress::default()),
         None => call.call.refuse(call.to.nobody()),
     }
 }
 
 /// Delivers calls over the cluster. Cheap to clone; clones share everything.
 #[derive(Clone)]
-pub struct Courier(Arc<Inner>);
+pub struct PeerClient(Arc<Inner>);
 
 struct Inner {
     peers: Peers,
@@ -93,7 +93,7 @@ struct Inner {
     meters: Meters,
 }
 
-impl fmt::Debug for Courier {
+impl fmt::Debug for PeerClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Courier of {}", self.0.peers.me())
     }
@@ -101,7 +101,7 @@ impl fmt::Debug for Courier {
 
 /// How far a call has come.
 #[derive(Clone, Copy, Debug, Default)]
-struct Journey {
+struct CallProgress {
     /// When it ends, once it has been held.
     until: Option<Timestamp>,
     redirects: u32,
@@ -109,10 +109,10 @@ struct Journey {
     pause: Duration,
 }
 
-impl Courier {
+impl PeerClient {
     /// A courier who follows `views`. `stage` is his place in the order of stopping: below all whose calls he carries.
     pub fn new(system: &ActorSystem, peers: Peers, views: Views, archetypes: Arc<Registry>, stage: u32) -> Self {
-        let holding = system.spawn(Placement::Hash(0), Supervision::new("held calls", stage), Holding::default);
+        let holding = system.spawn(Placement::Hash(0), Supervision::new("held calls", stage), RetryQueue::default);
         let (told, connected) = (holding.clone(), peers.clone());
         views.clone().follow(system, Placement::Thread(0), "views", move |view| {
             connected.keep(|address| view.member(address).is_some());
@@ -141,16 +141,16 @@ impl Courier {
         }
     }
 
-    fn forward<D: Destination>(&self, call: NotHere<D>, journey: Journey) {
+    fn forward<D: Destination>(&self, call: NotHere<D>, call_progress: CallProgress) {
         let NotHere { to, call, owner } = call;
         match owner {
-            Some(owner) => self.send(&owner.address, to, call, journey),
-            None => self.hold(to, call, journey),
+            Some(owner) => self.send(&owner.address, to, call, call_progress),
+            None => self.hold(to, call, call_progress),
         }
     }
 
     /// Sends a call to another node.
-    fn send<D: Destination>(&self, address: &Arc<str>, to: D, call: D::Calls, journey: Journey) {
+    fn send<D: Destination>(&self, address: &Arc<str>, to: D, call: D::Calls, call_progress: CallProgress) {
         let now = self.0.clock.now();
         let codec = Codec { archetypes: Arc::clone(&self.0.archetypes), archetype: to.archetype(), now };
         let (repeats, target, spread) = (call.repeats(&codec), to.to(&call), to.spread());
@@ -168,30 +168,31 @@ impl Courier {
             namespace_version: caller.namespace.version,
             time_left: caller.deadline.map(|at| u64::try_from(at.since(now).as_nanos()).unwrap_or(u64::MAX)),
             client_name: caller.client_name.to_string(),
-            trace: asking.trace().to_form(),
+            trace: asking.trace().to_wire(),
         };
-        let traveller = Traveller { courier: self.clone(), to, packed, operation, asking, repeats, journey, codec };
-        self.0.peers.call(address, spread, call, Box::new(traveller));
+        let pending_call =
+            PendingCall { peer_client: self.clone(), to, packed, operation, asking, repeats, call_progress, codec };
+        self.0.peers.call(address, spread, call, Box::new(pending_call));
     }
 
     /// Keeps a call until it is worth another try.
-    fn hold<D: Destination>(&self, to: D, call: D::Calls, mut journey: Journey) {
+    fn hold<D: Destination>(&self, to: D, call: D::Calls, mut call_progress: CallProgress) {
         if call.is_abandoned() {
             return;
         }
         let now = self.0.clock.now();
         let deadline = call.caller().deadline.unwrap_or(Timestamp::MAX);
-        let until = *journey.until.get_or_insert(deadline.min(now + HOLD_MAX));
+        let until = *call_progress.until.get_or_insert(deadline.min(now + HOLD_MAX));
         if now >= until {
             return call.refuse(to.nobody());
         }
-        let at = until.min(now + journey.pause.max(PAUSE_FIRST));
-        journey.pause = (journey.pause * 2).clamp(PAUSE_FIRST, PAUSE_MAX);
-        let courier = self.clone();
+        let at = until.min(now + call_progress.pause.max(PAUSE_FIRST));
+        call_progress.pause = (call_progress.pause * 2).clamp(PAUSE_FIRST, PAUSE_MAX);
+        let peer_client = self.clone();
         let resume = Box::new(move |resume: Resume| match resume {
             Resume::Again if !call.is_abandoned() => {
                 if let Some(not_here) = to.offer(call) {
-                    courier.forward(not_here, journey);
+                    peer_client.forward(not_here, call_progress);
                 }
             }
             Resume::Again => {}
@@ -204,23 +205,23 @@ impl Courier {
 }
 
 /// A call on its way to another node, as it waits here.
-struct Traveller<D: Destination> {
-    courier: Courier,
+struct PendingCall<D: Destination> {
+    peer_client: PeerClient,
     to: D,
     packed: Packed<D::Calls>,
     operation: &'static str,
     asking: Recording,
     repeats: bool,
-    journey: Journey,
+    call_progress: CallProgress,
     /// With the instant at which it was sent.
     codec: Codec,
 }
 
-impl<D: Destination> Trip for Traveller<D> {
+impl<D: Destination> SentCall for PendingCall<D> {
     fn end(self: Box<Self>, end: End) {
-        let Self { courier, to, packed, operation, mut asking, repeats, mut journey, codec } = *self;
-        let took = courier.0.clock.now().since(codec.now);
-        courier.0.meters.ended::<D::Calls>(operation, took, !matches!(&end, End::Answered(Ok(_), _)));
+        let Self { peer_client, to, packed, operation, mut asking, repeats, mut call_progress, codec } = *self;
+        let took = peer_client.0.clock.now().since(codec.now);
+        peer_client.0.meters.ended::<D::Calls>(operation, took, !matches!(&end, End::Answered(Ok(_), _)));
         match &end {
             End::Answered(Ok(_), _) => {}
             End::Answered(Err(error), _) => asking.fail(error),
@@ -229,34 +230,37 @@ impl<D: Destination> Trip for Traveller<D> {
             End::Unknown => asking.fail_with("the connection broke"),
         }
         drop(asking);
-        let refuse = |packed: Packed<D::Calls>, error| packed.asker.answer(Err(error), Delivery::careless(), &codec);
+        let refuse =
+            |packed: Packed<D::Calls>, error| packed.remote_caller.answer(Err(error), Delivery::careless(), &codec);
         let may_have_counted = matches!(end, End::Unknown);
         let owner = match end {
-            End::Answered(answer, delivery) => return packed.asker.answer(answer, delivery, &codec),
-            End::Unknown if !repeats || journey.repeats >= REPEATS_MAX => return refuse(packed, connection_broke()),
+            End::Answered(answer, delivery) => return packed.remote_caller.answer(answer, delivery, &codec),
+            End::Unknown if !repeats || call_progress.repeats >= REPEATS_MAX => {
+                return refuse(packed, connection_broke());
+            }
             End::Unknown => {
                 // What was under way for long has all its time again.
-                journey = Journey { repeats: journey.repeats + 1, ..Journey::default() };
+                call_progress = CallProgress { repeats: call_progress.repeats + 1, ..CallProgress::default() };
                 None
             }
             End::Unreached => None,
-            End::NotTaken(_) if journey.redirects >= REDIRECTS_MAX => return refuse(packed, to.nobody()),
+            End::NotTaken(_) if call_progress.redirects >= REDIRECTS_MAX => return refuse(packed, to.nobody()),
             End::NotTaken(owner) => {
-                journey.redirects += 1;
+                call_progress.redirects += 1;
                 // The first is followed at once. Further ones mean that views differ: they need a moment.
-                owner.filter(|owner| journey.redirects == 1 && owner != courier.0.peers.me())
+                owner.filter(|owner| call_progress.redirects == 1 && owner != peer_client.0.peers.me())
             }
         };
         let Some(call) = packed.restore(&codec) else { return };
         let call = if may_have_counted { call.repeated(connection_broke) } else { call };
         match owner {
-            Some(owner) => courier.send(&owner, to, call, journey),
-            None => courier.hold(to, call, journey),
+            Some(owner) => peer_client.send(&owner, to, call, call_progress),
+            None => peer_client.hold(to, call, call_progress),
         }
     }
 
     fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>) {
-        self.packed.asker.on_abandoned(told);
+        self.packed.remote_caller.on_abandoned(told);
     }
 }
 
@@ -281,13 +285,13 @@ enum Msg {
 
 /// Holds calls until their time or a new view has come.
 #[derive(Default)]
-struct Holding {
+struct RetryQueue {
     /// By the instant of the next try, and in the order in which they came.
     held: BTreeMap<(Timestamp, u64), Held>,
     count: u64,
 }
 
-impl Holding {
+impl RetryQueue {
     fn resume(&mut self, until: Timestamp) {
         let later = self.held.split_off(&(until, u64::MAX));
         for held in std::mem::replace(&mut self.held, later).into_values() {
@@ -302,7 +306,7 @@ impl Holding {
     }
 }
 
-impl Actor for Holding {
+impl Actor for RetryQueue {
     type Msg = Msg;
     const KIND: &'static str = "held_calls";
 
