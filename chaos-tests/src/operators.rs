@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use futures::future::join_all;
-use perdure_kernel::invariants::{Broken, Invariant};
+use perdure_kernel::invariants::{Invariant, InvariantViolation};
 use perdure_proto::{
     admin::{CheckDatabaseRequest, DescribeClusterRequest, check_database_response::Part},
     perdure::admin::v1::admin_service_client::AdminServiceClient,
@@ -47,11 +47,11 @@ pub(crate) async fn view(node: &Channel) -> Option<BTreeMap<String, u32>> {
     Some(nodes.into_iter().map(|node| (node.internal_address, node.shards)).collect())
 }
 
-fn broken(invariant: Invariant, about: String, found: String) -> Broken {
-    Broken { invariant, about, found }
+fn broken(invariant: Invariant, about: String, found: String) -> InvariantViolation {
+    InvariantViolation { invariant, about, found }
 }
 
-async fn check(channel: Channel) -> Result<Vec<Broken>, Status> {
+async fn check(channel: Channel) -> Result<Vec<InvariantViolation>, Status> {
     let request = CheckDatabaseRequest::default();
     let mut findings = AdminServiceClient::new(channel).check_database(request).await?.into_inner();
     let mut all = Vec::new();
@@ -65,7 +65,7 @@ async fn check(channel: Channel) -> Result<Vec<Broken>, Status> {
 }
 
 /// Has the server hold what it stored against itself.
-pub(crate) async fn check_database(channel: Channel) -> Vec<Broken> {
+pub(crate) async fn check_database(channel: Channel) -> Vec<InvariantViolation> {
     let checking = async {
         loop {
             match check(channel.clone()).await {

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use perdure_kernel::invariants::Broken;
+use perdure_kernel::invariants::InvariantViolation;
 
 use lane::{Item, Writing};
 use window::{LEFT, RIGHT, WIDTH, Window, clock};
@@ -55,7 +55,7 @@ pub struct Page {
     /// What went from one lane to another.
     pub messages: Vec<Message>,
     /// Promises that were not kept. Events that name what one is about are marked.
-    pub broken: Vec<Broken>,
+    pub broken: Vec<InvariantViolation>,
 }
 
 /// Something that happened.
@@ -148,7 +148,7 @@ impl Page {
         }
         let promises = if count == 1 { "promise was" } else { "promises were" };
         let mut told = format!("<p class=\"verdict bad\">{count} {promises} broken.</p>\n<ul class=\"broken\">\n");
-        for Broken { invariant, about, found } in self.broken.iter().take(BROKEN_MAX) {
+        for InvariantViolation { invariant, about, found } in self.broken.iter().take(BROKEN_MAX) {
             let (about, found) = (escaped(about), escaped(found));
             told.push_str(&format!("<li><b>{invariant}</b> {about}: {found}</li>\n"));
         }
@@ -321,9 +321,9 @@ mod tests {
         Mark { at: Duration::from_secs_f64(seconds), lane: lane.to_owned(), text: text.to_owned() }
     }
 
-    fn lost(about: &str) -> Broken {
+    fn lost(about: &str) -> InvariantViolation {
         let found = "it is not there".to_owned();
-        Broken { invariant: Invariant::NothingAcknowledgedIsLost, about: about.to_owned(), found }
+        InvariantViolation { invariant: Invariant::NothingAcknowledgedIsLost, about: about.to_owned(), found }
     }
 
     #[test]

@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use perdure_runtime::{ActorSystem, Delivery, Fate, Placement};
+use perdure_runtime::{ActorSystem, Delivery, DeliveryOutcome, Placement};
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep_until},
@@ -64,8 +64,8 @@ impl Unread {
     /// Has `delivery` hear of an arrival later, and of a loss at once.
     pub(crate) fn delay(&self, delivery: Delivery) -> Delivery {
         let unread = self.0.clone();
-        Delivery::telling(move |fate| {
-            if fate == Fate::Arrived
+        Delivery::telling(move |delivery_outcome| {
+            if delivery_outcome == DeliveryOutcome::Arrived
                 && let Err(full_or_ended) = unread.try_send((Instant::now() + READ_WITHIN, delivery))
             {
                 full_or_ended.into_inner().1.arrived();
@@ -86,11 +86,11 @@ mod tests {
 
     use super::*;
 
-    type Fates = Arc<Mutex<Vec<Fate>>>;
+    type DeliveryOutcomes = Arc<Mutex<Vec<DeliveryOutcome>>>;
 
-    fn sent(unread: &Unread, fates: &Fates) -> Delivery {
-        let fates = Arc::clone(fates);
-        unread.delay(Delivery::telling(move |fate| lock(&fates).push(fate)))
+    fn sent(unread: &Unread, delivery_outcomes: &DeliveryOutcomes) -> Delivery {
+        let delivery_outcomes = Arc::clone(delivery_outcomes);
+        unread.delay(Delivery::telling(move |delivery_outcome| lock(&delivery_outcomes).push(delivery_outcome)))
     }
 
     #[test]
@@ -98,20 +98,20 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         tokio::task::LocalSet::new().block_on(&runtime, async {
             let system = ActorSystem::local(Arc::new(TokioClock::new(Timestamp::EPOCH)));
-            let (unread, fates) = (Unread::start(&system), Fates::default());
-            drop(sent(&unread, &fates));
-            assert_eq!(std::mem::take(&mut *lock(&fates)), [Fate::Lost]);
-            sent(&unread, &fates).arrived();
+            let (unread, delivery_outcomes) = (Unread::start(&system), DeliveryOutcomes::default());
+            drop(sent(&unread, &delivery_outcomes));
+            assert_eq!(std::mem::take(&mut *lock(&delivery_outcomes)), [DeliveryOutcome::Lost]);
+            sent(&unread, &delivery_outcomes).arrived();
             sleep(READ_WITHIN).await;
-            assert_eq!(*lock(&fates), []);
+            assert_eq!(*lock(&delivery_outcomes), []);
             sleep(TOLD_EVERY * 2).await;
-            assert_eq!(std::mem::take(&mut *lock(&fates)), [Fate::Arrived]);
+            assert_eq!(std::mem::take(&mut *lock(&delivery_outcomes)), [DeliveryOutcome::Arrived]);
 
             // In an orderly stop nothing gets lost, and nobody waits.
-            sent(&unread, &fates).arrived();
+            sent(&unread, &delivery_outcomes).arrived();
             assert!(system.shutdown(Duration::from_secs(1)).await.complete);
-            sent(&unread, &fates).arrived();
-            assert_eq!(*lock(&fates), [Fate::Arrived, Fate::Arrived]);
+            sent(&unread, &delivery_outcomes).arrived();
+            assert_eq!(*lock(&delivery_outcomes), [DeliveryOutcome::Arrived, DeliveryOutcome::Arrived]);
         });
     }
 }

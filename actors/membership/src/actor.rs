@@ -72,7 +72,7 @@ pub(crate) enum Msg {
     Packet(Bytes),
     /// The table was read for these packets of unknown nodes.
     Checked(Vec<Held>, StoreResult<Vec<Row>>),
-    Broken(Arc<str>),
+    InvariantViolation(Arc<str>),
     /// The TLS probe of an address is over.
     Probed(Arc<str>, Option<String>),
     /// The table was read while the node joins.
@@ -277,7 +277,7 @@ impl MemberActor {
             let address = Arc::clone(&address);
             ctx.spawn_io(probe(Arc::clone(&address)), |reason| Msg::Probed(address, reason));
         }
-        self.tell(Input::Broken(address), ctx.now());
+        self.tell(Input::InvariantViolation(address), ctx.now());
         self.has_joined(ctx);
     }
 
@@ -568,7 +568,7 @@ impl Actor for MemberActor {
                 self.senders_checked(packets, rows.as_deref().ok(), ctx);
                 self.has_joined(ctx);
             }
-            Msg::Broken(address) => self.broken(address, ctx),
+            Msg::InvariantViolation(address) => self.broken(address, ctx),
             Msg::Probed(address, reason) => self.probed(address, reason, ctx),
             Msg::Watched(rows) => self.watched(rows, ctx),
             Msg::Read(result) => {

@@ -141,7 +141,7 @@ impl GossipInlet for Inlet {
     fn broken(&self, address: &Arc<str>) {
         if self.0.depth() < PACKETS_MAX {
             // Without it the loss is noticed later.
-            let _ = self.0.tell(Msg::Broken(Arc::clone(address)));
+            let _ = self.0.tell(Msg::InvariantViolation(Arc::clone(address)));
         }
     }
 }

@@ -21,11 +21,10 @@
 //!
 //! Metrics: `actor_mailbox_depth` (gauge, messages), `actor_handling_seconds` (histogram, one message in
 //! 64), `actor_restarts_total`, `actor_count` (gauge), each with the label `kind`; `permits_refused_total` with the
-//! label `name`; and `invariants_broken_total` with the label `invariant` ([`ActorSystem::found_broken`]).
+//! label `name`; and `invariants_broken_total` with the label `invariant` ([`ActorSystem::report_violation`]).
 
 mod actor;
 mod actor_ref;
-mod breaches;
 mod clock;
 mod context;
 mod gate;
@@ -35,7 +34,7 @@ mod latch;
 mod permits;
 mod registry;
 mod reply;
-mod roll;
+mod roster;
 mod skipper;
 mod slot;
 mod supervision;
@@ -44,21 +43,22 @@ mod task;
 mod threads;
 mod timer;
 mod turns;
+mod violations;
 
 pub use actor::{Actor, Drained};
 pub use actor_ref::{ActorRef, Gone, Inbox, Recipient, Status};
-pub use breaches::{Breach, Breaches};
 pub use clock::{SystemClock, TokioClock};
 pub use context::Ctx;
 pub use latch::{Changes, StopSignal};
 pub use permits::{Permit, PermitMany, Permits};
-pub use registry::{NotTold, Registry, RegistryFull};
-pub use reply::{Answer, Delivery, Fate, Reply, ReplyDropped, WithDelivery};
-pub use skipper::{Errand, TimeSkipper};
+pub use registry::{Registry, RegistryFull, TellError};
+pub use reply::{Answer, Delivery, DeliveryOutcome, Reply, ReplyDropped, WithDelivery};
+pub use skipper::{ClockHold, TimeSkipper};
 pub use supervision::{Escalation, RestartPolicy, Supervision};
 pub use system::{ActorSystem, Placement, ShutdownReport};
 pub use task::Task;
 pub use turns::Turns;
+pub use violations::{Violation, Violations};
 
 /// A lock that outlives a panic of its holder, for sections that leave whole values behind wherever they stop.
 pub fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

@@ -29,7 +29,7 @@ impl std::error::Error for RegistryFull {}
 
 /// Why [`Registry::tell`] did not deliver. Both hand the message back.
 #[derive(Debug)]
-pub enum NotTold<M> {
+pub enum TellError<M> {
     /// The actor is being restarted, or is handling its last messages: try again later.
     Gone(M),
     /// See [`RegistryFull`].
@@ -82,15 +82,15 @@ where
     ///
     /// # Errors
     ///
-    /// [`NotTold`] with the message.
-    pub fn tell(&mut self, key: &K, msg: M, mut spawn: impl FnMut() -> ActorRef<M>) -> Result<(), NotTold<M>> {
-        let Ok(actor) = self.get_or_spawn(key, &mut spawn) else { return Err(NotTold::Full(msg)) };
+    /// [`TellError`] with the message.
+    pub fn tell(&mut self, key: &K, msg: M, mut spawn: impl FnMut() -> ActorRef<M>) -> Result<(), TellError<M>> {
+        let Ok(actor) = self.get_or_spawn(key, &mut spawn) else { return Err(TellError::Full(msg)) };
         let Err(Gone(msg)) = actor.tell(msg) else { return Ok(()) };
         if !actor.has_ended() {
-            return Err(NotTold::Gone(msg));
+            return Err(TellError::Gone(msg));
         }
-        let Ok(actor) = self.get_or_spawn(key, spawn) else { return Err(NotTold::Full(msg)) };
-        actor.tell(msg).map_err(|Gone(msg)| NotTold::Gone(msg))
+        let Ok(actor) = self.get_or_spawn(key, spawn) else { return Err(TellError::Full(msg)) };
+        actor.tell(msg).map_err(|Gone(msg)| TellError::Gone(msg))
     }
 
     /// The actor of `key`, if there is one that has not ended.
@@ -152,7 +152,7 @@ mod tests {
         tell(&mut registry, &mut inboxes, 1, 11).unwrap();
         tell(&mut registry, &mut inboxes, 2, 20).unwrap();
         assert_eq!(inboxes.len(), 2);
-        assert!(matches!(tell(&mut registry, &mut inboxes, 3, 30), Err(NotTold::Full(30))));
+        assert!(matches!(tell(&mut registry, &mut inboxes, 3, 30), Err(TellError::Full(30))));
 
         // The first ends: its key is served by a new one, and its place is free for others.
         inboxes.remove(0);

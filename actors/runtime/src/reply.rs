@@ -68,11 +68,11 @@ enum State<T> {
 /// Calls back with what became of an answer: it has arrived, or this was dropped before anybody said so. Travels
 /// beside an answer that must not get lost.
 #[must_use = "dropping it says that the answer got lost"]
-pub struct Delivery(Option<Box<dyn FnOnce(Fate) + Send>>);
+pub struct Delivery(Option<Box<dyn FnOnce(DeliveryOutcome) + Send>>);
 
 /// What became of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum DeliveryOutcome {
     /// Whoever it was for has it.
     Arrived,
     /// It did not get there.
@@ -82,15 +82,15 @@ pub enum Fate {
 impl Delivery {
     /// Has `lost` called if the answer does not arrive.
     pub fn new(lost: impl FnOnce() + Send + 'static) -> Self {
-        Self::telling(|fate| {
-            if fate == Fate::Lost {
+        Self::telling(|delivery_outcome| {
+            if delivery_outcome == DeliveryOutcome::Lost {
                 lost();
             }
         })
     }
 
     /// Has `told` called with what becomes of the answer.
-    pub fn telling(told: impl FnOnce(Fate) + Send + 'static) -> Self {
+    pub fn telling(told: impl FnOnce(DeliveryOutcome) + Send + 'static) -> Self {
         Self(Some(Box::new(told)))
     }
 
@@ -107,7 +107,7 @@ impl Delivery {
     /// The answer has arrived.
     pub fn arrived(mut self) {
         if let Some(told) = self.0.take() {
-            told(Fate::Arrived);
+            told(DeliveryOutcome::Arrived);
         }
     }
 }
@@ -115,7 +115,7 @@ impl Delivery {
 impl Drop for Delivery {
     fn drop(&mut self) {
         if let Some(told) = self.0.take() {
-            told(Fate::Lost);
+            told(DeliveryOutcome::Lost);
         }
     }
 }

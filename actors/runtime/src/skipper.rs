@@ -75,9 +75,9 @@ impl TimeSkipper {
     }
 
     /// Keeps the clock from jumping until the errand is dropped.
-    pub fn errand(&self) -> Errand {
+    pub fn hold(&self) -> ClockHold {
         lock(&self.0.machine).begin_call();
-        Errand(self.clone())
+        ClockHold(self.clone())
     }
 
     /// Sleeps until a time of day.
@@ -161,12 +161,12 @@ impl fmt::Debug for TimeSkipper {
     }
 }
 
-/// Something that the clock waits for. See [`TimeSkipper::errand`].
+/// Something that the clock waits for. See [`TimeSkipper::hold`].
 #[derive(Debug)]
 #[must_use = "the clock goes on when it is dropped"]
-pub struct Errand(TimeSkipper);
+pub struct ClockHold(TimeSkipper);
 
-impl Drop for Errand {
+impl Drop for ClockHold {
     fn drop(&mut self) {
         self.0.change(TimeSkipping::end_call);
     }
@@ -260,10 +260,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_clock_waits_for_what_is_under_way() {
         let time = skipper(0);
-        let errand = time.errand();
+        let hold = time.hold();
         time.note([(run(), Pending::Time(START + YEAR))]);
         assert_eq!(time.time_of_day(), START);
-        drop(errand);
+        drop(hold);
         assert_eq!(time.time_of_day(), START + YEAR);
         assert_eq!(time.to_time_of_day(time.at_time_of_day(START)), START);
     }

@@ -16,7 +16,7 @@ use crate::{
     Actor, ActorSystem, Ctx,
     host::{End, Host},
     panic_text,
-    roll::Entry,
+    roster::Entry,
     slot::{Life, Messages, Slot},
 };
 
@@ -117,7 +117,7 @@ impl fmt::Debug for Supervision {
 }
 
 /// All that one actor's supervisor holds. Dropping it, wherever that happens, is the actor's end.
-pub(crate) struct Charge<A: Actor, F> {
+pub(crate) struct Supervised<A: Actor, F> {
     pub(crate) slot: Arc<Slot<A>>,
     pub(crate) factory: F,
     pub(crate) restart: RestartPolicy,
@@ -127,7 +127,7 @@ pub(crate) struct Charge<A: Actor, F> {
     pub(crate) entry: Entry,
 }
 
-impl<A: Actor, F> Drop for Charge<A, F> {
+impl<A: Actor, F> Drop for Supervised<A, F> {
     fn drop(&mut self) {
         self.slot.set_ended();
         self.entry.leave();
@@ -136,7 +136,7 @@ impl<A: Actor, F> Drop for Charge<A, F> {
 }
 
 /// Runs one incarnation after the other until the actor ends.
-pub(crate) async fn supervise<A, F>(mut charge: Charge<A, F>, life: Arc<Life<A>>, messages: Messages<A>)
+pub(crate) async fn supervise<A, F>(mut charge: Supervised<A, F>, life: Arc<Life<A>>, messages: Messages<A>)
 where
     A: Actor,
     F: FnMut() -> A,
@@ -172,7 +172,7 @@ where
 }
 
 /// One incarnation. The first has its mailbox since it was spawned; a later one gets a new one.
-async fn live<A, F>(charge: &mut Charge<A, F>, given: Option<(Arc<Life<A>>, Messages<A>)>) -> End
+async fn live<A, F>(charge: &mut Supervised<A, F>, given: Option<(Arc<Life<A>>, Messages<A>)>) -> End
 where
     A: Actor,
     F: FnMut() -> A,

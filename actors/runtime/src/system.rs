@@ -16,12 +16,12 @@ use tokio::{
 };
 
 use crate::{
-    Actor, ActorRef, Breaches, Supervision, Task, Turns,
+    Actor, ActorRef, Supervision, Task, Turns, Violations,
     latch::Latch,
     lock,
-    roll::Roll,
+    roster::Roster,
     slot::{Life, Slot},
-    supervision::{Charge, supervise},
+    supervision::{Supervised, supervise},
     task,
     threads::Threads,
     turns,
@@ -55,11 +55,11 @@ pub struct ActorSystem(Arc<Inner>);
 struct Inner {
     clock: Arc<dyn Clock>,
     workers: Vec<Worker>,
-    roll: Arc<Roll>,
+    roster: Arc<Roster>,
     stopping: Arc<Latch>,
     threads: Mutex<Option<Threads>>,
     turns: Option<Turns>,
-    breaches: Breaches,
+    violations: Violations,
 }
 
 enum Worker {
@@ -126,8 +126,8 @@ impl ActorSystem {
 
     fn new(clock: Arc<dyn Clock>, workers: Vec<Worker>, threads: Option<Threads>, turns: Option<Turns>) -> Self {
         let threads = Mutex::new(threads);
-        let (roll, stopping, breaches) = (Arc::default(), Arc::default(), Breaches::default());
-        Self(Arc::new(Inner { clock, workers, roll, stopping, threads, turns, breaches }))
+        let (roster, stopping, violations) = (Arc::default(), Arc::default(), Violations::default());
+        Self(Arc::new(Inner { clock, workers, roster, stopping, threads, turns, violations }))
     }
 
     /// The clock given at the start.
@@ -136,8 +136,8 @@ impl ActorSystem {
     }
 
     /// What was found broken since the start.
-    pub fn breaches(&self) -> &Breaches {
-        &self.0.breaches
+    pub fn violations(&self) -> &Violations {
+        &self.0.violations
     }
 
     /// The order of a simulation; `None` outside of one.
@@ -152,7 +152,7 @@ impl ActorSystem {
 
     /// Actors that have not ended.
     pub fn actor_count(&self) -> usize {
-        self.0.roll.len()
+        self.0.roster.len()
     }
 
     fn place(&self, placement: Placement) -> usize {
@@ -181,13 +181,13 @@ impl ActorSystem {
         let (life, messages) = Life::new();
         let slot = Arc::new(Slot::<A>::new(name, Arc::clone(&life)));
         let actor = ActorRef::new(Arc::clone(&slot) as _);
-        let Some(entry) = self.0.roll.enter(stage, Arc::clone(&slot) as _) else {
+        let Some(entry) = self.0.roster.enter(stage, Arc::clone(&slot) as _) else {
             slot.set_ended();
             return actor;
         };
         let thread = self.place(placement);
         metrics::gauge!("actor_count", "kind" => A::KIND).increment(1.0);
-        let charge = Charge { slot, factory, restart, on_escalate, system: self.clone(), thread, entry };
+        let charge = Supervised { slot, factory, restart, on_escalate, system: self.clone(), thread, entry };
         let turns = self.0.turns.clone();
         self.0.workers[thread].run(Box::new(move || {
             turns::spawn_local(turns.as_ref(), supervise(charge, life, messages));
@@ -204,7 +204,7 @@ impl ActorSystem {
         F: FnOnce() -> Fut + Send + 'static,
         Fut: Future<Output = ()> + 'static,
     {
-        let (task, job) = task::prepare(&self.0.roll, self.0.turns.clone(), name.into(), make);
+        let (task, job) = task::prepare(&self.0.roster, self.0.turns.clone(), name.into(), make);
         if let Some(job) = job {
             self.0.workers[self.place(placement)].run(job);
         }
@@ -227,25 +227,25 @@ impl ActorSystem {
         let until = Instant::now() + deadline;
         inner.stopping.set();
         let mut abandoned = Vec::new();
-        while let Some((stage, actors)) = inner.roll.close_highest() {
+        while let Some((stage, actors)) = inner.roster.close_highest() {
             for actor in actors {
                 actor.drain();
             }
-            if timeout_at(until, inner.roll.emptied(Some(stage))).await.is_ok() {
+            if timeout_at(until, inner.roster.emptied(Some(stage))).await.is_ok() {
                 continue;
             }
-            for actor in inner.roll.members(stage) {
+            for actor in inner.roster.members(stage) {
                 abandoned.push(actor.name().to_owned());
                 actor.kill();
             }
-            if timeout(GRACE, inner.roll.emptied(Some(stage))).await.is_err() {
+            if timeout(GRACE, inner.roster.emptied(Some(stage))).await.is_err() {
                 // A handler that does not return holds this stage; those below cannot wait for it.
                 abandoned = self.give_up();
                 return ShutdownReport { abandoned, complete: false };
             }
         }
-        let _ = timeout_at(until.min(Instant::now() + TASKS_GRACE), inner.roll.tasks_ended()).await;
-        inner.roll.abort_tasks();
+        let _ = timeout_at(until.min(Instant::now() + TASKS_GRACE), inner.roster.tasks_ended()).await;
+        inner.roster.abort_tasks();
         let threads = lock(&inner.threads).take();
         let joined = match threads {
             Some(threads) => {
@@ -258,11 +258,11 @@ impl ActorSystem {
 
     /// Ends all that still can be ended, without waiting; returns the names of those alive.
     fn give_up(&self) -> Vec<String> {
-        let left = self.0.roll.close_all();
+        let left = self.0.roster.close_all();
         for actor in &left {
             actor.kill();
         }
-        self.0.roll.abort_tasks();
+        self.0.roster.abort_tasks();
         if let Some(threads) = lock(&self.0.threads).take() {
             threads.stop();
         }

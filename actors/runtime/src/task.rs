@@ -10,7 +10,7 @@ use futures::{
 use crate::{
     latch::Latch,
     panic_text,
-    roll::Roll,
+    roster::Roster,
     turns::{self, Turns},
 };
 
@@ -40,7 +40,7 @@ impl Task {
 
 /// Leaves the roll and tells those who wait, wherever the task ends.
 struct Finish {
-    roll: Arc<Roll>,
+    roster: Arc<Roster>,
     id: Option<u64>,
     finished: Arc<Latch>,
 }
@@ -48,7 +48,7 @@ struct Finish {
 impl Drop for Finish {
     fn drop(&mut self) {
         if let Some(id) = self.id {
-            self.roll.leave_task(id);
+            self.roster.leave_task(id);
         }
         self.finished.set();
     }
@@ -56,7 +56,7 @@ impl Drop for Finish {
 
 /// The handle of a new task, and what to run on its thread (nothing when the system is stopping).
 pub(crate) fn prepare<F, Fut>(
-    roll: &Arc<Roll>,
+    roster: &Arc<Roster>,
     turns: Option<Turns>,
     name: String,
     make: F,
@@ -67,8 +67,8 @@ where
 {
     let finished = Arc::<Latch>::default();
     let (abort, registration) = AbortHandle::new_pair();
-    let id = roll.enter_task(abort.clone());
-    let finish = Finish { roll: Arc::clone(roll), id, finished: Arc::clone(&finished) };
+    let id = roster.enter_task(abort.clone());
+    let finish = Finish { roster: Arc::clone(roster), id, finished: Arc::clone(&finished) };
     let job = id.map(|_| -> crate::system::Job {
         Box::new(move || {
             turns::spawn_local(turns.as_ref(), async move {

@@ -326,7 +326,7 @@ fn a_check_finds_what_cannot_be_read() {
         let summary = world.jobs.check(everything(), Box::new(found.clone())).await.unwrap();
         assert_eq!((summary.runs, summary.findings, summary.mended), (3, 3, 0));
         assert!(found.0.lock().unwrap().iter().all(|finding| finding.problem == "unreadable"));
-        let breaches = world.system.breaches().all();
+        let breaches = world.system.violations().all();
         let counts: Vec<_> = breaches.iter().map(|breach| (breach.last.invariant, breach.count)).collect();
         assert_eq!(counts, [(Invariant::StoredStateAgrees, 3)]);
         let scope = CheckScope { namespace: Some("other".into()), ..everything() };

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, future::Future, path::PathBuf, rc::Rc, time::Duration};
 
 use futures::future::{join_all, try_join_all};
-use perdure_kernel::{Clock, Random, invariants::Broken, random::SplitMix};
+use perdure_kernel::{Clock, Random, invariants::InvariantViolation, random::SplitMix};
 use perdure_runtime::SystemClock;
 use tempfile::TempDir;
 use tokio::{
@@ -157,7 +157,7 @@ fn restarts(nodes: &[Rc<Node>]) -> Option<String> {
 /// What came out of it.
 #[derive(Default)]
 struct Found {
-    broken: Vec<Broken>,
+    broken: Vec<InvariantViolation>,
     calls: Vec<Call>,
     facts: Vec<(&'static str, String)>,
 }
@@ -278,7 +278,7 @@ impl<'a> Course<'a> {
     }
 
     /// Lets clients and faults loose, and waits until all has ended. Gives what has not.
-    async fn work(&self, plan: &Plan, seed: u64) -> Result<Vec<Broken>, String> {
+    async fn work(&self, plan: &Plan, seed: u64) -> Result<Vec<InvariantViolation>, String> {
         self.story.mark(CLIENTS, format!("begin {} workflows, {} activities", plan.workflows, plan.activities));
         let workload = self.workload.clone();
         let working = spawn_local(async move { workload.run().await });
@@ -325,9 +325,9 @@ impl<'a> Course<'a> {
         }
     }
 
-    fn tell_broken(&self, broken: &[Broken], told: &std::cell::RefCell<BTreeSet<String>>) {
+    fn tell_broken(&self, broken: &[InvariantViolation], told: &std::cell::RefCell<BTreeSet<String>>) {
         let mut told = told.borrow_mut();
-        for text in broken.iter().map(Broken::to_string) {
+        for text in broken.iter().map(InvariantViolation::to_string) {
             if told.len() < TOLD_MAX && told.insert(text.clone()) {
                 self.story.mark("broken", text);
             }

@@ -12,11 +12,11 @@ use std::{
 
 use perdure_kernel::{
     Random,
-    invariants::{Broken, Invariant},
+    invariants::{Invariant, InvariantViolation},
     random::SplitMix,
 };
 use perdure_persistence::decorator::Decorated;
-use perdure_runtime::{ActorSystem, Breaches, Turns};
+use perdure_runtime::{ActorSystem, Turns, Violations};
 use tokio::{
     sync::{Notify, oneshot},
     task::LocalSet,
@@ -55,7 +55,7 @@ pub(super) struct Host {
     asked: RefCell<Option<oneshot::Sender<()>>>,
     turns: RefCell<Option<Turns>>,
     /// What each of its processes found broken.
-    breaches: Rc<RefCell<Vec<Breaches>>>,
+    breaches: Rc<RefCell<Vec<Violations>>>,
     /// Whether one of them has spun.
     spun: Cell<bool>,
     serves: Cell<bool>,
@@ -156,7 +156,7 @@ impl Host {
         let (program, breaches) = (Arc::clone(&world.program), Rc::clone(&self.breaches));
         tasks.spawn_local(async move {
             let seat = seat();
-            breaches.borrow_mut().push(seat.system.breaches().clone());
+            breaches.borrow_mut().push(seat.system.violations().clone());
             let end = match program.start(seat).await {
                 Ok(node) => {
                     let _ = serve.send(());
@@ -188,11 +188,12 @@ impl Host {
     }
 
     /// The promises that its processes found broken themselves, or broke by spinning.
-    pub(super) fn found_broken(&self) -> Vec<Broken> {
+    pub(super) fn report_violation(&self) -> Vec<InvariantViolation> {
         let all = self.breaches.borrow();
-        let last = all.iter().flat_map(Breaches::all).map(|breach| breach.last);
-        let found = last.map(|broken| Broken { found: format!("{}: {}", self.name, broken.found), ..broken });
-        let spun = self.spun.get().then(|| Broken {
+        let last = all.iter().flat_map(Violations::all).map(|breach| breach.last);
+        let found =
+            last.map(|broken| InvariantViolation { found: format!("{}: {}", self.name, broken.found), ..broken });
+        let spun = self.spun.get().then(|| InvariantViolation {
             invariant: Invariant::EverythingEnds,
             about: self.name.clone(),
             found: "it worked on and on while no time passed".to_owned(),

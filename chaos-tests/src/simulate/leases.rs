@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use perdure_kernel::{
     ShardId,
-    invariants::{Broken, Invariant},
+    invariants::{Invariant, InvariantViolation},
 };
 
 /// A lease in the hands of a process.
@@ -20,7 +20,7 @@ pub(super) struct Holder {
 pub(super) struct Leases {
     latest: BTreeMap<ShardId, Holder>,
     /// The first of each shard.
-    broken: BTreeMap<ShardId, Broken>,
+    broken: BTreeMap<ShardId, InvariantViolation>,
 }
 
 impl Leases {
@@ -37,10 +37,14 @@ impl Leases {
             Some(_) | None => format!("written under range id {}, which its writer was not given", writer.range_id),
         };
         let about = format!("shard {shard}");
-        self.broken.entry(shard).or_insert(Broken { invariant: Invariant::OldLeasesWriteNothing, about, found });
+        self.broken.entry(shard).or_insert(InvariantViolation {
+            invariant: Invariant::OldLeasesWriteNothing,
+            about,
+            found,
+        });
     }
 
-    pub(super) fn broken(&self) -> impl Iterator<Item = Broken> {
+    pub(super) fn broken(&self) -> impl Iterator<Item = InvariantViolation> {
         self.broken.values().cloned()
     }
 }

@@ -25,7 +25,7 @@ use std::{
 
 use futures::future::LocalBoxFuture;
 use hyper_util::rt::TokioIo;
-use perdure_kernel::{Random, Timestamp, invariants::Broken, random::SplitMix};
+use perdure_kernel::{Random, Timestamp, invariants::InvariantViolation, random::SplitMix};
 use perdure_persistence::{SharedStore, memory::MemoryStore};
 use perdure_rpc::transport::{Network, Transport};
 use perdure_runtime::{ActorSystem, lock};
@@ -154,7 +154,7 @@ pub struct Outcome {
     /// Its seed.
     pub seed: u64,
     /// Promises that were not kept.
-    pub broken: Vec<Broken>,
+    pub broken: Vec<InvariantViolation>,
     /// What happened.
     pub events: Vec<Event>,
     /// How long it took in its own time.
@@ -238,12 +238,12 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
     }
     broken.extend(workload.audit(ENDS_WITHIN).await);
     broken.extend(check_database(channels[0].clone()).await);
-    broken.extend(world.hosts.iter().flat_map(|host| host.found_broken()));
+    broken.extend(world.hosts.iter().flat_map(|host| host.report_violation()));
     broken.extend(lock(&world.leases).broken());
     world.trace.say("all", "is over");
     let (lasted, events, calls) = (began.elapsed(), world.trace.taken(), workload.calls());
     hosts.iter().for_each(tokio::task::JoinHandle::abort);
-    let told = events.iter().map(Event::to_string).chain(broken.iter().map(Broken::to_string));
+    let told = events.iter().map(Event::to_string).chain(broken.iter().map(InvariantViolation::to_string));
     let fingerprint = fingerprint(told.chain([format!("{calls:?} {lasted:?}")]));
     reached.extend(workload.reached());
     let messages = traffic.map_or_else(Vec::new, |traffic| traffic.taken());

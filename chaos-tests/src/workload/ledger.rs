@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use perdure_kernel::{
     Timestamp,
-    invariants::{Broken, Invariant},
+    invariants::{Invariant, InvariantViolation},
 };
 use perdure_proto::api::enums::EventType;
 use perdure_proto::api::workflowservice::PollWorkflowTaskQueueResponse;
@@ -30,7 +30,7 @@ pub struct Ledger {
     /// Whether a failover is about to lose what is committed now. Results then keep an unknown outcome.
     pub(super) at_risk: bool,
     /// What has turned out already.
-    pub broken: Vec<Broken>,
+    pub broken: Vec<InvariantViolation>,
 }
 
 /// A workflow that a client has started.
@@ -163,7 +163,7 @@ impl Ledger {
 
     /// Writes a broken promise down.
     pub fn break_promise(&mut self, invariant: Invariant, about: &str, found: impl Into<String>) {
-        let broken = Broken { invariant, about: about.to_owned(), found: found.into() };
+        let broken = InvariantViolation { invariant, about: about.to_owned(), found: found.into() };
         tracing::info!(%broken, "a promise was broken");
         if self.broken.len() < BROKEN_MAX {
             self.broken.push(broken);

@@ -50,7 +50,7 @@ use std::{
 };
 
 use futures::future::join_all;
-use perdure_kernel::{Random, invariants::Broken, invariants::Invariant, random::SplitMix};
+use perdure_kernel::{Random, invariants::Invariant, invariants::InvariantViolation, random::SplitMix};
 use perdure_proto::temporal::api::{
     operatorservice::v1::operator_service_client::OperatorServiceClient,
     workflowservice::v1::workflow_service_client::WorkflowServiceClient,
@@ -206,7 +206,7 @@ impl Workload {
     }
 
     /// Reads everything back, and says which promises were broken.
-    pub async fn audit(&self, limit: Duration) -> Vec<Broken> {
+    pub async fn audit(&self, limit: Duration) -> Vec<InvariantViolation> {
         let audited = timeout(limit, audit::audit(self)).await;
         self.0.workers.take().iter().for_each(JoinHandle::abort);
         if audited.is_err() {
@@ -216,7 +216,7 @@ impl Workload {
     }
 
     /// What has not ended yet, in words, when [`run`](Self::run) has not.
-    pub fn unfinished(&self) -> Vec<Broken> {
+    pub fn unfinished(&self) -> Vec<InvariantViolation> {
         let ledger = self.0.ledger.borrow();
         let workflows = ledger.workflows.iter().filter(|(_, workflow)| workflow.end.is_none());
         let workflows = workflows.map(|(id, workflow)| (id, format!("{workflow:?}")));
@@ -224,17 +224,17 @@ impl Workload {
         let activities = activities.map(|(id, activity)| (id, format!("{activity:?}")));
         let invariant = Invariant::EverythingEnds;
         let unfinished = workflows.chain(activities);
-        let mut unfinished: Vec<Broken> =
-            unfinished.map(|(about, found)| Broken { invariant, about: about.clone(), found }).collect();
+        let mut unfinished: Vec<InvariantViolation> =
+            unfinished.map(|(about, found)| InvariantViolation { invariant, about: about.clone(), found }).collect();
         if unfinished.is_empty() {
             let (about, found) = ("an operator".to_owned(), "gets no end of answers".to_owned());
-            unfinished.push(Broken { invariant, about, found });
+            unfinished.push(InvariantViolation { invariant, about, found });
         }
         unfinished
     }
 
     /// Promises that have turned out broken so far.
-    pub fn broken_so_far(&self) -> Vec<Broken> {
+    pub fn broken_so_far(&self) -> Vec<InvariantViolation> {
         self.0.ledger.borrow().broken.clone()
     }
 

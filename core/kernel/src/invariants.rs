@@ -91,7 +91,7 @@ impl fmt::Display for Invariant {
 
 /// A promise that was not kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Broken {
+pub struct InvariantViolation {
     /// Which.
     pub invariant: Invariant,
     /// What it is about: an id, mostly.
@@ -100,7 +100,7 @@ pub struct Broken {
     pub found: String,
 }
 
-impl fmt::Display for Broken {
+impl fmt::Display for InvariantViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}: {}", self.invariant, self.about, self.found)
     }

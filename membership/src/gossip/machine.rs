@@ -123,7 +123,7 @@ impl Gossip {
                 self.seeds = seeds;
                 self.ask_seeds(&mut news);
             }
-            Input::Broken(address) => self.broken(now, &address, out),
+            Input::InvariantViolation(address) => self.broken(now, &address, out),
             Input::Leave => self.leave(&mut news),
             Input::Stop => self.stop(&mut news),
         }
@@ -238,7 +238,8 @@ impl Gossip {
             && let Some(peer) = self.active(address).cloned()
         {
             let (target, generation) = (Arc::clone(&peer.member.address), peer.member.generation);
-            let question = Question { target, generation, until: now + ASK_FOR, reason: Reason::Broken(peer) };
+            let question =
+                Question { target, generation, until: now + ASK_FOR, reason: Reason::InvariantViolation(peer) };
             self.ask(now, question, out);
         }
     }
@@ -254,7 +255,7 @@ impl Gossip {
             return self.ask_around(now, number, out);
         }
         match self.questions.remove(number) {
-            Some(Question { reason: Reason::Broken(peer), .. }) => {
+            Some(Question { reason: Reason::InvariantViolation(peer), .. }) => {
                 let dead = iter::once(foca::Member::down(peer));
                 let applied = self.foca.apply_many(dead, true, &mut *news);
                 debug_assert!(applied.is_ok(), "{applied:?}");
@@ -275,7 +276,7 @@ impl Gossip {
             Body::Errand(Errand { step, origin, target, generation: question.generation, number })
         };
         let mut helpers: Vec<Arc<str>> = Vec::new();
-        if matches!(question.reason, Reason::Broken(_)) {
+        if matches!(question.reason, Reason::InvariantViolation(_)) {
             helpers.extend(self.foca.iter_members().map(|member| Arc::clone(&member.id().member.address)));
             helpers.retain(|address| *address != target);
         }

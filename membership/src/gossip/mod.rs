@@ -43,7 +43,7 @@ pub enum Input {
     /// are asked to let this node in.
     Seeds(Vec<Arc<Member>>),
     /// The connection to the member at this address broke, or it refused one.
-    Broken(Arc<str>),
+    InvariantViolation(Arc<str>),
     /// The node owns nothing from now on. It goes on to hear and to be heard.
     Leave,
     /// The node ends. Nothing comes out of the machine after this.

@@ -34,7 +34,7 @@ pub(super) struct Question {
 #[derive(Debug)]
 pub(super) enum Reason {
     /// The connection to a member broke. Without an answer it is dead.
-    Broken(Peer),
+    InvariantViolation(Peer),
     /// Somebody unknown said this. It is listened to when it has answered.
     Stranger(Vec<Bytes>),
 }

@@ -8,7 +8,7 @@ use perdure_kernel::Timestamp;
 use perdure_matching::Matching;
 use perdure_membership::{Member, View};
 use perdure_proto::{admin, peer};
-use perdure_runtime::{ActorSystem, Breach};
+use perdure_runtime::{ActorSystem, Violation};
 
 use super::links::Links;
 use crate::{VERSION, dynamic::Rejection, metrics::process::resident_bytes};
@@ -35,11 +35,11 @@ fn told(system: &ActorSystem, matching: &Matching) -> peer::NodeFacts {
         version: VERSION.to_owned(),
         task_queues: matching.queue_count() as u64,
         resident_bytes: resident_bytes(),
-        breaches: system.breaches().all().into_iter().map(breach).collect(),
+        breaches: system.violations().all().into_iter().map(violation).collect(),
     }
 }
 
-fn breach(Breach { count, last, at }: Breach) -> peer::Breach {
+fn violation(Violation { count, last, at }: Violation) -> peer::Breach {
     peer::Breach {
         invariant: last.invariant.name().to_owned(),
         count,
@@ -76,7 +76,7 @@ pub(super) fn cluster(links: Option<Arc<Links>>, rejection: Rejection) -> Cluste
             }
             for admin::ClusterNode { internal_address, told, .. } in &mut nodes {
                 let Some(told) = told else { continue };
-                let rejections = told.breaches.extract_if(.., |breach| breach.invariant == CONFIG_REJECTED);
+                let rejections = told.breaches.extract_if(.., |violation| violation.invariant == CONFIG_REJECTED);
                 let node = format!("the node at {internal_address}");
                 problems.extend(rejections.map(|rejection| config_rejected(&node, &rejection.found)));
             }

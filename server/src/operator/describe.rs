@@ -151,7 +151,7 @@ async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credenti
         let told = member.told.or_else(|| answer.map(of_itself));
         let address = public.as_ref().unwrap_or(&member.internal_address);
         let breaches = told.iter().flat_map(|told| &told.breaches);
-        problems.extend(breaches.map(|breach| found_broken(address, breach)));
+        problems.extend(breaches.map(|breach| report_violation(address, breach)));
         nodes.push(
             Facts::default()
                 .with("Address", public)
@@ -182,7 +182,7 @@ fn of_itself(node: admin::DescribeNodeResponse) -> NodeFacts {
 }
 
 /// What must never be, and is.
-fn found_broken(address: &str, breach: &Breach) -> String {
+fn report_violation(address: &str, breach: &Breach) -> String {
     let Breach { invariant, count, about, found, at } = breach;
     let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
     let at = at.map(|at| format!(" at {at}")).unwrap_or_default();

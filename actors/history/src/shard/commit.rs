@@ -9,7 +9,7 @@ use std::sync::Arc;
 use perdure_execution::workflow::{NewTask, Transition, WorkflowState};
 use perdure_kernel::{
     BusinessKey, ServiceError, ServiceResult, ShardId, Timestamp,
-    invariants::{Broken, Invariant},
+    invariants::{Invariant, InvariantViolation},
 };
 use perdure_persistence::{
     StoreError, StoreErrorKind,
@@ -219,7 +219,7 @@ impl Shard {
             self.claim.lose(ctx.now());
         }
         if let Some(broken) = not_as_known(error, self.parts.id) {
-            ctx.system().found_broken(broken);
+            ctx.system().report_violation(broken);
         }
         let GivenUp { sent, unsent } = self.ledger.give_up();
         if error.kind.may_pass() || error.kind == StoreErrorKind::OutcomeUnknown {
@@ -240,24 +240,26 @@ impl Shard {
 
 /// Tells of a broken promise once the decision that breaks it is stored. Whoever has lost the lease and does not know
 /// yet decides by what another owner has changed meanwhile, and the store refuses that.
-fn if_stored(broken: Option<Broken>, after: AfterCommit) -> AfterCommit {
+fn if_stored(broken: Option<InvariantViolation>, after: AfterCommit) -> AfterCommit {
     let Some(broken) = broken else { return after };
     Box::new(move |shard, result, ctx| {
         if result.is_ok() {
-            ctx.system().found_broken(broken);
+            ctx.system().report_violation(broken);
         }
         after(shard, result, ctx);
     })
 }
 
 /// The lease still held, so that nobody else can have written; yet the store has not what the shard knows.
-fn not_as_known(error: &StoreError, shard: ShardId) -> Option<Broken> {
+fn not_as_known(error: &StoreError, shard: ShardId) -> Option<InvariantViolation> {
     match error.kind {
-        StoreErrorKind::Conflict | StoreErrorKind::AlreadyExists | StoreErrorKind::NotFound => Some(Broken {
-            invariant: Invariant::StoredStateAgrees,
-            about: format!("shard {shard}"),
-            found: format!("what it knows is not what is stored: {}", error.message),
-        }),
+        StoreErrorKind::Conflict | StoreErrorKind::AlreadyExists | StoreErrorKind::NotFound => {
+            Some(InvariantViolation {
+                invariant: Invariant::StoredStateAgrees,
+                about: format!("shard {shard}"),
+                found: format!("what it knows is not what is stored: {}", error.message),
+            })
+        }
         StoreErrorKind::LeaseLost
         | StoreErrorKind::Unavailable
         | StoreErrorKind::ReadOnly

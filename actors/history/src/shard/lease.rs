@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use perdure_kernel::{
     Timestamp,
-    invariants::{Broken, Invariant},
+    invariants::{Invariant, InvariantViolation},
 };
 use perdure_persistence::{SharedStore, StoreError, StoreErrorKind};
 use perdure_proto::records;
@@ -280,7 +280,7 @@ impl Shard {
         for row in taken.immediate {
             match records::ImmediateTasks::decode(row.tasks) {
                 Ok(row) => self.ledger.immediate.resume(row.tasks),
-                Err(error) => ctx.system().found_broken(Broken {
+                Err(error) => ctx.system().report_violation(InvariantViolation {
                     invariant: Invariant::StoredStateAgrees,
                     about: format!("shard {}", self.parts.id),
                     found: format!("the row of its tasks from {} on cannot be read: {error}", row.first_id),

@@ -80,7 +80,7 @@ fn large_decisions_do_not_share_a_commit() {
             assert_eq!(starts.iter_mut().map(Pending::is_answered).filter(|is| *is).count(), answered);
             assert_eq!(world.matching.take_all().len(), 1);
         }
-        assert_eq!(node.breaches(), []);
+        assert_eq!(node.violations(), []);
     });
 }
 
@@ -107,7 +107,7 @@ fn who_waits_for_a_run_and_its_successor_is_served_one_by_one() {
         for signal in signals {
             signal.wait().await.unwrap();
         }
-        assert_eq!(node.breaches(), []);
+        assert_eq!(node.violations(), []);
     });
 }
 

@@ -252,7 +252,8 @@ fn a_store_that_has_not_what_its_owner_has_written_breaks_a_promise() {
             settle().await;
             world.script.fail(Operation::Commit, 0, fault);
             node.ask("order", start("order")).await.unwrap_err();
-            let broken: Vec<Invariant> = node.breaches().into_iter().map(|breach| breach.last.invariant).collect();
+            let broken: Vec<Invariant> =
+                node.violations().into_iter().map(|violation| violation.last.invariant).collect();
             let expected: &[Invariant] = match fault {
                 Fault::Before(StoreErrorKind::Conflict) => &[Invariant::StoredStateAgrees],
                 Fault::Before(_) | Fault::After(_) => &[],

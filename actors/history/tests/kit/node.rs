@@ -6,7 +6,7 @@ use futures::FutureExt;
 use perdure_history::{History, HistoryParts};
 use perdure_kernel::{BusinessKey, Clock, NamespaceId, ServiceResult, ShardMap};
 use perdure_rpc::{Address, Ask, Caller, HistoryCall, HistoryClient, PeerClient};
-use perdure_runtime::{ActorSystem, Breach, ShutdownReport, TokioClock};
+use perdure_runtime::{ActorSystem, ShutdownReport, TokioClock, Violation};
 use tokio::task::{JoinHandle, LocalSet};
 
 use super::{Names, Namespaces, World};
@@ -124,8 +124,8 @@ impl Node {
     }
 
     /// What it found broken of what must always hold.
-    pub(crate) fn breaches(&self) -> Vec<Breach> {
-        self.system.breaches().all()
+    pub(crate) fn violations(&self) -> Vec<Violation> {
+        self.system.violations().all()
     }
 
     /// Orderly stop.

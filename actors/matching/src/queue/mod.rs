@@ -30,7 +30,7 @@ use perdure_rpc::{
     matching::{DescribeQueue, DirectQuery},
     trace::{Part, Trace},
 };
-use perdure_runtime::{Actor, Ctx, Drained, Fate, Reply};
+use perdure_runtime::{Actor, Ctx, DeliveryOutcome, Drained, Reply};
 use perdure_task_queue::{AskId, ForwardId, Input, Output, PollId, Position, QueryId, QueueMachine, Role, StartId};
 use tokio::sync::oneshot;
 
@@ -70,7 +70,7 @@ pub(crate) enum Msg {
     /// What the store says of the lease with this range id.
     LeaseVerified(i64, StoreResult<()>),
     /// What became of a task that a worker was given.
-    Delivered(StartId, String, Fate),
+    Delivered(StartId, String, DeliveryOutcome),
     QueryUndelivered(QueryId),
     Surveyed(StoreResult<BacklogSummary>),
     ConfigStored(StoreResult<()>),
@@ -311,7 +311,9 @@ impl Actor for TaskQueue {
             Msg::WorkflowTaskStarted(start, answer) => self.task_started::<WorkflowPoll>(start, answer, ctx),
             Msg::ActivityTaskStarted(start, answer) => self.task_started::<ActivityPoll>(start, answer, ctx),
             Msg::QueryTaskStarted(start, result) => self.query_task_started(start, result, ctx),
-            Msg::Delivered(start, request_id, fate) => self.delivered(start, request_id, fate, ctx),
+            Msg::Delivered(start, request_id, delivery_outcome) => {
+                self.delivered(start, request_id, delivery_outcome, ctx)
+            }
             Msg::QueryUndelivered(query) => self.take_query_back(query, ctx),
             Msg::Leased(result) => self.leased(result, ctx),
             Msg::LeaseVerified(range_id, result) => self.lease_verified(range_id, &result, ctx),

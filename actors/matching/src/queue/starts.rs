@@ -7,7 +7,7 @@ use perdure_proto::{
     tokens,
 };
 use perdure_rpc::{Address, Ask, Caller, HistoryCall, MatchingCall, QueueKind, history::QueryTaskStart};
-use perdure_runtime::{Ctx, Delivery, Fate};
+use perdure_runtime::{Ctx, Delivery, DeliveryOutcome};
 use perdure_task_queue::{AskId, Input, PollId, QueryId, StartId, StartOutcome, TaskSource, Work};
 use prost::Message;
 use std::time::Duration;
@@ -40,9 +40,9 @@ impl Given {
     /// Tells the queue what becomes of the task.
     fn delivery(self, start: StartId, ctx: &Ctx<TaskQueue>) -> Delivery {
         let (myself, request_id) = (ctx.incarnation(), self.request_id);
-        Delivery::telling(move |fate| {
+        Delivery::telling(move |delivery_outcome| {
             // Without the queue whoever added the task offers it to the next one.
-            let _ = myself.tell(Msg::Delivered(start, request_id, fate));
+            let _ = myself.tell(Msg::Delivered(start, request_id, delivery_outcome));
         })
     }
 }
@@ -196,8 +196,14 @@ impl TaskQueue {
     }
 
     /// A task has reached its worker, or not.
-    pub(super) fn delivered(&mut self, start: StartId, request_id: String, fate: Fate, ctx: &mut Ctx<Self>) {
-        if fate == Fate::Arrived {
+    pub(super) fn delivered(
+        &mut self,
+        start: StartId,
+        request_id: String,
+        delivery_outcome: DeliveryOutcome,
+        ctx: &mut Ctx<Self>,
+    ) {
+        if delivery_outcome == DeliveryOutcome::Arrived {
             return self.feed(Input::Arrived { start }, ctx);
         }
         tracing::debug!(queue = %self.name, start = request_id, "a task did not reach its worker");

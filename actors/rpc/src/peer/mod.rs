@@ -78,7 +78,7 @@ enum PeerError {
     /// No connection could be made.
     Unreachable(String),
     /// The connection broke.
-    Broken(String),
+    InvariantViolation(String),
     /// Somebody else is there: a node of another cluster, or one with another address.
     Stranger(String),
 }
@@ -88,7 +88,7 @@ impl PeerError {
         match self {
             // Nodes come and go: gossip finds out, and says what it comes to.
             Self::Unreachable(why) => tracing::debug!(peer, why, "another node cannot be reached"),
-            Self::Broken(why) => tracing::debug!(peer, why, "the connection to another node broke"),
+            Self::InvariantViolation(why) => tracing::debug!(peer, why, "the connection to another node broke"),
             Self::Stranger(why) => tracing::warn!(peer, why, "another node's address leads to somebody else"),
         }
     }
@@ -313,7 +313,7 @@ async fn talk(
             heard = answers.message() => match heard {
                 Ok(Some(message)) => peer_connection.hear(message),
                 Ok(None) => return Ok(()),
-                Err(status) => return Err(PeerError::Broken(status.to_string())),
+                Err(status) => return Err(PeerError::InvariantViolation(status.to_string())),
             },
         }
     }

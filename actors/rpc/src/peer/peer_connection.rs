@@ -14,7 +14,7 @@ use perdure_proto::{
     api::enums::{ResourceExhaustedCause, ResourceExhaustedScope},
     peer::{Answer, Arrival, Call, FromCaller, FromOwner, Greeting, answer::Outcome, from_caller, from_owner},
 };
-use perdure_runtime::{Delivery, Fate, lock};
+use perdure_runtime::{Delivery, DeliveryOutcome, lock};
 use tokio::sync::mpsc;
 
 use crate::wire::refusal;
@@ -59,7 +59,7 @@ pub(super) enum ControlMessage {
     /// Nobody waits for its answer any more.
     Cancel(u64),
     /// What became of its answer.
-    Arrival(u64, Fate),
+    Arrival(u64, DeliveryOutcome),
 }
 
 /// A connection as those see it who call over it.
@@ -185,8 +185,8 @@ impl PeerConnection {
     /// Lets the owner know what becomes of an answer. Without the connection it takes the answer for lost.
     fn delivery(&self, id: u64) -> Delivery {
         let words = self.words.clone();
-        Delivery::telling(move |fate| {
-            let _ = words.send(ControlMessage::Arrival(id, fate));
+        Delivery::telling(move |delivery_outcome| {
+            let _ = words.send(ControlMessage::Arrival(id, delivery_outcome));
         })
     }
 
@@ -279,9 +279,12 @@ impl Stream for Outbound {
                     return say(from_caller::Message::Cancel(id));
                 }
                 ControlMessage::Cancel(_) => {}
-                ControlMessage::Arrival(id, fate) => {
+                ControlMessage::Arrival(id, delivery_outcome) => {
                     lock(&self.peer_connection.state).unreported -= 1;
-                    return say(from_caller::Message::Arrival(Arrival { id, lost: fate == Fate::Lost }));
+                    return say(from_caller::Message::Arrival(Arrival {
+                        id,
+                        lost: delivery_outcome == DeliveryOutcome::Lost,
+                    }));
                 }
             }
         }

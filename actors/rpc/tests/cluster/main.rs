@@ -25,7 +25,7 @@ use perdure_rpc::{
     Address, Addressed, Ask, GossipWire, HistoryCall, MatchingCall, NamespaceSnapshots, QueueName, TaskType,
     WorkersCall, history::Acted, matching::Poll, transport::Network, workers::AboutWorkers,
 };
-use perdure_runtime::{Answer, Delivery, Fate, Reply};
+use perdure_runtime::{Answer, Delivery, DeliveryOutcome, Reply};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::kit::{NAMESPACE, Node, id_at, run, secs, workflow};
@@ -327,13 +327,14 @@ fn a_node_that_stops_ends_its_connections_without_a_fault() {
 type TaskAnswer = Answer<ServiceResult<Box<ws::PollActivityTaskQueueResponse>>>;
 
 /// Polls at `a` and has the owner answer with something that must arrive. Gives the answer as it waits at `a`.
-async fn poll(a: &Node, owner: &mut Node, queue: &QueueName, told: &mpsc::Sender<Fate>) -> TaskAnswer {
+async fn poll(a: &Node, owner: &mut Node, queue: &QueueName, told: &mpsc::Sender<DeliveryOutcome>) -> TaskAnswer {
     let (reply, answer) = Reply::channel();
     let request = Poll { queue: queue.clone(), request: Arc::default() };
     a.matching.send(queue, Ask { caller: a.caller(), request, reply, permit: None }.into());
     let MatchingCall::PollActivityTask(ask) = owner.queues.next().await.unwrap() else { panic!("another call came") };
     let told = told.clone();
-    ask.reply.deliver(Ok(Box::default()), Delivery::telling(move |fate| told.send(fate).unwrap()));
+    ask.reply
+        .deliver(Ok(Box::default()), Delivery::telling(move |delivery_outcome| told.send(delivery_outcome).unwrap()));
     settle().await;
     answer
 }
@@ -344,20 +345,20 @@ fn the_owner_of_an_answer_that_must_arrive_hears_what_became_of_it() {
         let (network, a, b) = two();
         let queue = QueueName::normal(&NamespaceId::from(NAMESPACE), "orders", TaskType::Activity);
         let (a, mut b) = if b.owns(&queue, &BOTH) { (a, b) } else { (b, a) };
-        let (told, fates) = mpsc::channel();
+        let (told, delivery_outcomes) = mpsc::channel();
         let mut answer = poll(&a, &mut b, &queue, &told).await;
-        assert!(fates.try_recv().is_err(), "it has only reached the other node");
+        assert!(delivery_outcomes.try_recv().is_err(), "it has only reached the other node");
         answer.try_take().unwrap().unwrap().unwrap();
         settle().await;
-        assert_eq!(fates.try_recv(), Ok(Fate::Arrived));
+        assert_eq!(delivery_outcomes.try_recv(), Ok(DeliveryOutcome::Arrived));
         // Whoever asked goes away with the answer before him; or his node is cut off.
         drop(poll(&a, &mut b, &queue, &told).await);
         settle().await;
-        assert_eq!(fates.try_recv(), Ok(Fate::Lost));
+        assert_eq!(delivery_outcomes.try_recv(), Ok(DeliveryOutcome::Lost));
         let _waiting = poll(&a, &mut b, &queue, &told).await;
         network.cut("a:1", "b:1");
         settle().await;
-        assert_eq!(fates.try_recv(), Ok(Fate::Lost));
+        assert_eq!(delivery_outcomes.try_recv(), Ok(DeliveryOutcome::Lost));
     });
 }
 
@@ -367,13 +368,13 @@ fn a_member_that_has_gone_still_hears_that_its_task_arrived() {
         let (_network, a, b) = two();
         let queue = QueueName::normal(&NamespaceId::from(NAMESPACE), "orders", TaskType::Activity);
         let (a, mut b, stays) = if b.owns(&queue, &BOTH) { (a, b, "a:1") } else { (b, a, "b:1") };
-        let (told, fates) = mpsc::channel();
+        let (told, delivery_outcomes) = mpsc::channel();
         let mut answer = poll(&a, &mut b, &queue, &told).await;
         a.sees(&[stays]);
         settle().await;
         answer.try_take().unwrap().unwrap().unwrap();
         settle().await;
-        assert_eq!(fates.try_recv(), Ok(Fate::Arrived));
+        assert_eq!(delivery_outcomes.try_recv(), Ok(DeliveryOutcome::Arrived));
     });
 }
 

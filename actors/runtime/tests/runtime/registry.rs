@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
-use perdure_runtime::{Actor, ActorSystem, Ctx, NotTold, Registry, Supervision};
+use perdure_runtime::{Actor, ActorSystem, Ctx, Registry, Supervision, TellError};
 
 use crate::{local, place, threaded};
 
@@ -57,7 +57,7 @@ async fn race(system: ActorSystem) {
             system.spawn(place(key), Supervision::new("child", 1), move || Child { key, tally: Arc::clone(&tally) })
         };
         while let Err(not_told) = children.tell(&key, msg, spawn) {
-            let NotTold::Gone(back) = not_told else { panic!("full") };
+            let TellError::Gone(back) = not_told else { panic!("full") };
             msg = back;
             tokio::task::yield_now().await;
         }

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use perdure_kernel::{
     ErrorKind, ExecutionKey, ServiceError, ServiceResult, backoff,
-    invariants::{Broken, Invariant},
+    invariants::{Invariant, InvariantViolation},
     random::SplitMix,
 };
 use perdure_persistence::StoreResult;
@@ -157,7 +157,7 @@ impl FindingSink for Reporting {
     async fn found(&mut self, finding: Finding) {
         if finding.outcome != Outcome::Mended {
             let about = finding.run.as_ref().map(|run| run.business.business_id.to_string());
-            self.system.found_broken(Broken {
+            self.system.report_violation(InvariantViolation {
                 invariant: Invariant::StoredStateAgrees,
                 about: about.unwrap_or_else(|| "the database".to_owned()),
                 found: finding.text.clone(),

@@ -1,12 +1,12 @@
 //! What must hold of every transition, tried whenever one is taken over: a few comparisons, which a server can afford.
 
-use perdure_kernel::invariants::{Broken, Invariant};
+use perdure_kernel::invariants::{Invariant, InvariantViolation};
 
 use super::{Transition, WorkflowState};
 
 impl Transition {
     /// The promise that it breaks for a run that was like `before`.
-    pub fn breaks(&self, before: &WorkflowState) -> Option<Broken> {
+    pub fn breaks(&self, before: &WorkflowState) -> Option<InvariantViolation> {
         let mut next = before.next_event_id();
         for event in self.events() {
             if event.event_id != next {
@@ -25,9 +25,9 @@ impl Transition {
     }
 }
 
-fn broken(invariant: Invariant, run: &WorkflowState, found: &str) -> Broken {
+fn broken(invariant: Invariant, run: &WorkflowState, found: &str) -> InvariantViolation {
     let about = run.workflow_id().to_owned();
-    Broken { invariant, about, found: format!("run {}: {found}", run.run_id()) }
+    InvariantViolation { invariant, about, found: format!("run {}: {found}", run.run_id()) }
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 use perdure_execution::{archetype::Registry, items};
 use perdure_kernel::{
     Archetype, BusinessKey, ErrorKind, ExecutionKey, ServiceError, ShardId, Timestamp,
-    invariants::{Broken, Invariant},
+    invariants::{Invariant, InvariantViolation},
 };
 use perdure_persistence::{SharedStore, StoreError, StoreErrorKind, shard::StoredExecution};
 use perdure_runtime::{ActorSystem, Ctx};
@@ -58,7 +58,7 @@ impl Shard {
                 let (timers, now) = (&self.ledger.timers, ctx.latest());
                 let will_wake = |entry| timers.will_wake(entry, now);
                 if let Err(error) = place(&self.parts.archetypes, executions, &loaded.key, found.run, &will_wake) {
-                    ctx.system().found_broken(Broken {
+                    ctx.system().report_violation(InvariantViolation {
                         invariant: Invariant::StoredStateAgrees,
                         about: loaded.key.business_id.to_string(),
                         found: format!("it cannot be read: {error}"),
@@ -178,7 +178,7 @@ async fn read(
 /// The same when a history cannot be read. One with gaps, or damaged, is nothing that passes: it is reported.
 pub(super) fn unreadable_history(system: &ActorSystem, key: &ExecutionKey, error: &StoreError) -> ServiceError {
     if error.kind == StoreErrorKind::Corrupt {
-        system.found_broken(Broken {
+        system.report_violation(InvariantViolation {
             invariant: Invariant::EventsAreContiguous,
             about: key.business.business_id.to_string(),
             found: error.message.clone(),

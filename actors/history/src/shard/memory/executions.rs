@@ -4,7 +4,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use perdure_kernel::{
     BusinessKey,
-    invariants::{Broken, Invariant},
+    invariants::{Invariant, InvariantViolation},
 };
 use perdure_persistence::shard::CurrentRunWrite;
 
@@ -85,9 +85,9 @@ impl Executions {
     }
 
     /// What is wrong with a new run of this id: another one that is open.
-    pub(in crate::shard) fn second_open_run(&self, key: &BusinessKey) -> Option<Broken> {
+    pub(in crate::shard) fn second_open_run(&self, key: &BusinessKey) -> Option<InvariantViolation> {
         let open = self.runs.iter().find(|run| run.state.is_open())?;
-        Some(Broken {
+        Some(InvariantViolation {
             invariant: Invariant::OneOpenRun,
             about: key.business_id.to_string(),
             found: format!("a new run begins while run {} is open", open.run_id),

@@ -13,7 +13,7 @@ use crate::{lock, slot::Stop};
 /// The actors and tasks of one system, ordered by birth so that equal runs stop equally. Locked at their
 /// birth and death only.
 #[derive(Default)]
-pub(crate) struct Roll {
+pub(crate) struct Roster {
     state: Mutex<State>,
     changed: Notify,
 }
@@ -30,7 +30,7 @@ struct State {
 
 /// One actor's line.
 pub(crate) struct Entry {
-    roll: Arc<Roll>,
+    roster: Arc<Roster>,
     actor: Arc<dyn Stop>,
     stage: u32,
     id: u64,
@@ -42,18 +42,18 @@ impl Entry {
     }
 
     pub(crate) fn leave(&self) {
-        let mut state = lock(&self.roll.state);
+        let mut state = lock(&self.roster.state);
         if let Some(stage) = state.stages.get_mut(&self.stage) {
             stage.remove(&self.id);
             if stage.is_empty() {
                 state.stages.remove(&self.stage);
-                self.roll.changed.notify_waiters();
+                self.roster.changed.notify_waiters();
             }
         }
     }
 }
 
-impl Roll {
+impl Roster {
     /// Enters an actor; `None` when its stage is being stopped.
     pub(crate) fn enter(self: &Arc<Self>, stage: u32, actor: Arc<dyn Stop>) -> Option<Entry> {
         let mut state = lock(&self.state);
@@ -63,7 +63,7 @@ impl Roll {
         state.next_id += 1;
         let id = state.next_id;
         state.stages.entry(stage).or_default().insert(id, Arc::clone(&actor));
-        Some(Entry { roll: Arc::clone(self), actor, stage, id })
+        Some(Entry { roster: Arc::clone(self), actor, stage, id })
     }
 
     /// Enters a task; `None` when everything is being stopped.
