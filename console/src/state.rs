@@ -33,7 +33,7 @@ pub(crate) struct State {
     /// The last workflow task that had been completed; 0 for none.
     pub(crate) decided: i64,
     /// Activities, timers, children, updates and the like, by the events that began them.
-    under_way: BTreeMap<i64, Span>,
+    in_flight: BTreeMap<i64, Span>,
     /// Signals and requests to cancel that its code had not seen.
     unseen: BTreeMap<i64, Span>,
 }
@@ -46,15 +46,15 @@ impl State {
             Effect::Begins { kind, label, takes } => {
                 let due = takes.map(|time| at(event) + time);
                 // No worker has taken it.
-                self.under_way.insert(id, Span { due, attempt: 0, ..Span::new(id, at(event), kind, label) });
+                self.in_flight.insert(id, Span { due, attempt: 0, ..Span::new(id, at(event), kind, label) });
             }
             Effect::Taken { began, attempt, .. } => {
-                if let Some(span) = self.under_way.get_mut(&began) {
+                if let Some(span) = self.in_flight.get_mut(&began) {
                     span.attempt = attempt.max(1);
                 }
             }
             Effect::Ends { began, .. } => {
-                self.under_way.remove(&began);
+                self.in_flight.remove(&began);
             }
             Effect::Comes { label, .. } => {
                 self.unseen.insert(id, Span::new(id, at(event), Kind::Message, label));
@@ -83,8 +83,8 @@ impl State {
     }
 
     /// What was under way, in the order in which it began.
-    pub(crate) fn under_way(&self) -> impl ExactSizeIterator<Item = &Span> {
-        self.under_way.values()
+    pub(crate) fn in_flight(&self) -> impl ExactSizeIterator<Item = &Span> {
+        self.in_flight.values()
     }
 
     /// What had come in and was not seen by its code yet.

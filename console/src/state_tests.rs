@@ -86,7 +86,7 @@ fn each_event_has_its_state() {
                 Code::Runs(worker) => format!("with {worker}"),
                 Code::Ended => "ended".to_owned(),
             };
-            format!("{code} | {} | {}", names(state.under_way().collect()), names(state.unseen().collect()))
+            format!("{code} | {} | {}", names(state.in_flight().collect()), names(state.unseen().collect()))
         })
         .collect();
     let expected = [

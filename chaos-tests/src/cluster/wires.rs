@@ -26,7 +26,7 @@ const DATAGRAM_MAX: usize = 65_535;
 const WRAPPING: usize = 8;
 
 /// Packets on their way, at most. More get lost, as on any wire.
-const UNDER_WAY_MAX: usize = 50_000;
+const IN_FLIGHT_MAX: usize = 50_000;
 
 /// How often the thread looks whether it is still needed.
 const LOOKS_UP: Duration = Duration::from_millis(100);
@@ -159,7 +159,7 @@ impl Carrier {
             match self.fate((from, to)) {
                 None => {}
                 Some(Duration::ZERO) => self.send(to, packet),
-                Some(_) if self.late.len() >= UNDER_WAY_MAX => {}
+                Some(_) if self.late.len() >= IN_FLIGHT_MAX => {}
                 Some(delay) => {
                     self.count += 1;
                     self.late.push(Reverse((Instant::now() + delay, self.count, to, packet.to_vec())));

@@ -102,7 +102,7 @@ pub(super) async fn rage(world: &Rc<World>, profile: Profile, mut random: SplitM
         sleep_until(until).await;
         return reached;
     }
-    let mut under_way = FuturesUnordered::new();
+    let mut in_flight = FuturesUnordered::new();
     loop {
         let pause = Duration::from_millis(PAUSE_MS.0 + random.below(PAUSE_MS.1));
         let next = Instant::now() + pause;
@@ -110,16 +110,16 @@ pub(super) async fn rage(world: &Rc<World>, profile: Profile, mut random: SplitM
             break;
         }
         // They end while others begin.
-        while let Ok(Some(ended)) = tokio::time::timeout_at(next, under_way.next()).await {
+        while let Ok(Some(ended)) = tokio::time::timeout_at(next, in_flight.next()).await {
             reached.extend(ended);
         }
         sleep_until(next).await;
         let fault = faults[usize::try_from(random.below(faults.len() as u64)).unwrap_or(0)];
         let lasts = Duration::from_millis(LASTS_MS.0 + random.below(LASTS_MS.1));
         let end = (Instant::now() + lasts).min(until);
-        under_way.push(suffer(world, fault, SplitMix::new(random.next_u64()), end));
+        in_flight.push(suffer(world, fault, SplitMix::new(random.next_u64()), end));
     }
-    while let Some(ended) = under_way.next().await {
+    while let Some(ended) = in_flight.next().await {
         reached.extend(ended);
     }
     reached

@@ -146,14 +146,14 @@ fn consequence(action: Action, workflow: &str, pending: usize) -> Vec<String> {
             "{workflow} is told that it should end. Its code may finish what it has begun, clean up, or take no notice."
         )],
         Action::Terminate => {
-            let under_way = words::many(
+            let in_flight = words::many(
                 i64::try_from(pending).unwrap_or(i64::MAX),
                 "activity or child workflow is under way",
                 "activities and child workflows are under way",
             );
             let pending = (pending > 0).then(|| {
                 format!(
-                    "{under_way}. Results of activities will be dropped; children end or go on as they were started to."
+                    "{in_flight}. Results of activities will be dropped; children end or go on as they were started to."
                 )
             });
             let first = format!("{workflow} ends at once. Its code cannot clean up, and this cannot be undone.");

@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// What is listed of what was under way.
-const UNDER_WAY_MAX: usize = 100;
+const IN_FLIGHT_MAX: usize = 100;
 
 /// Where a history comes from, and so where the pages of its events are.
 #[derive(Clone, Debug)]
@@ -160,19 +160,19 @@ fn stood(state: &State, source: &Source, now: Timestamp) -> Markup {
     };
     html! {
         p.wait.(mood) { (code) }
-        (things("Under way", state.under_way(), source, now))
+        (things("Under way", state.in_flight(), source, now))
         (things("Not seen by its code yet", state.unseen(), source, now))
-        @if state.under_way().len() + state.unseen().len() == 0 { p.quiet { "Nothing else was under way." } }
+        @if state.in_flight().len() + state.unseen().len() == 0 { p.quiet { "Nothing else was under way." } }
     }
 }
 
 fn things<'a>(name: &str, spans: impl ExactSizeIterator<Item = &'a Span>, source: &Source, now: Timestamp) -> Markup {
-    let more = spans.len().saturating_sub(UNDER_WAY_MAX);
+    let more = spans.len().saturating_sub(IN_FLIGHT_MAX);
     html! {
         @if spans.len() > 0 {
             h3 { (name) }
             ol.things {
-                @for span in spans.take(UNDER_WAY_MAX) {
+                @for span in spans.take(IN_FLIGHT_MAX) {
                     li.(span.kind.class()) {
                         a href=(source.event(span.event)) { (span.label) }
                         span.quiet { (since(span, now)) }

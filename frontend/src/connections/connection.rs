@@ -83,7 +83,7 @@ pub(crate) async fn serve<I>(
                 request.extensions_mut().insert(Arc::clone(&peer));
             }
             let guarded = (Arc::clone(&access), Arc::clone(&peer));
-            answer(routes.clone(), room.clone(), guarded, UnderWay::begin(&calls), unflushed.clone(), request)
+            answer(routes.clone(), room.clone(), guarded, InFlight::begin(&calls), unflushed.clone(), request)
         })
     };
     let parting = Arc::<AtomicBool>::default();
@@ -136,7 +136,7 @@ async fn answer(
     mut routes: Routes,
     room: Permits,
     (access, peer): (Arc<Access>, Arc<Peer>),
-    under_way: UnderWay,
+    in_flight: InFlight,
     unflushed: Unflushed,
     request: Request<Incoming>,
 ) -> Result<Response<Sent>, Infallible> {
@@ -155,21 +155,21 @@ async fn answer(
             .await
             .unwrap_or_else(|_elapsed| Ok(Status::deadline_exceeded("context deadline exceeded").into_http())),
     };
-    response.map(|response| Sent::new(oversize::reword(response), under_way, held, unflushed))
+    response.map(|response| Sent::new(oversize::reword(response), in_flight, held, unflushed))
 }
 
 /// Calls of one connection.
 #[derive(Debug)]
 pub(super) struct Calls {
     since: Instant,
-    under_way: AtomicU32,
+    in_flight: AtomicU32,
     /// When the last one ended, in milliseconds from `since`; 0 before that.
     quiet_since: AtomicU64,
 }
 
 impl Calls {
     pub(super) fn new() -> Self {
-        Self { since: Instant::now(), under_way: AtomicU32::new(0), quiet_since: AtomicU64::new(0) }
+        Self { since: Instant::now(), in_flight: AtomicU32::new(0), quiet_since: AtomicU64::new(0) }
     }
 
     /// Resolves when the connection has come of age, is idle, or the server goes away.
@@ -187,7 +187,7 @@ impl Calls {
     }
 
     fn none_yet(&self) -> bool {
-        self.under_way.load(Ordering::Relaxed) == 0 && self.quiet_since.load(Ordering::Relaxed) == 0
+        self.in_flight.load(Ordering::Relaxed) == 0 && self.quiet_since.load(Ordering::Relaxed) == 0
     }
 
     /// Resolves when there was no call for so long.
@@ -195,7 +195,7 @@ impl Calls {
         loop {
             let now = Instant::now();
             let quiet_since = self.since + Duration::from_millis(self.quiet_since.load(Ordering::Relaxed));
-            let until = if self.under_way.load(Ordering::Relaxed) == 0 { quiet_since } else { now } + idle_max;
+            let until = if self.in_flight.load(Ordering::Relaxed) == 0 { quiet_since } else { now } + idle_max;
             if until <= now {
                 return;
             }
@@ -206,18 +206,18 @@ impl Calls {
 
 /// A call, until its answer is sent.
 #[derive(Debug)]
-pub(super) struct UnderWay(Arc<Calls>);
+pub(super) struct InFlight(Arc<Calls>);
 
-impl UnderWay {
+impl InFlight {
     pub(super) fn begin(calls: &Arc<Calls>) -> Self {
-        calls.under_way.fetch_add(1, Ordering::Relaxed);
+        calls.in_flight.fetch_add(1, Ordering::Relaxed);
         Self(Arc::clone(calls))
     }
 }
 
-impl Drop for UnderWay {
+impl Drop for InFlight {
     fn drop(&mut self) {
-        if self.0.under_way.fetch_sub(1, Ordering::Relaxed) == 1 {
+        if self.0.in_flight.fetch_sub(1, Ordering::Relaxed) == 1 {
             let now = u64::try_from(self.0.since.elapsed().as_millis()).unwrap_or(u64::MAX);
             self.0.quiet_since.store(now.max(1), Ordering::Relaxed);
         }

@@ -12,7 +12,7 @@ use hyper::body::{Body, Frame, SizeHint};
 use perdure_runtime::{Delivery, lock};
 use tonic::Status;
 
-use super::{connection::UnderWay, flushes::Unflushed, room::Held};
+use super::{connection::InFlight, flushes::Unflushed, room::Held};
 
 /// The body of an answer. While it lives, its call is under way.
 pub(crate) struct Sent {
@@ -22,7 +22,7 @@ pub(crate) struct Sent {
     /// The last frame of an answer that must arrive.
     trailers: Option<Frame<Bytes>>,
     unflushed: Unflushed,
-    _under_way: UnderWay,
+    _in_flight: InFlight,
     _held: Arc<Held>,
 }
 
@@ -48,13 +48,13 @@ pub(crate) fn arrived(extensions: &mut Extensions) {
 impl Sent {
     pub(super) fn new(
         mut response: Response<tonic::body::Body>,
-        under_way: UnderWay,
+        in_flight: InFlight,
         held: Arc<Held>,
         unflushed: Unflushed,
     ) -> Response<Self> {
         let care = response.extensions_mut().remove::<Care>();
         let delivery = care.and_then(|care| lock(&care.0).take());
-        response.map(|body| Self { body, delivery, trailers: None, unflushed, _under_way: under_way, _held: held })
+        response.map(|body| Self { body, delivery, trailers: None, unflushed, _in_flight: in_flight, _held: held })
     }
 }
 

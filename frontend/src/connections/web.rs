@@ -14,7 +14,7 @@ use tokio::{
 };
 
 use super::{
-    connection::{Calls, HEADERS_SIZE_MAX, Served, UnderWay},
+    connection::{Calls, HEADERS_SIZE_MAX, InFlight, Served},
     flushes::Unflushed,
     leaving::Guest,
     room::Held,
@@ -45,11 +45,11 @@ pub(crate) async fn serve<I>(
     let service = {
         let calls = Arc::clone(&calls);
         service_fn(move |request: Request<Incoming>| {
-            let (api, under_way, held) = (api.clone(), UnderWay::begin(&calls), Held::new(room.clone()));
+            let (api, in_flight, held) = (api.clone(), InFlight::begin(&calls), Held::new(room.clone()));
             let within = Within { services: routes.clone(), held: Arc::clone(&held), peer: Arc::clone(&peer) };
             async move {
                 let response = api.answer(request, within).await;
-                Ok::<_, Infallible>(Sent::new(response, under_way, held, Unflushed::default()))
+                Ok::<_, Infallible>(Sent::new(response, in_flight, held, Unflushed::default()))
             }
         })
     };

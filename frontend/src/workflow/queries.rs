@@ -33,7 +33,7 @@ pub(super) async fn query_workflow(
         request.query_reject_condition = QueryRejectCondition::None.into();
     }
     blobs::check(query.query_args.as_ref(), call.limits())?;
-    let _under_way = shared.test.as_ref().map(|test| test.time.hold());
+    let _in_flight = shared.test.as_ref().map(|test| test.time.hold());
     shared.history.ask(to, call.caller, Box::new(request), call.permit).await
 }
 

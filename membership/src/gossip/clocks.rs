@@ -29,16 +29,16 @@ struct Clock {
 
 impl Clocks {
     pub(super) fn saw(&mut self, address: &Arc<str>, sent: Timestamp, now: Timestamp) {
-        let under_way = now.nanos_since(sent);
+        let in_flight = now.nanos_since(sent);
         let Some(clock) = self.0.get_mut(address) else {
             if self.0.len() < NODES_MAX {
-                let clock = Clock { since: now, packets: 1, least: under_way, behind: None };
+                let clock = Clock { since: now, packets: 1, least: in_flight, behind: None };
                 self.0.insert(Arc::clone(address), clock);
             }
             return;
         };
         clock.packets += 1;
-        clock.least = clock.least.min(under_way);
+        clock.least = clock.least.min(in_flight);
         if clock.packets >= PACKETS_MIN && now.since(clock.since) >= MEASURE_FOR {
             *clock = Clock { since: now, packets: 0, least: i64::MAX, behind: Some(clock.least) };
         }

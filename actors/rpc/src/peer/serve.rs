@@ -150,7 +150,7 @@ impl peer_server::Peer for Peers {
             stopping: Box::pin(self.0.system.stopping()),
             node: self.clone(),
             calls,
-            under_way: FuturesUnordered::new(),
+            in_flight: FuturesUnordered::new(),
             cancels: BTreeMap::new(),
             awaited: BTreeMap::new(),
             taken: 0,
@@ -187,7 +187,7 @@ type Answering = Pin<Box<dyn Future<Output = (Answer, Delivery)> + Send>>;
 struct Answers {
     node: Peers,
     calls: Streaming<FromCaller>,
-    under_way: FuturesUnordered<Abortable<Answering>>,
+    in_flight: FuturesUnordered<Abortable<Answering>>,
     /// Of those under way, by their id.
     cancels: BTreeMap<u64, AbortHandle>,
     /// Answers that must arrive and may not have done so yet. They are lost with the connection.
@@ -212,7 +212,7 @@ impl Answers {
                 });
                 let (cancel, registration) = AbortHandle::new_pair();
                 self.cancels.insert(id, cancel);
-                self.under_way.push(Abortable::new(answering, registration));
+                self.in_flight.push(Abortable::new(answering, registration));
             }
             // Dropping what waits for the answer tells the owner.
             Some(from_caller::Message::Cancel(id)) => {
@@ -237,7 +237,7 @@ impl Stream for Answers {
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let say = |message| Poll::Ready(Some(Ok(FromOwner { message: Some(message) })));
         loop {
-            match self.under_way.poll_next_unpin(cx) {
+            match self.in_flight.poll_next_unpin(cx) {
                 Poll::Ready(Some(Ok((answer, delivery)))) => {
                     self.cancels.remove(&answer.id);
                     if !answer.must_arrive || self.awaited.len() >= ARRIVALS_AWAITED_MAX {
@@ -253,7 +253,7 @@ impl Stream for Answers {
             if self.left {
                 return Poll::Ready(None);
             }
-            if self.under_way.is_empty() && self.awaited.is_empty() && self.stopping.poll_unpin(cx).is_ready() {
+            if self.in_flight.is_empty() && self.awaited.is_empty() && self.stopping.poll_unpin(cx).is_ready() {
                 self.left = true;
                 return say(from_owner::Message::Leaving(self.taken));
             }

@@ -21,7 +21,7 @@ use tokio::{
 use super::{Accepted, Connection, Incoming, Transport};
 
 /// Bytes under way in one direction of a connection; a writer waits beyond.
-const UNDER_WAY_MAX: usize = 1024 * 1024;
+const IN_FLIGHT_MAX: usize = 1024 * 1024;
 
 /// Connections that a node has not taken yet; more are refused.
 const BACKLOG_MAX: usize = 128;
@@ -209,11 +209,11 @@ struct Pipe {
     link: SharedLink,
     from: Arc<str>,
     to: Arc<str>,
-    state: Mutex<UnderWay>,
+    state: Mutex<InFlight>,
 }
 
 #[derive(Default)]
-struct UnderWay {
+struct InFlight {
     /// With the instant at which they arrive.
     chunks: VecDeque<(Instant, Bytes)>,
     bytes: usize,
@@ -317,7 +317,7 @@ impl AsyncWrite for Socket {
         if state.end.is_some() {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
-        let taken = bytes.len().min(UNDER_WAY_MAX - state.bytes);
+        let taken = bytes.len().min(IN_FLIGHT_MAX - state.bytes);
         if taken == 0 && !bytes.is_empty() {
             state.writer = Some(cx.waker().clone());
             return Poll::Pending;

@@ -26,13 +26,13 @@ impl Step<'_, '_> {
         self.row_changed |= other_queue || first_dispatch != due;
         let scheduled = self.scheduled();
         scheduled.scheduled_time = first_dispatch.as_nanos();
-        let in_force = scheduled.attributes.get_or_insert_default();
-        in_force.task_queue = options.task_queue;
-        in_force.schedule_to_close_timeout = options.schedule_to_close_timeout;
-        in_force.schedule_to_start_timeout = options.schedule_to_start_timeout;
-        in_force.start_to_close_timeout = options.start_to_close_timeout;
-        in_force.heartbeat_timeout = options.heartbeat_timeout;
-        in_force.retry_policy = options.retry_policy;
-        in_force.priority = options.priority;
+        let effective = scheduled.attributes.get_or_insert_default();
+        effective.task_queue = options.task_queue;
+        effective.schedule_to_close_timeout = options.schedule_to_close_timeout;
+        effective.schedule_to_start_timeout = options.schedule_to_start_timeout;
+        effective.start_to_close_timeout = options.start_to_close_timeout;
+        effective.heartbeat_timeout = options.heartbeat_timeout;
+        effective.retry_policy = options.retry_policy;
+        effective.priority = options.priority;
     }
 }

@@ -104,7 +104,7 @@ fn existing(run: &ActivityState, request: &StartActivityExecutionRequest, env: &
         if run.is_closed() {
             return Err(ServiceError::failed_precondition("cannot attach links to a closed activity"));
         }
-        require_room(run.links.links.len(), request, step.env)?;
+        check_link_limit(run.links.links.len(), request, step.env)?;
         step.links().request_ids.push(request_id.clone());
         step.links().links.extend_from_slice(&request.links);
     }
@@ -112,7 +112,7 @@ fn existing(run: &ActivityState, request: &StartActivityExecutionRequest, env: &
 }
 
 /// Refuses a request whose links do not fit beside `count` others.
-fn require_room(count: usize, request: &StartActivityExecutionRequest, env: &Env<'_>) -> ServiceResult<()> {
+fn check_link_limit(count: usize, request: &StartActivityExecutionRequest, env: &Env<'_>) -> ServiceResult<()> {
     let max = env.limits().links_per_activity_max;
     if count + request.links.len() <= max {
         return Ok(());
@@ -123,7 +123,7 @@ fn require_room(count: usize, request: &StartActivityExecutionRequest, env: &Env
 
 /// A new run.
 fn begin(key: &BusinessKey, request: &StartActivityExecutionRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
-    require_room(0, request, env)?;
+    check_link_limit(0, request, env)?;
     let run_id = env.run_id();
     let state = new_state(ExecutionKey { business: key.clone(), run_id: run_id.as_str().into() }, request, env);
     let reply = started(&state.key, true, env);

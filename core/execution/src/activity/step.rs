@@ -123,7 +123,7 @@ impl<'a, 'e> Step<'a, 'e> {
     pub(super) fn retry(&mut self, failure: Option<&Failure>) -> RetryState {
         let status = self.state.status();
         if status == ActivityStatus::ResetRequested {
-            self.begin_anew(failure);
+            self.restart_attempts(failure);
             return RetryState::InProgress;
         }
         // A delay of zero is none here, and the policy decides. For a workflow's activity it ends the retries.
@@ -157,7 +157,7 @@ impl<'a, 'e> Step<'a, 'e> {
     }
 
     /// The worker of an activity that was reset meanwhile has given up: its first attempt follows.
-    fn begin_anew(&mut self, failure: Option<&Failure>) {
+    fn restart_attempts(&mut self, failure: Option<&Failure>) {
         if std::mem::take(&mut self.state.record.reset_restores_options) {
             self.restore_options();
         }

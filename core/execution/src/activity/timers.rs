@@ -17,7 +17,7 @@ use crate::{
     failures::{NO_TIME_FOR_RETRY, timeout},
     workflow::{
         deadline::{ActivityTimeout, Deadline, of_activity},
-        pending::is_under_way,
+        pending::is_in_progress,
     },
 };
 
@@ -27,7 +27,7 @@ impl ActivityState {
         let paused = self.status() == ActivityStatus::Paused;
         match self.next_deadline() {
             _ if self.is_closed() => Pending::Nothing,
-            next if !paused && is_under_way(&self.attempt) => {
+            next if !paused && is_in_progress(&self.attempt) => {
                 Pending::Activities { count: 1, next: next.map(|(at, _)| at) }
             }
             Some((at, _)) => Pending::Time(at),

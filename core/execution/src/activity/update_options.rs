@@ -44,7 +44,7 @@ pub(super) fn update(
     env: &mut Env<'_>,
 ) -> ServiceResult<Answer> {
     if is_repeated(&request.request_id, &run.record.update_request_id) {
-        return Ok(Verdict::Reply(in_force(run)));
+        return Ok(Verdict::Reply(effective(run)));
     }
     match run.status() {
         ActivityStatus::Scheduled
@@ -82,11 +82,11 @@ pub(super) fn update(
     if !request.request_id.is_empty() {
         step.state.record.update_request_id.clone_from(&request.request_id);
     }
-    let answer = in_force(&step.state);
+    let answer = effective(&step.state);
     Ok(step.finish(answer))
 }
 
-fn in_force(run: &ActivityState) -> Reply {
+fn effective(run: &ActivityState) -> Reply {
     let activity_options = Some(run.options());
     Reply::Options(Box::new(UpdateActivityExecutionOptionsResponse { activity_options }))
 }

@@ -7,9 +7,9 @@
 
 mod calls;
 mod describe;
-mod errand;
 mod forms;
 mod kind;
+mod next_step;
 mod report;
 mod start;
 mod state;
@@ -27,8 +27,8 @@ use perdure_proto::{
 
 pub use self::{
     calls::{Call, Reset, ResetPoint},
-    errand::Errand,
     kind::Kind,
+    next_step::BatchStep,
     report::LIST_TRIES_MAX,
     state::BatchState,
     visibility::{DIVISION, TYPE_NAME, info},

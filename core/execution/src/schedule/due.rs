@@ -28,8 +28,7 @@ const IDLE_TIME: Duration = Duration::from_secs(7 * 24 * 3600);
 impl ScheduleState {
     /// When something is to be done next.
     pub(super) fn wake_at(&self) -> Option<Timestamp> {
-        let backfill =
-            (!self.backfills.is_empty() && self.has_room_for_backfills()).then(|| at(self.record.done_until));
+        let backfill = (!self.backfills.is_empty() && self.can_add_backfills()).then(|| at(self.record.done_until));
         // Never the unset time.
         let at_once = backfill.map(|at| at.max(Timestamp::from_nanos(1)));
         [at_once, self.next_due().map(|due| due.at), self.next_check(), self.removal()].into_iter().flatten().min()
@@ -60,7 +59,7 @@ impl ScheduleState {
         Some(at(running.checked_at) + CHECK_AFTER)
     }
 
-    fn has_room_for_backfills(&self) -> bool {
+    fn can_add_backfills(&self) -> bool {
         self.starting() < STARTING_MAX && self.actions.len() < BACKFILLED_MAX
     }
 
@@ -124,7 +123,7 @@ impl Step<'_, '_> {
     pub(super) fn take_backfills(&mut self) {
         for _ in 0..TIMES_PER_STEP {
             let Some((id, backfill)) = self.state.backfills.get_min().cloned() else { return };
-            if !self.state.has_room_for_backfills() {
+            if !self.state.can_add_backfills() {
                 return;
             }
             let next = self.state.next_time(at(backfill.done_until)).filter(|due| due.at <= at(backfill.end_time));

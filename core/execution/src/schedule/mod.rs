@@ -2,15 +2,15 @@
 //!
 //! A schedule is an archetype of its own. Whatever comes due becomes an action that waits (`due`), the overlap policies
 //! say which of them may start (`overlap`), and a start is an errand that the shard runs and whose outcome comes back
-//! (`errand`). A workflow that others wait for carries a completion callback, by which its end is told (`closed`).
+//! (`schedule_request`). A workflow that others wait for carries a completion callback, by which its end is told (`closed`).
 
 mod change;
 mod closed;
 mod describe;
 mod due;
-mod errand;
 mod forms;
 mod overlap;
+mod requests;
 pub mod spec;
 mod state;
 mod step;
@@ -25,7 +25,7 @@ use perdure_proto::{api::workflowservice as ws, records};
 
 pub use self::{
     closed::closing,
-    errand::{Errand, Outcome, refusal},
+    requests::{Outcome, ScheduleRequest, refusal},
     state::ScheduleState,
     visibility::{LIST_INFO, PAUSED, renew},
 };

@@ -14,7 +14,7 @@ use perdure_proto::api::{
 use prost::Message;
 
 use super::{
-    errand::{datetime, typed},
+    requests::{datetime, typed},
     spec::Spec,
     state::{ScheduleState, at},
 };

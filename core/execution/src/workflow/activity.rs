@@ -27,7 +27,7 @@ use super::{
     change::NewTask,
     deadline::ActivityTimeout,
     draft::{Draft, EventExtras},
-    options_in_force::in_force,
+    effective_options::effective,
     state::WorkflowState,
     task::{as_nanos, nanos},
 };
@@ -129,7 +129,7 @@ impl Draft<'_, '_> {
         let first_scheduled = Timestamp::from_nanos(activity.scheduled_time);
         let question = RetryQuestion {
             subject: RetrySubject::Activity { cancel_requested: attempt.cancel_requested },
-            policy: in_force(activity, attempt).retry_policy,
+            policy: effective(activity, attempt).retry_policy,
             attempt: attempt.attempt,
             now: self.now(),
             expiration: (!to_close.is_zero()).then(|| first_scheduled + to_close),
@@ -249,7 +249,7 @@ impl WorkflowState {
     /// The task of an activity's present attempt; `None` while the run's pause holds it.
     pub(crate) fn activity_task(&self, id: i64) -> Option<NewTask> {
         let (activity, attempt) = (self.activities.get(&id)?, self.attempt(id).filter(|attempt| !attempt.held)?);
-        let options = in_force(activity, attempt);
+        let options = effective(activity, attempt);
         Some(NewTask::Activity(records::DispatchActivityTask {
             scheduled_event_id: id,
             stamp: attempt.stamp,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use perdure_kernel::{Timestamp, time::span};
 use perdure_proto::{api::enums::TimeoutType, records};
 
-use super::{options_in_force::in_force, state::WorkflowState};
+use super::{effective_options::effective, state::WorkflowState};
 
 /// Something that becomes due. Ties at one instant are worked off in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,7 +68,7 @@ pub fn of_activity(
     attempt: &records::ActivityAttempt,
 ) -> impl Iterator<Item = (Timestamp, Deadline)> + use<> {
     let id = scheduled.scheduled_event_id;
-    let options = in_force(scheduled, attempt);
+    let options = effective(scheduled, attempt);
     let active = attempt.pause.is_none();
     let after = |from: i64, by: Duration| (from != 0 && !by.is_zero()).then(|| Timestamp::from_nanos(from) + by);
     let timeout = |kind, at: Option<Timestamp>| at.map(|at| (at, Deadline::ActivityTimeout(id, kind)));

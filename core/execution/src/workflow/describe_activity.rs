@@ -22,7 +22,7 @@ use perdure_proto::{
 
 use super::{
     activity::{current_retry_interval, next_attempt_at},
-    options_in_force::{OptionsInForce, in_force},
+    effective_options::{EffectiveOptions, effective},
     state::WorkflowState,
 };
 
@@ -42,7 +42,7 @@ fn pending_activity(
 ) -> Option<PendingActivityInfo> {
     let at = |nanos: i64| Timestamp::from_nanos(nanos).to_proto_opt();
     let original = activity.attributes.as_ref()?;
-    let options = in_force(activity, attempt);
+    let options = effective(activity, attempt);
     let started = attempt.started_time != 0;
     // As scheduled, whatever the timeout is now.
     let to_close = span(original.schedule_to_close_timeout.as_ref());
@@ -101,7 +101,7 @@ fn pause_info(pause: &records::ActivityPause, namespace: &Namespace) -> PauseInf
 }
 
 /// The options in force. Error types that are not retried are not among what is shown.
-fn shown_options(options: &OptionsInForce<'_>) -> ActivityOptions {
+fn shown_options(options: &EffectiveOptions<'_>) -> ActivityOptions {
     let mut shown = options.to_message();
     let name = options.task_queue.to_owned();
     shown.task_queue = Some(TaskQueue { name: name.clone(), normal_name: name, ..TaskQueue::default() });

@@ -17,7 +17,7 @@ impl WorkflowState {
         let next =
             self.next_deadline().filter(|(_, deadline)| !matches!(deadline, Deadline::Archive | Deadline::Delete));
         let next = next.map(|(at, _)| at);
-        match self.volatile.attempts.values().filter(|attempt| self.is_open() && is_under_way(attempt)).count() {
+        match self.volatile.attempts.values().filter(|attempt| self.is_open() && is_in_progress(attempt)).count() {
             0 => next.map_or(Pending::Nothing, Pending::Time),
             count => Pending::Activities { count, next },
         }
@@ -44,6 +44,6 @@ impl WorkflowState {
 }
 
 /// Whether a worker has an attempt, or is to get it now.
-pub(crate) fn is_under_way(attempt: &records::ActivityAttempt) -> bool {
+pub(crate) fn is_in_progress(attempt: &records::ActivityAttempt) -> bool {
     attempt.started_time != 0 || !(attempt.waits_for_retry || attempt.held || attempt.pause.is_some())
 }

@@ -16,7 +16,7 @@ use perdure_proto::{
 
 use super::{
     draft::Draft,
-    options_in_force::in_force,
+    effective_options::effective,
     rule_query::{Malformed, Operator, Query, Value},
     state::WorkflowState,
 };
@@ -143,7 +143,7 @@ impl Subject for Activity<'_> {
             // A first attempt waited for nothing.
             "BackoffInterval" if attempt.attempt < 2 => number(value).map(|_| false),
             "BackoffInterval" => order(self.backoff(), operator, number(value)?),
-            "TaskQueue" => text(in_force(self.scheduled, attempt).task_queue, operator, value),
+            "TaskQueue" => text(effective(self.scheduled, attempt).task_queue, operator, value),
             "StartedTime" => order(Timestamp::from_nanos(attempt.started_time), operator, time(value)?),
             _ => Err(Malformed),
         }

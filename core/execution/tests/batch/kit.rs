@@ -6,7 +6,7 @@ use bytes::Bytes;
 use perdure_execution::{
     Env,
     archetype::{ItemName, Machine, Transition, Verdict},
-    batch::{BatchState, Batches, Errand, Input, Reply},
+    batch::{BatchState, BatchStep, Batches, Input, Reply},
     workflow::NewTask,
 };
 use perdure_kernel::{BusinessKey, Namespace, NamespaceId, ServiceResult, Timestamp, random::SplitMix};
@@ -70,8 +70,8 @@ impl Kit {
     }
 
     /// What the last task asks for.
-    pub(crate) fn errand(&self) -> Option<Errand> {
-        self.batch().errand(self.task.as_ref()?)
+    pub(crate) fn next_step(&self) -> Option<BatchStep> {
+        self.batch().next_step(self.task.as_ref()?)
     }
 
     /// Reports for the last task.

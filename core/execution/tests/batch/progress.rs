@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use perdure_execution::{
     archetype::Machine,
-    batch::{Batches, Errand, Input, LIST_TRIES_MAX, info},
+    batch::{BatchStep, Batches, Input, LIST_TRIES_MAX, info},
 };
 use perdure_kernel::ErrorKind;
 use perdure_proto::{
@@ -20,16 +20,16 @@ use crate::kit::{Kit, by_name, by_query};
 #[test]
 fn pages_are_listed_and_worked_off_until_none_is_left() {
     let mut kit = Kit::with(by_query());
-    assert_eq!(kit.errand(), Some(Errand::List { after: "".into() }));
+    assert_eq!(kit.next_step(), Some(BatchStep::List { after: "".into() }));
     kit.list(3, "on");
-    assert_eq!(kit.errand(), Some(Errand::Work));
+    assert_eq!(kit.next_step(), Some(BatchStep::Work));
     kit.work(1, 1);
     assert_eq!(kit.batch().left_of_page().len(), 1);
     let described = kit.describe();
     assert_eq!((described.complete_operation_count, described.failure_operation_count), (1, 1));
     assert_eq!(described.state(), State::Running);
     kit.work(1, 0);
-    assert_eq!(kit.errand(), Some(Errand::List { after: "on".into() }));
+    assert_eq!(kit.next_step(), Some(BatchStep::List { after: "on".into() }));
     kit.list(1, "");
     kit.work(1, 0);
     let described = kit.describe();
@@ -53,7 +53,7 @@ fn pages_are_listed_and_worked_off_until_none_is_left() {
 fn named_executions_need_no_list() {
     let mut kit = Kit::with(by_name(&["a", "b"]));
     assert_eq!(kit.describe().total_operation_count, 2);
-    assert_eq!(kit.errand(), Some(Errand::Work));
+    assert_eq!(kit.next_step(), Some(BatchStep::Work));
     kit.work(2, 0);
     let described = kit.describe();
     assert_eq!((described.state(), described.executions.len()), (State::Completed, 2));
@@ -113,7 +113,7 @@ fn a_slow_batch_sleeps_between_its_targets() {
     kit.report(Outcome::Worked(BatchWorked { succeeded: 1, failed: 0, next_turn }));
     assert_eq!(kit.task, None);
     assert_eq!(kit.wake(), minute);
-    assert_eq!(kit.errand(), Some(Errand::Work));
+    assert_eq!(kit.next_step(), Some(BatchStep::Work));
 }
 
 #[test]
@@ -121,9 +121,9 @@ fn a_stopped_batch_keeps_what_it_has_done() {
     let mut kit = Kit::with(by_query());
     kit.list(3, "");
     kit.work(1, 0);
-    let under_way = kit.task.unwrap();
+    let in_flight = kit.task.unwrap();
     kit.ask(Input::Stop(StopBatchOperationRequest::default())).unwrap();
-    assert_eq!(kit.batch().errand(&under_way), None);
+    assert_eq!(kit.batch().next_step(&in_flight), None);
     let described = kit.describe();
     assert_eq!((described.state(), described.complete_operation_count), (State::Failed, 1));
     assert_eq!(Batches.visibility(kit.batch()).unwrap().status, WorkflowExecutionStatus::Terminated);

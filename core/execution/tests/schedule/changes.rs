@@ -57,7 +57,7 @@ fn what_was_due_before_a_change_is_still_done() {
     let mut kit = Kit::with(Policy::Skip);
     kit.now = kit.now + MINUTE + Duration::from_secs(1);
     kit.ask(update(&kit, b"")).unwrap();
-    kit.run_errands();
+    kit.run_requests();
     assert_eq!(kit.started(), ["00:01:00Z"]);
     kit.complete(0);
     kit.pass(10 * MINUTE);
@@ -124,15 +124,15 @@ fn outcomes_are_handed_on() {
     };
     assert_eq!(told(&kit), (None, None));
     kit.end(0, Status::Completed, Some("one"));
-    kit.run_errands();
+    kit.run_requests();
     assert_eq!(told(&kit), (Some(payloads("one")), None));
     kit.end(1, Status::Failed, None);
-    kit.run_errands();
+    kit.run_requests();
     assert_eq!(told(&kit), (Some(payloads("one")), Some("broken".to_owned())));
     kit.complete(2);
     assert_eq!(told(&kit), (Some(payloads("one")), Some("broken".to_owned())), "a run without a result says nothing");
     kit.end(3, Status::Completed, Some("two"));
-    kit.run_errands();
+    kit.run_requests();
     assert_eq!(told(&kit), (Some(payloads("two")), None));
     let recent = kit.describe().info.unwrap().recent_actions;
     let statuses: Vec<Status> = recent.iter().map(|action| action.start_workflow_status()).collect();
@@ -166,11 +166,11 @@ fn an_end_may_be_heard_before_the_start() {
     assert_eq!(task.kind(), ScheduleTaskKind::Start);
     // The workflow runs and ends while the answer is on its way; then the errand is run again.
     let lost = kit.state.clone();
-    kit.run_errand(&task);
+    kit.run_request(&task);
     kit.state = lost;
     kit.end(0, Status::Completed, None);
     assert_eq!(kit.record().actions, 1);
-    kit.run_errand(&task);
+    kit.run_request(&task);
     kit.hear(task.action_id, Outcome::Started("run-1".into()));
     assert_eq!((kit.runs.len(), kit.record().actions), (1, 1));
 }

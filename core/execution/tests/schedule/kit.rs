@@ -9,7 +9,7 @@ use bytes::Bytes;
 use perdure_execution::{
     Env,
     archetype::{ItemName, Machine, Verdict},
-    schedule::{Errand, Input, Outcome, Reply, ScheduleState, Schedules, spec::canonical},
+    schedule::{Input, Outcome, Reply, ScheduleRequest, ScheduleState, Schedules, spec::canonical},
     workflow::NewTask,
 };
 use perdure_kernel::{BusinessKey, Namespace, NamespaceId, ServiceResult, Timestamp, random::SplitMix};
@@ -141,26 +141,27 @@ impl Kit {
     }
 
     /// Does what the schedule wants done, until it wants nothing any more.
-    pub(crate) fn run_errands(&mut self) {
+    pub(crate) fn run_requests(&mut self) {
         while !self.tasks.is_empty() {
             let task = self.tasks.remove(0);
-            self.run_errand(&task);
+            self.run_request(&task);
         }
     }
 
-    pub(crate) fn run_errand(&mut self, task: &records::ScheduleTask) {
-        let errand = self.state.as_ref().and_then(|state| state.errand(task, &self.namespace, self.now));
-        let outcome = match errand {
+    pub(crate) fn run_request(&mut self, task: &records::ScheduleTask) {
+        let schedule_request =
+            self.state.as_ref().and_then(|state| state.next_request(task, &self.namespace, self.now));
+        let outcome = match schedule_request {
             None => return,
-            Some(Errand::Late) => Outcome::Late,
-            Some(Errand::Start(request)) => self.start(*request),
-            Some(Errand::Cancel(request)) => {
+            Some(ScheduleRequest::Late) => Outcome::Late,
+            Some(ScheduleRequest::Start(request)) => self.start(*request),
+            Some(ScheduleRequest::Cancel(request)) => {
                 return self.tell(&request.workflow_execution.unwrap().workflow_id, "cancel");
             }
-            Some(Errand::Terminate(request)) => {
+            Some(ScheduleRequest::Terminate(request)) => {
                 return self.tell(&request.workflow_execution.unwrap().workflow_id, "terminate");
             }
-            Some(Errand::Check(run)) => {
+            Some(ScheduleRequest::Check(run)) => {
                 let runs = self.runs.iter().any(|known| known.run_id == run.run_id && known.open);
                 if runs {
                     return;
@@ -173,7 +174,7 @@ impl Kit {
 
     pub(crate) fn hear(&mut self, action_id: i64, outcome: Outcome) {
         let mut env = Env { now: self.now, namespace: &self.namespace, random: &mut self.random };
-        let transition = self.state.as_ref().and_then(|state| state.heard(action_id, outcome, &mut env));
+        let transition = self.state.as_ref().and_then(|state| state.on_outcome(action_id, outcome, &mut env));
         if let Some(transition) = transition {
             self.take(Verdict::Change(transition, ()));
         }
@@ -219,7 +220,7 @@ impl Kit {
 
     pub(crate) fn complete(&mut self, index: usize) {
         self.end(index, WorkflowExecutionStatus::Completed, None);
-        self.run_errands();
+        self.run_requests();
     }
 
     /// Lets time go on, and everything happen that is due meanwhile.
@@ -233,7 +234,7 @@ impl Kit {
             };
             self.now = self.now.max(at);
             self.wake();
-            self.run_errands();
+            self.run_requests();
         }
         panic!("wakes without end");
     }
@@ -249,7 +250,7 @@ impl Kit {
     pub(crate) fn patch(&mut self, patch: SchedulePatch) {
         let request = ws::PatchScheduleRequest { patch: Some(patch), ..Default::default() };
         self.ask(Input::Patch(request)).unwrap();
-        self.run_errands();
+        self.run_requests();
     }
 
     pub(crate) fn describe(&mut self) -> ws::DescribeScheduleResponse {

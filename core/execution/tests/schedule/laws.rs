@@ -88,7 +88,7 @@ fn happen(kit: &mut Kit, happening: &Happening) {
             kit.taken.insert(format!("w-2026-01-01T00:{minutes:02}:00Z"));
         }
     }
-    kit.run_errands();
+    kit.run_requests();
 }
 
 proptest! {
@@ -108,7 +108,7 @@ proptest! {
         let mut changed = schedule(every(600), Policy::Skip);
         changed.policies.as_mut().unwrap().pause_on_failure = false;
         kit.ask(Input::Update(Box::new(ws::UpdateScheduleRequest { schedule: Some(changed), ..Default::default() }))).unwrap();
-        kit.run_errands();
+        kit.run_requests();
         for _ in 0..5000 {
             let Some(open) = kit.runs.iter().position(|run| run.open) else { break };
             kit.complete(open);

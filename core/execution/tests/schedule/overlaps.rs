@@ -19,7 +19,7 @@ fn after_outage(policy: Policy) -> Kit {
     let mut kit = Kit::with(policy);
     kit.now = kit.now + 4 * MINUTE;
     kit.wake();
-    kit.run_errands();
+    kit.run_requests();
     kit
 }
 
@@ -90,7 +90,7 @@ fn cancel_and_terminate_other() {
         assert_eq!((kit.started(), kit.record().skipped), (vec!["00:01:00Z"], 1));
         assert_eq!(kit.runs[0].told, [told], "once is enough");
         kit.end(0, Status::Canceled, None);
-        kit.run_errands();
+        kit.run_requests();
         assert_eq!(kit.started(), ["00:01:00Z", "00:03:00Z"], "the newest takes its place");
         let kit = after_outage(policy);
         assert_eq!((kit.started(), kit.record().skipped), (vec!["00:04:00Z"], 3));

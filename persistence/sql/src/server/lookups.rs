@@ -22,7 +22,7 @@ const QUEUE_CAPACITY: usize = 1024;
 const KEYS_MAX: usize = 256;
 
 /// Statements at a time: one connection that hangs does not hold up all.
-const UNDER_WAY_MAX: usize = 2;
+const IN_FLIGHT_MAX: usize = 2;
 
 /// Run ids as they are stored, by the keys of business ids.
 pub(crate) type Pointers = HashMap<Bytes, Bytes>;
@@ -45,7 +45,7 @@ impl Lookups {
         let (sender, mut questions) = mpsc::channel(QUEUE_CAPACITY);
         tokio::spawn(async move {
             let gathered = stream::poll_fn(|cx| questions.poll_recv(cx)).ready_chunks(KEYS_MAX);
-            gathered.for_each_concurrent(UNDER_WAY_MAX, |questions| answer(&database, questions)).await;
+            gathered.for_each_concurrent(IN_FLIGHT_MAX, |questions| answer(&database, questions)).await;
         });
         Self(sender)
     }

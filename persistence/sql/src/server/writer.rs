@@ -32,7 +32,7 @@ const PATIENCE: Duration = Duration::from_millis(50);
 const RUNS_ENOUGH: usize = 128;
 
 /// Transactions at a time.
-const UNDER_WAY_MAX: usize = 4;
+const IN_FLIGHT_MAX: usize = 4;
 
 /// What carries commits to a database.
 pub(crate) trait Transact: Clone + Send + Sync + 'static {
@@ -157,7 +157,7 @@ async fn carry<D: Transact>(database: D, requests: mpsc::Receiver<Request>) {
             _ = timeout(PATIENCE, waiting.until_enough()) => drop(overtaken.spawn(transaction)),
         }
         while overtaken.try_join_next().is_some() {}
-        if overtaken.len() >= UNDER_WAY_MAX {
+        if overtaken.len() >= IN_FLIGHT_MAX {
             overtaken.join_next().await;
         }
     }

@@ -34,59 +34,59 @@ pub(crate) struct Closes {
     pub(crate) last: i64,
     /// Those up to it that were not written yet, ascending. Only there are any where closes are numbered before they
     /// are written.
-    pub(crate) under_way: Vec<i64>,
+    pub(crate) in_flight: Vec<i64>,
 }
 
 /// What stands between the run id of a position and the numbers of closes that were under way. A [`Snapshot`] has no
 /// place for them, and clients of stores hand positions back as they are.
-const UNDER_WAY: char = '\u{1f}';
+const IN_FLIGHT: char = '\u{1f}';
 
 /// More closes are not under way at once: each takes a connection.
-const UNDER_WAY_MAX: usize = 10_000;
+const IN_FLIGHT_MAX: usize = 10_000;
 
 impl Closes {
     /// What a position says of the listing's beginning, and its place.
     fn of(position: &Position, dialect: Dialect) -> (Self, SortKey) {
         let last = position.snapshot.map_or(0, |snapshot| snapshot.closes.cast_signed());
-        let (mut key, mut under_way) = (position.key.clone(), Vec::new());
+        let (mut key, mut in_flight) = (position.key.clone(), Vec::new());
         if !dialect.numbers_in_order()
-            && let Some((run_id, since)) = key.run_id.rsplit_once(UNDER_WAY)
+            && let Some((run_id, since)) = key.run_id.rsplit_once(IN_FLIGHT)
         {
             // As distances from the last one, which are short.
-            let distances = since.split(',').take(UNDER_WAY_MAX);
-            under_way = distances.filter_map(|distance| last.checked_sub(distance.parse().ok()?)).collect();
+            let distances = since.split(',').take(IN_FLIGHT_MAX);
+            in_flight = distances.filter_map(|distance| last.checked_sub(distance.parse().ok()?)).collect();
             key.run_id = run_id.to_owned();
         }
-        (Self { last, under_way }, key)
+        (Self { last, in_flight }, key)
     }
 
     /// Adds what a [`Snapshot`] cannot say to the position that the next page begins at.
     fn note(&self, page: &mut Page) {
-        let Some(next) = page.next.as_mut().filter(|_| !self.under_way.is_empty()) else { return };
-        let distances: Vec<String> = self.under_way.iter().map(|number| (self.last - number).to_string()).collect();
-        next.key.run_id.push(UNDER_WAY);
+        let Some(next) = page.next.as_mut().filter(|_| !self.in_flight.is_empty()) else { return };
+        let distances: Vec<String> = self.in_flight.iter().map(|number| (self.last - number).to_string()).collect();
+        next.key.run_id.push(IN_FLIGHT);
         next.key.run_id.push_str(&distances.join(","));
     }
 
-    fn numbers_under_way(&self) -> impl Iterator<Item = Bind> {
-        self.under_way.iter().map(|number| Bind::Column(Scalar::Int(*number)))
+    fn numbers_in_flight(&self) -> impl Iterator<Item = Bind> {
+        self.in_flight.iter().map(|number| Bind::Column(Scalar::Int(*number)))
     }
 
     /// ` AND ..` what has closed since.
     pub(super) fn since(&self, sql: &mut Sql) {
-        if self.under_way.is_empty() {
+        if self.in_flight.is_empty() {
             sql.push(" AND v.closed_number > ").int(self.last);
         } else {
             sql.push(" AND (v.closed_number > ").int(self.last);
-            sql.push(" OR v.closed_number IN ").list(self.numbers_under_way()).push(")");
+            sql.push(" OR v.closed_number IN ").list(self.numbers_in_flight()).push(")");
         }
     }
 
     /// ` AND ..` what had closed before, if it has closed.
     pub(super) fn before(&self, sql: &mut Sql) {
         sql.push(" AND coalesce(v.closed_number, 0) <= ").int(self.last);
-        if !self.under_way.is_empty() {
-            sql.push(" AND coalesce(v.closed_number, 0) NOT IN ").list(self.numbers_under_way());
+        if !self.in_flight.is_empty() {
+            sql.push(" AND coalesce(v.closed_number, 0) NOT IN ").list(self.numbers_in_flight());
         }
     }
 }

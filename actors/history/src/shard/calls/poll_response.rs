@@ -1,6 +1,6 @@
 //! What a worker gets with its task.
 
-use perdure_execution::workflow::{WorkflowState, options_in_force};
+use perdure_execution::workflow::{WorkflowState, effective_options};
 use perdure_kernel::{ServiceResult, Timestamp};
 use perdure_proto::{
     api::{
@@ -163,7 +163,7 @@ pub(in crate::shard) fn activity_answer(
     let activity = state.activities.get(&scheduled_event_id)?;
     let attempt = state.attempt(scheduled_event_id)?;
     let options = activity.attributes.as_ref()?;
-    let in_force = options_in_force::in_force(activity, attempt);
+    let effective = effective_options::effective(activity, attempt);
     let at = |nanos: i64| Timestamp::from_nanos(nanos).to_proto_opt();
     let activity_type = options.activity_type.clone();
     let token = tokens::ActivityTask {
@@ -194,8 +194,8 @@ pub(in crate::shard) fn activity_answer(
         start_to_close_timeout: options.start_to_close_timeout,
         heartbeat_timeout: options.heartbeat_timeout,
         // Timeouts are those it was scheduled with, whatever holds here, as in Temporal.
-        retry_policy: in_force.retry_policy.cloned(),
-        priority: state.priority_of(in_force.priority),
+        retry_policy: effective.retry_policy.cloned(),
+        priority: state.priority_of(effective.priority),
         ..Default::default()
     })
 }

@@ -149,7 +149,7 @@ impl Shard {
             Task::AskParent(_) => self.ask_parent(at, heard, ctx),
             Task::CancelExternal(task) => self.cancel_external(at, task.initiated_event_id, heard, ctx),
             Task::Visibility(_) => self.read_visibility(&at, ctx.now()),
-            Task::Schedule(task) => self.run_errand(at, &task, heard, ctx),
+            Task::Schedule(task) => self.run_schedule_task(at, &task, heard, ctx),
             Task::Batch(task) => self.run_batch(at, &task, ctx),
             Task::WorkflowTask(task) => self.offer_if_awaited(at, &NewTask::Workflow(task), ctx),
             Task::ActivityTask(task) => self.offer_if_awaited(at, &NewTask::Activity(task), ctx),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use perdure_execution::{
     Env,
     archetype::Transition,
-    schedule::{Errand, Input, Outcome, ScheduleState, closing, refusal},
+    schedule::{Input, Outcome, ScheduleRequest, ScheduleState, closing, refusal},
     workflow::callbacks::Delivery,
 };
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, Timestamp, error::Retry};
@@ -29,7 +29,7 @@ const NEWS_TIME: Duration = Duration::from_secs(60);
 
 impl Shard {
     /// Has something done for a schedule, or takes in what came of it.
-    pub(in crate::shard) fn run_errand(
+    pub(in crate::shard) fn run_schedule_task(
         &mut self,
         at: AtWork<'_>,
         task: &records::ScheduleTask,
@@ -42,9 +42,9 @@ impl Shard {
         let run = executions.archetype_runs.get(index).and_then(|run| run.state.downcast_ref::<ScheduleState>());
         let Some(schedule) = run else { return self.ledger.immediate.finish(id) };
         let outcome = match heard {
-            None => match schedule.errand(task, &namespace, ctx.time_of_day()) {
-                Some(Errand::Late) => Some(Outcome::Late),
-                Some(errand) => return self.send_errand(id, errand, caller, ctx),
+            None => match schedule.next_request(task, &namespace, ctx.time_of_day()) {
+                Some(ScheduleRequest::Late) => Some(Outcome::Late),
+                Some(schedule_request) => return self.send_errand(id, schedule_request, caller, ctx),
                 None => None,
             },
             Some(Heard::Started(result)) => match refusal(result) {
@@ -57,35 +57,35 @@ impl Shard {
             Some(Heard::Told(_) | Heard::Delivered(_)) => None,
         };
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
-        let transition = outcome.and_then(|outcome| schedule.heard(task.action_id, outcome, &mut env));
+        let transition = outcome.and_then(|outcome| schedule.on_outcome(task.action_id, outcome, &mut env));
         self.record_in_archetype_run(AtWork { id, key, executions, index }, transition.map(Transition::erase));
     }
 
-    fn send_errand(&self, id: i64, errand: Errand, caller: Caller, ctx: &Ctx<Self>) {
+    fn send_errand(&self, id: i64, schedule_request: ScheduleRequest, caller: Caller, ctx: &Ctx<Self>) {
         let namespace = caller.namespace.id.clone();
         let to = |workflow_id: &str| Address::workflow(&namespace, workflow_id, "");
         let named = |execution: &Option<WorkflowExecution>| {
             to(execution.as_ref().map_or("", |execution| &execution.workflow_id))
         };
-        match errand {
-            Errand::Start(mut request) => {
+        match schedule_request {
+            ScheduleRequest::Start(mut request) => {
                 self.parts.namespaces.settings(&caller.namespace.name).fill_workflow_retries(&mut request.retry_policy);
                 let heard = |result: ServiceResult<ws::StartWorkflowExecutionResponse>| {
                     Heard::Started(result.map(|started| started.first_execution_run_id))
                 };
                 self.call(id, caller, to(&request.workflow_id), request, heard, ctx);
             }
-            Errand::Cancel(request) => {
+            ScheduleRequest::Cancel(request) => {
                 let heard =
                     |result: ServiceResult<ws::RequestCancelWorkflowExecutionResponse>| Heard::Told(result.map(|_| ()));
                 self.call(id, caller, named(&request.workflow_execution), request, heard, ctx);
             }
-            Errand::Terminate(request) => {
+            ScheduleRequest::Terminate(request) => {
                 let heard =
                     |result: ServiceResult<ws::TerminateWorkflowExecutionResponse>| Heard::Told(result.map(|_| ()));
                 self.call(id, caller, named(&request.workflow_execution), request, heard, ctx);
             }
-            Errand::Check(first) => {
+            ScheduleRequest::Check(first) => {
                 let request = ws::DescribeWorkflowExecutionRequest {
                     namespace: caller.namespace.name.clone(),
                     execution: Some(WorkflowExecution { run_id: String::new(), ..first.clone() }),
@@ -94,7 +94,7 @@ impl Shard {
                 let heard = move |result| Heard::Told(still_runs(result, &first.run_id, now));
                 self.call(id, caller, target, request, heard, ctx);
             }
-            Errand::Late => {}
+            ScheduleRequest::Late => {}
         }
     }
 

@@ -17,7 +17,7 @@ use crate::{
         activity_control::unpause,
         change::Durability,
         draft::Draft,
-        options_in_force::{in_force, original},
+        effective_options::{effective, original},
     },
 };
 
@@ -68,7 +68,7 @@ pub fn decide(state: &WorkflowState, request: &ResetActivityRequest, env: &mut E
 
 /// The options of the scheduled event hold again, but for the priority.
 fn restore_options(activity: &records::ScheduledActivity, attempt: &mut records::ActivityAttempt) {
-    let priority = in_force(activity, attempt).priority.cloned();
+    let priority = effective(activity, attempt).priority.cloned();
     let mut options = original(activity);
     attempt.options = (options.priority != priority).then(|| {
         options.priority = priority;

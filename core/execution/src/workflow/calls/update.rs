@@ -55,7 +55,7 @@ pub fn decide(
         return Ok(Decision::nothing(()));
     }
     let request = request.request.clone().unwrap_or_default();
-    require_room(state, id, &request, env)?;
+    check_link_limit(state, id, &request, env)?;
     let mut draft = Draft::new(state, env);
     draft.push_update(admitted(id, request));
     if state.task().is_some() {
@@ -90,7 +90,7 @@ pub(crate) fn admitted(id: &str, request: Request) -> PendingUpdate {
 }
 
 /// The bounds on updates of a run.
-fn require_room(state: &WorkflowState, id: &str, request: &Request, env: &Env<'_>) -> ServiceResult<()> {
+fn check_link_limit(state: &WorkflowState, id: &str, request: &Request, env: &Env<'_>) -> ServiceResult<()> {
     let limits = env.limits();
     let exhausted = |message: String| {
         let (cause, scope) = (ResourceExhaustedCause::ConcurrentLimit, ResourceExhaustedScope::Namespace);

@@ -26,7 +26,7 @@ use crate::{
         change::Durability,
         commands::activity_options::Timeouts,
         draft::Draft,
-        options_in_force::{in_force, original},
+        effective_options::{effective, original},
         queue_name,
     },
 };
@@ -123,7 +123,7 @@ impl Draft<'_, '_> {
 /// the policy's interval. The interval is the next attempt's, not this one's, as in Temporal.
 fn next_attempt(activity: &records::ScheduledActivity, attempt: &records::ActivityAttempt) -> Timestamp {
     let scheduled = Timestamp::from_nanos(attempt.scheduled_time);
-    let Some(policy) = in_force(activity, attempt).retry_policy.filter(|_| attempt.attempt > 1) else {
+    let Some(policy) = effective(activity, attempt).retry_policy.filter(|_| attempt.attempt > 1) else {
         return scheduled;
     };
     let longest = span(policy.maximum_interval.as_ref());
@@ -138,7 +138,7 @@ fn next_attempt(activity: &records::ScheduledActivity, attempt: &records::Activi
 
 /// The options in force as the answer shows them: without the policy's error types, which cannot be changed.
 fn shown_options(activity: &records::ScheduledActivity, attempt: &records::ActivityAttempt) -> ActivityOptions {
-    let mut options = in_force(activity, attempt).to_message();
+    let mut options = effective(activity, attempt).to_message();
     options.retry_policy.get_or_insert_with(RetryPolicy::default).non_retryable_error_types.clear();
     options
 }

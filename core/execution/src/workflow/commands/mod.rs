@@ -186,7 +186,7 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
     }
 
     /// The limit on things under way. A limit of 0 is none.
-    fn require_room(&self, cause: WorkflowTaskFailedCause, what: &str, count: usize, limit: usize) -> Outcome {
+    fn check_link_limit(&self, cause: WorkflowTaskFailedCause, what: &str, count: usize, limit: usize) -> Outcome {
         if limit == 0 || count < limit {
             return Ok(());
         }

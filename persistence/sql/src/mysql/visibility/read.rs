@@ -19,7 +19,7 @@ use crate::visibility::{
 };
 
 /// More closes are not under way at once: each takes a connection.
-const UNDER_WAY_MAX: usize = 10_000;
+const IN_FLIGHT_MAX: usize = 10_000;
 
 impl Database for Pool {
     type Row = MySqlRow;
@@ -69,15 +69,15 @@ fn parse_closes(closes: &str) -> Option<Closes> {
     let mut parts = closes.splitn(3, ':');
     let last: i64 = parts.next()?.parse().ok()?;
     let step = parts.next()?.parse::<usize>().ok().filter(|step| *step > 0)?;
-    let mut under_way = Vec::new();
+    let mut in_flight = Vec::new();
     for gap in parts.next()?.split(',').filter(|gap| !gap.is_empty()) {
         let (before, after) = gap.split_once('-')?;
         let before = if before.is_empty() { (last - CLOSINGS_KEPT).max(0) } else { before.parse().ok()? };
         let missing = (before + 1..=after.parse().ok()?).rev().step_by(step).skip(1);
-        under_way.extend(missing.take(UNDER_WAY_MAX - under_way.len()));
+        in_flight.extend(missing.take(IN_FLIGHT_MAX - in_flight.len()));
     }
-    under_way.sort_unstable();
-    Some(Closes { last, under_way })
+    in_flight.sort_unstable();
+    Some(Closes { last, in_flight })
 }
 
 impl Columns for MySqlRow {
@@ -101,12 +101,12 @@ mod tests {
 
     #[test]
     fn gaps_tell_what_was_under_way() {
-        assert_eq!(parse_closes("0:1:"), Some(Closes { last: 0, under_way: Vec::new() }));
-        assert_eq!(parse_closes("9:1:3-5,6-9"), Some(Closes { last: 9, under_way: vec![4, 7, 8] }));
-        assert_eq!(parse_closes("36:7:8-29"), Some(Closes { last: 36, under_way: vec![15, 22] }));
+        assert_eq!(parse_closes("0:1:"), Some(Closes { last: 0, in_flight: Vec::new() }));
+        assert_eq!(parse_closes("9:1:3-5,6-9"), Some(Closes { last: 9, in_flight: vec![4, 7, 8] }));
+        assert_eq!(parse_closes("36:7:8-29"), Some(Closes { last: 36, in_flight: vec![15, 22] }));
         // Before the first there is what is not kept any more, or nothing.
-        assert_eq!(parse_closes("4:1:-3"), Some(Closes { last: 4, under_way: vec![1, 2] }));
-        assert_eq!(parse_closes("6000:1:-962"), Some(Closes { last: 6000, under_way: vec![961] }));
+        assert_eq!(parse_closes("4:1:-3"), Some(Closes { last: 4, in_flight: vec![1, 2] }));
+        assert_eq!(parse_closes("6000:1:-962"), Some(Closes { last: 6000, in_flight: vec![961] }));
         assert!(Pool::CLOSES.contains(&format!(", {CLOSINGS_KEPT})")));
         for wrong in ["", "1", "1:1", "1:0:", "1:x:", "5:1:3", "5:1:3-x"] {
             assert_eq!(parse_closes(wrong), None, "{wrong:?}");

@@ -49,7 +49,7 @@ fn parse_snapshot(snapshot: &str) -> Option<Closes> {
     let mut parts = snapshot.splitn(3, ':').skip(1);
     let next: i64 = parts.next()?.parse().ok()?;
     let running = parts.next()?.split(',').filter(|number| !number.is_empty());
-    Some(Closes { last: next - 1, under_way: running.map(|number| number.parse().ok()).collect::<Option<_>>()? })
+    Some(Closes { last: next - 1, in_flight: running.map(|number| number.parse().ok()).collect::<Option<_>>()? })
 }
 
 /// `$1`, `$2` .. for the marks.
@@ -84,8 +84,8 @@ mod tests {
 
     #[test]
     fn a_snapshot_tells_what_it_does_not_show() {
-        assert_eq!(parse_snapshot("10:10:"), Some(Closes { last: 9, under_way: Vec::new() }));
-        assert_eq!(parse_snapshot("10:20:10,14,15"), Some(Closes { last: 19, under_way: vec![10, 14, 15] }));
+        assert_eq!(parse_snapshot("10:10:"), Some(Closes { last: 9, in_flight: Vec::new() }));
+        assert_eq!(parse_snapshot("10:20:10,14,15"), Some(Closes { last: 19, in_flight: vec![10, 14, 15] }));
         for wrong in ["", "1", "1:x:", "1:2:3,x"] {
             assert_eq!(parse_snapshot(wrong), None, "{wrong:?}");
         }

@@ -41,7 +41,7 @@ impl Database for Lists {
     }
 
     fn closes(row: &SqliteRow, column: usize) -> sqlx::Result<Closes> {
-        Ok(Closes { last: row.try_get(column)?, under_way: Vec::new() })
+        Ok(Closes { last: row.try_get(column)?, in_flight: Vec::new() })
     }
 
     fn unreadable(operation: Operation, error: sqlx::Error) -> StoreError {

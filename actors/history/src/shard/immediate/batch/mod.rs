@@ -12,7 +12,7 @@ use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
 use perdure_execution::{
     archetype::AnyState,
-    batch::{BatchState, Errand, Input, Reply},
+    batch::{BatchState, BatchStep, Input, Reply},
 };
 use perdure_kernel::{BusinessKey, ServiceResult};
 use perdure_persistence::visibility::VisibilityStore;
@@ -42,7 +42,7 @@ impl Shard {
     pub(in crate::shard) fn run_batch(&mut self, at: AtWork<'_>, task: &records::BatchTask, ctx: &mut Ctx<Self>) {
         let AtWork { id, key, executions, index } = at;
         let run = executions.archetype_runs.get(index).and_then(|run| run.state.downcast_ref::<BatchState>());
-        let Some((batch, errand)) = run.and_then(|run| Some((run.clone(), run.errand(task)?))) else {
+        let Some((batch, errand)) = run.and_then(|run| Some((run.clone(), run.next_step(task)?))) else {
             return self.ledger.immediate.finish(id);
         };
         let Some(caller) = self.task_caller(id, &key.namespace_id, ctx) else { return };
@@ -104,10 +104,10 @@ impl Shard {
 }
 
 impl Work {
-    async fn run(self: Rc<Self>, errand: Errand) -> perdure_proto::peer::batch_report::Outcome {
+    async fn run(self: Rc<Self>, errand: BatchStep) -> perdure_proto::peer::batch_report::Outcome {
         match errand {
-            Errand::List { after } => self.list(after).await,
-            Errand::Work => self.deal_with_targets().await,
+            BatchStep::List { after } => self.list(after).await,
+            BatchStep::Work => self.deal_with_targets().await,
         }
     }
 }

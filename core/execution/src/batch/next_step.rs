@@ -7,7 +7,7 @@ use super::state::BatchState;
 
 /// Something to be done, and reported.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Errand {
+pub enum BatchStep {
     /// Read the next targets.
     List {
         /// Where the last page ended; empty before the first.
@@ -19,11 +19,11 @@ pub enum Errand {
 
 impl BatchState {
     /// What a task asks for; `None` when nobody wants it any more.
-    pub fn errand(&self, task: &records::BatchTask) -> Option<Errand> {
+    pub fn next_step(&self, task: &records::BatchTask) -> Option<BatchStep> {
         if !self.is_open() || task.errand != self.record.errand {
             return None;
         }
         let lists = self.left_of_page().is_empty();
-        Some(if lists { Errand::List { after: self.record.next.clone() } } else { Errand::Work })
+        Some(if lists { BatchStep::List { after: self.record.next.clone() } } else { BatchStep::Work })
     }
 }

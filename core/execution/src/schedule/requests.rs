@@ -30,7 +30,7 @@ use crate::{Env, archetype::Transition, workflow::calls::terminate::json};
 
 /// What is to be asked of a workflow.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Errand {
+pub enum ScheduleRequest {
     /// Start it.
     Start(Box<StartWorkflowExecutionRequest>),
     /// Ask it to cancel, for the sake of the next one.
@@ -58,7 +58,12 @@ pub enum Outcome {
 
 impl ScheduleState {
     /// What a task asks for; `None` when nobody wants it any more.
-    pub fn errand(&self, task: &records::ScheduleTask, namespace: &Namespace, now: Timestamp) -> Option<Errand> {
+    pub fn next_request(
+        &self,
+        task: &records::ScheduleTask,
+        namespace: &Namespace,
+        now: Timestamp,
+    ) -> Option<ScheduleRequest> {
         let action = self.actions.get(&task.action_id)?;
         let run = || WorkflowExecution { workflow_id: action.workflow_id.clone(), run_id: action.run_id.clone() };
         let current = || WorkflowExecution { workflow_id: action.workflow_id.clone(), run_id: String::new() };
@@ -67,19 +72,25 @@ impl ScheduleState {
             ScheduleTaskKind::Start if action.phase() == ScheduledActionPhase::Starting => {
                 // Time that it has waited behind another run does not count: its turn came at `checked_at`.
                 let is_late = !action.manual && at(action.due_at.max(action.checked_at)) + self.catchup_window() < now;
-                Some(if is_late { Errand::Late } else { Errand::Start(Box::new(self.start(action, namespace)?)) })
+                Some(if is_late {
+                    ScheduleRequest::Late
+                } else {
+                    ScheduleRequest::Start(Box::new(self.start(action, namespace)?))
+                })
             }
-            ScheduleTaskKind::Cancel if runs => Some(Errand::Cancel(Box::new(RequestCancelWorkflowExecutionRequest {
-                namespace: namespace.name.clone(),
-                workflow_execution: Some(current()),
-                first_execution_run_id: action.run_id.clone(),
-                identity: self.identity(namespace),
-                request_id: format!("{}-cancel", self.request_id(action)),
-                reason: "cancelled by schedule overlap policy".to_owned(),
-                ..Default::default()
-            }))),
+            ScheduleTaskKind::Cancel if runs => {
+                Some(ScheduleRequest::Cancel(Box::new(RequestCancelWorkflowExecutionRequest {
+                    namespace: namespace.name.clone(),
+                    workflow_execution: Some(current()),
+                    first_execution_run_id: action.run_id.clone(),
+                    identity: self.identity(namespace),
+                    request_id: format!("{}-cancel", self.request_id(action)),
+                    reason: "cancelled by schedule overlap policy".to_owned(),
+                    ..Default::default()
+                })))
+            }
             ScheduleTaskKind::Terminate if runs => {
-                Some(Errand::Terminate(Box::new(TerminateWorkflowExecutionRequest {
+                Some(ScheduleRequest::Terminate(Box::new(TerminateWorkflowExecutionRequest {
                     namespace: namespace.name.clone(),
                     workflow_execution: Some(current()),
                     first_execution_run_id: action.run_id.clone(),
@@ -88,7 +99,7 @@ impl ScheduleState {
                     ..Default::default()
                 })))
             }
-            ScheduleTaskKind::Check if runs => Some(Errand::Check(run())),
+            ScheduleTaskKind::Check if runs => Some(ScheduleRequest::Check(run())),
             ScheduleTaskKind::Unspecified
             | ScheduleTaskKind::Start
             | ScheduleTaskKind::Cancel
@@ -98,7 +109,7 @@ impl ScheduleState {
     }
 
     /// Takes in what came of an errand; `None` when it does not matter any more.
-    pub fn heard(&self, action_id: i64, outcome: Outcome, env: &mut Env<'_>) -> Option<Transition<Self>> {
+    pub fn on_outcome(&self, action_id: i64, outcome: Outcome, env: &mut Env<'_>) -> Option<Transition<Self>> {
         let action = self.actions.get(&action_id)?.clone();
         let starting = action.phase() == ScheduledActionPhase::Starting;
         let mut step = Step::new(self, env);

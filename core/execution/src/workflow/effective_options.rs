@@ -12,7 +12,7 @@ use perdure_proto::{
 
 /// Options in force. Durations of zero are "none".
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct OptionsInForce<'a> {
+pub struct EffectiveOptions<'a> {
     /// Name of the queue that attempts go to.
     pub task_queue: &'a str,
     /// From the first schedule to the activity's end.
@@ -30,13 +30,13 @@ pub struct OptionsInForce<'a> {
 }
 
 /// The options in force for an activity's attempt.
-pub fn in_force<'a>(
+pub fn effective<'a>(
     scheduled: &'a records::ScheduledActivity,
     attempt: &'a records::ActivityAttempt,
-) -> OptionsInForce<'a> {
+) -> EffectiveOptions<'a> {
     let name = |queue: &'a Option<TaskQueue>| queue.as_ref().map_or("", |queue| &*queue.name);
     if let Some(changed) = &attempt.options {
-        return OptionsInForce {
+        return EffectiveOptions {
             task_queue: name(&changed.task_queue),
             schedule_to_close: changed.schedule_to_close_timeout.as_ref(),
             schedule_to_start: changed.schedule_to_start_timeout.as_ref(),
@@ -46,8 +46,8 @@ pub fn in_force<'a>(
             priority: changed.priority.as_ref(),
         };
     }
-    let Some(original) = &scheduled.attributes else { return OptionsInForce::default() };
-    OptionsInForce {
+    let Some(original) = &scheduled.attributes else { return EffectiveOptions::default() };
+    EffectiveOptions {
         task_queue: name(&original.task_queue),
         schedule_to_close: original.schedule_to_close_timeout.as_ref(),
         schedule_to_start: original.schedule_to_start_timeout.as_ref(),
@@ -58,7 +58,7 @@ pub fn in_force<'a>(
     }
 }
 
-impl OptionsInForce<'_> {
+impl EffectiveOptions<'_> {
     /// As messages carry them, with a task queue of nothing but a name. `start_delay` is not part of a
     /// workflow's activity.
     pub fn to_message(&self) -> ActivityOptions {
@@ -77,5 +77,5 @@ impl OptionsInForce<'_> {
 
 /// The options that the activity was scheduled with.
 pub(crate) fn original(scheduled: &records::ScheduledActivity) -> ActivityOptions {
-    in_force(scheduled, &records::ActivityAttempt::default()).to_message()
+    effective(scheduled, &records::ActivityAttempt::default()).to_message()
 }
