@@ -67,14 +67,14 @@ pub struct HistoryParts {
 /// The shards of this node, and the directory that finds them.
 pub struct History {
     shard_map: Arc<ShardMap>,
-    keeping: OnceLock<Keeping>,
+    running_shards: OnceLock<RunningShards>,
 }
 
 /// Spawns a shard on a thread. What shards are made of leads back to [`History`], which would keep itself alive with it.
 type Spawn = Arc<dyn Fn(usize, ShardId) -> ActorRef<ShardMsg> + Send + Sync>;
 
 /// The shards that were started, and what they share.
-struct Keeping {
+struct RunningShards {
     peer_client: Option<PeerClient>,
     budget: Arc<Budget>,
     leases: Leases,
@@ -105,7 +105,7 @@ impl History {
     /// A directory without shards, so that matching and history can be told of each other. Calls are refused
     /// until [`History::start`].
     pub fn new(shard_map: ShardMap) -> Arc<Self> {
-        Arc::new(Self { shard_map: Arc::new(shard_map), keeping: OnceLock::new() })
+        Arc::new(Self { shard_map: Arc::new(shard_map), running_shards: OnceLock::new() })
     }
 
     /// A client that reaches these shards, and those of other nodes where there are any.
@@ -117,9 +117,9 @@ impl History {
     /// them go as the views say. A second call does nothing.
     pub fn start(self: &Arc<Self>, system: &ActorSystem, parts: &HistoryParts, matching: &MatchingClient) {
         let mut began = false;
-        let keeping = self.keeping.get_or_init(|| {
+        let running_shards = self.running_shards.get_or_init(|| {
             began = true;
-            Keeping {
+            RunningShards {
                 peer_client: parts.peer_client.clone(),
                 budget: Arc::new(Budget::new(parts.settings.cache_bytes)),
                 leases: Leases::default(),
@@ -130,7 +130,7 @@ impl History {
             return;
         }
         let history = Arc::downgrade(self);
-        keeping.budget.on_crowded(move || {
+        running_shards.budget.on_crowded(move || {
             if let Some(history) = history.upgrade() {
                 history.tell_all(|| ShardMsg::Trim);
             }
@@ -143,12 +143,12 @@ impl History {
                 }
             });
         }
-        let spawn = self.spawner(keeping, system.clone(), parts, matching);
+        let spawn = self.spawner(running_shards, system.clone(), parts, matching);
         drop(self.settle(&spawn, true));
         if let Some(peer_client) = &parts.peer_client {
             let (history, views) = (Arc::clone(self), peer_client.views().clone());
             let supervision = Supervision::new("shard keeper", STAGE);
-            system.spawn(Placement::Thread(0), supervision, move || Keeper {
+            system.spawn(Placement::Thread(0), supervision, move || ShardController {
                 history: Arc::clone(&history),
                 spawn: Arc::clone(&spawn),
                 views: Some(views.clone()),
@@ -159,7 +159,7 @@ impl History {
 
     fn spawner(
         self: &Arc<Self>,
-        keeping: &Keeping,
+        running_shards: &RunningShards,
         system: ActorSystem,
         parts: &HistoryParts,
         matching: &MatchingClient,
@@ -175,12 +175,12 @@ impl History {
             archives: Arc::clone(&parts.archives),
             destinations: Arc::<Destinations>::default(),
             outage: Arc::<Outage>::default(),
-            leases: keeping.leases.clone(),
+            leases: running_shards.leases.clone(),
             metrics: Arc::new(WorkflowMetrics::new()),
             lists: Arc::clone(&parts.lists),
             visibility: parts.visibility.clone(),
             peer_client: parts.peer_client.clone(),
-            budget: Arc::clone(&keeping.budget),
+            budget: Arc::clone(&running_shards.budget),
             starts: Arc::new(Semaphore::new(STARTS_MAX)),
             settings: parts.settings.clone(),
             time: parts.time.clone(),
@@ -199,10 +199,10 @@ impl History {
     /// Starts the shards that belong here and lets the others go. Gives those whose end is to be waited for: a shard
     /// that comes back while it leaves starts when it has left. `all` gives those too that were given before.
     fn settle(&self, spawn: &Spawn, all: bool) -> Vec<ActorRef<ShardMsg>> {
-        let Some(keeping) = self.keeping.get() else { return Vec::new() };
-        let view = keeping.view();
+        let Some(running_shards) = self.running_shards.get() else { return Vec::new() };
+        let view = running_shards.view();
         let mut leaving = Vec::new();
-        for (thread, (id, slot)) in keeping.slots.iter().enumerate() {
+        for (thread, (id, slot)) in running_shards.slots.iter().enumerate() {
             let wanted = belongs_here(view.as_deref(), *id);
             let mut held = lock(&slot.held);
             if let Held::Leaving(shard) = &*held {
@@ -234,16 +234,16 @@ impl History {
 
     /// Changes [`HistorySettings::cache_bytes`].
     pub fn set_cache_bytes(&self, bytes: usize) {
-        if let Some(keeping) = self.keeping.get()
-            && keeping.budget.max() != bytes
+        if let Some(running_shards) = self.running_shards.get()
+            && running_shards.budget.max() != bytes
         {
-            keeping.budget.set_max(bytes);
+            running_shards.budget.set_max(bytes);
             self.tell_all(|| ShardMsg::Trim);
         }
     }
 
     fn tell_all(&self, message: impl Fn() -> ShardMsg) {
-        for slot in self.keeping.get().into_iter().flat_map(|keeping| keeping.slots.values()) {
+        for slot in self.running_shards.get().into_iter().flat_map(|running_shards| running_shards.slots.values()) {
             if let Held::Here(shard) = &*lock(&slot.held) {
                 // One that is being restarted has nothing in memory.
                 let _ = shard.tell(message());
@@ -253,14 +253,16 @@ impl History {
 
     /// Resolves when this node is in the cluster and all shards that belong to it have their lease.
     pub async fn loaded(&self) {
-        let Some(keeping) = self.keeping.get() else { return };
-        let mut views = keeping.peer_client.as_ref().map(|peer_client| peer_client.views().clone());
-        let mut leases = keeping.leases.changes();
+        let Some(running_shards) = self.running_shards.get() else { return };
+        let mut views = running_shards.peer_client.as_ref().map(|peer_client| peer_client.views().clone());
+        let mut leases = running_shards.leases.changes();
         loop {
-            let view = keeping.view();
+            let view = running_shards.view();
             let is_member = view.as_ref().is_none_or(|view| view.member(view.me()).is_some());
-            let has_all =
-                keeping.slots.keys().all(|id| !belongs_here(view.as_deref(), *id) || keeping.leases.holds(*id));
+            let has_all = running_shards
+                .slots
+                .keys()
+                .all(|id| !belongs_here(view.as_deref(), *id) || running_shards.leases.holds(*id));
             if is_member && has_all {
                 return;
             }
@@ -281,7 +283,7 @@ impl History {
     /// Resolves when no shard is here any more. For a node that leaves: once it is out of the views, its shards go
     /// to others, and those who wait for an answer go with them.
     pub async fn emptied(&self) {
-        for slot in self.keeping.get().into_iter().flat_map(|keeping| keeping.slots.values()) {
+        for slot in self.running_shards.get().into_iter().flat_map(|running_shards| running_shards.slots.values()) {
             let shard = match &*lock(&slot.held) {
                 Held::Not => None,
                 Held::Here(shard) | Held::Leaving(shard) => Some(shard.clone()),
@@ -293,7 +295,7 @@ impl History {
     }
 }
 
-impl Keeping {
+impl RunningShards {
     /// What says where shards belong; `None`: all belong here.
     fn view(&self) -> Option<Arc<View>> {
         self.peer_client.as_ref().map(|peer_client| peer_client.views().current())
@@ -306,11 +308,11 @@ fn belongs_here(view: Option<&View>, shard: ShardId) -> bool {
 
 impl HistoryDirectory for History {
     fn shard(&self, shard: ShardId) -> Route<Addressed> {
-        let Some(keeping) = self.keeping.get() else { return Route::Nowhere };
-        if let Some(open) = keeping.slots.get(&shard).and_then(|slot| slot.open.load_full()) {
+        let Some(running_shards) = self.running_shards.get() else { return Route::Nowhere };
+        if let Some(open) = running_shards.slots.get(&shard).and_then(|slot| slot.open.load_full()) {
             return Route::Here(Recipient::clone(&open));
         }
-        match &keeping.peer_client {
+        match &running_shards.peer_client {
             Some(peer_client) => PeerClient::elsewhere(shard_place(&peer_client.views().current(), shard)),
             None => Route::Nowhere,
         }
@@ -321,12 +323,12 @@ impl HistoryDirectory for History {
     }
 
     fn peer_client(&self) -> Option<PeerClient> {
-        self.keeping.get()?.peer_client.clone()
+        self.running_shards.get()?.peer_client.clone()
     }
 }
 
 /// Follows the views. What it keeps is in [`History`], so it can be restarted.
-struct Keeper {
+struct ShardController {
     history: Arc<History>,
     spawn: Spawn,
     /// Taken by the wait for the next one.
@@ -335,15 +337,15 @@ struct Keeper {
     deaths: u64,
 }
 
-enum KeeperMsg {
+enum ControllerMsg {
     ViewChanged(Views),
     ShardEnded,
 }
 
-impl Keeper {
+impl ShardController {
     fn settle(&self, all: bool, ctx: &mut Ctx<Self>) {
         for shard in self.history.settle(&self.spawn, all) {
-            ctx.spawn_io(async move { shard.ended().await }, |()| KeeperMsg::ShardEnded);
+            ctx.spawn_io(async move { shard.ended().await }, |()| ControllerMsg::ShardEnded);
         }
     }
 
@@ -352,12 +354,12 @@ impl Keeper {
             views.changed().await;
             views
         };
-        ctx.spawn_io(changed, KeeperMsg::ViewChanged);
+        ctx.spawn_io(changed, ControllerMsg::ViewChanged);
     }
 }
 
-impl Actor for Keeper {
-    type Msg = KeeperMsg;
+impl Actor for ShardController {
+    type Msg = ControllerMsg;
     const KIND: &'static str = "shard_keeper";
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
@@ -367,14 +369,14 @@ impl Actor for Keeper {
         self.settle(true, ctx);
     }
 
-    fn handle(&mut self, msg: KeeperMsg, ctx: &mut Ctx<Self>) {
-        if let KeeperMsg::ViewChanged(views) = msg {
+    fn handle(&mut self, msg: ControllerMsg, ctx: &mut Ctx<Self>) {
+        if let ControllerMsg::ViewChanged(views) = msg {
             let deaths = views.current().deaths();
             if std::mem::replace(&mut self.deaths, deaths) != deaths {
                 self.history.tell_all(|| ShardMsg::CacheIsStale);
             }
             Self::wait(ctx, views);
-            self.history.tell_all(|| ShardMsg::DoubtLease);
+            self.history.tell_all(|| ShardMsg::CheckLease);
         }
         self.settle(false, ctx);
     }

@@ -56,7 +56,7 @@ pub enum Party {
     /// A run.
     Run(ExecutionKey),
     /// What the runs of a shard have to say to others.
-    Errands(ShardId),
+    InternalTasks(ShardId),
 }
 
 /// More was unlocked than was locked.
@@ -241,9 +241,9 @@ mod tests {
         assert_eq!(time.jump(at(1)), None);
         time.note(run("works"), Pending::Time(at(200)));
         assert_eq!(time.jump(at(1)), Some(at(100)));
-        time.note(Party::Errands(ShardId(1)), Pending::Work);
+        time.note(Party::InternalTasks(ShardId(1)), Pending::Work);
         assert_eq!(time.jump(at(1)), None);
-        time.note(Party::Errands(ShardId(1)), Pending::Nothing);
+        time.note(Party::InternalTasks(ShardId(1)), Pending::Nothing);
         time.begin_call();
         assert_eq!(time.jump(at(1)), None);
         time.end_call();

@@ -19,7 +19,7 @@ use perdure_runtime::Ctx;
 
 use super::{
     Shard,
-    ledger::{GivenUp, Staged, Stored},
+    batcher::{AbortedWrites, Staged, Stored},
     memory::{
         executions::{Current, Executions},
         run::Run,
@@ -86,28 +86,28 @@ impl Shard {
         let mut staged = Staged::new(key, after).releasing(run.kept_row.take());
         if let Some(fire_at) = run.next_wake() {
             let before = (Timestamp::from_nanos(run.state.volatile.run.wake_at), run.state.volatile.run.wake_id);
-            let Some(id) = self.ledger.add_wake(&run.state.key, fire_at, before, &mut staged) else { return };
+            let Some(id) = self.batcher.add_wake(&run.state.key, fire_at, before, &mut staged) else { return };
             run.state.volatile.run.wake_at = fire_at.as_nanos();
             run.state.volatile.run.wake_id = id;
         }
         for task in tasks {
             let is_workflow_task = matches!(task, NewTask::Workflow(_));
-            let id = self.ledger.add_task(&run.state.key, task, &mut staged);
+            let id = self.batcher.add_task(&run.state.key, task, &mut staged);
             if is_workflow_task {
                 run.task_row = id;
             }
         }
         if let Some(wake) = run.volatile_wake.take() {
-            self.ledger.timers.remove(wake);
+            self.batcher.timers.remove(wake);
         }
-        if run.unsaved.shown.is_some() && self.ledger.visibility.is_separate() {
+        if run.unsaved.shown.is_some() && self.batcher.visibility.is_separate() {
             run.unsaved.shown = None;
-            self.ledger.add_visibility(&run.state.key, &mut staged);
+            self.batcher.add_visibility(&run.state.key, &mut staged);
         }
         let metrics = &self.parts.metrics;
         metrics.transitions.record(run.state.volatile.run.state_transitions as f64);
         staged.ends = run.unsaved.events.last().and_then(|last| metrics.end(last, &run.state, &*self.parts.namespaces));
-        self.ledger.push(run.write(current, &*self.parts.namespaces), staged);
+        self.batcher.push(run.write(current, &*self.parts.namespaces), staged);
         executions.uncommitted = true;
     }
 
@@ -123,8 +123,8 @@ impl Shard {
         self.note_removal(&run.state.key);
         let current = executions.forget_current(&run.run_id);
         let mut staged = Staged::new(key, after).releasing(run.kept_row);
-        self.ledger.add_visibility(&run.state.key, &mut staged);
-        self.ledger.push(ExecutionWrite { key: run.state.key, op: ExecutionOp::Delete, current }, staged);
+        self.batcher.add_visibility(&run.state.key, &mut staged);
+        self.batcher.push(ExecutionWrite { key: run.state.key, op: ExecutionOp::Delete, current }, staged);
         executions.uncommitted = true;
     }
 
@@ -151,7 +151,7 @@ impl Shard {
 
     /// Sends the open batch to the store unless a commit is on its way.
     pub(super) fn flush(&mut self, ctx: &mut Ctx<Self>) {
-        if let Some(commit) = self.ledger.next_commit(ctx.latest()) {
+        if let Some(commit) = self.batcher.next_commit(ctx.latest()) {
             self.write(commit, ctx);
         }
     }
@@ -159,7 +159,7 @@ impl Shard {
     /// Has the rows of finished tasks and timers deleted, however few they are: a new owner would begin them again.
     /// Says whether there were any.
     pub(super) fn write_acks(&mut self, ctx: &mut Ctx<Self>) -> bool {
-        let Some(commit) = self.ledger.last_commit(ctx.latest()) else { return false };
+        let Some(commit) = self.batcher.last_commit(ctx.latest()) else { return false };
         self.write(commit, ctx);
         true
     }
@@ -179,7 +179,7 @@ impl Shard {
     }
 
     fn acknowledge(&mut self, ctx: &mut Ctx<Self>) {
-        let stored = self.ledger.committed();
+        let stored = self.batcher.committed();
         // The next batch goes out before anything else is done: the store works while answers are given.
         self.flush(ctx);
         let mut keys = Vec::with_capacity(stored.size_hint().0);
@@ -209,8 +209,8 @@ impl Shard {
             }
             self.advance(&key, ctx);
         }
-        if self.ledger.is_settled() && self.ledger.is_used_up() {
-            self.start_anew("the range's task ids are used up", ctx);
+        if self.batcher.is_settled() && self.batcher.is_used_up() {
+            self.reload("the range's task ids are used up", ctx);
         }
     }
 
@@ -221,7 +221,7 @@ impl Shard {
         if let Some(broken) = not_as_known(error, self.parts.id) {
             ctx.system().report_violation(broken);
         }
-        let GivenUp { sent, unsent } = self.ledger.give_up();
+        let AbortedWrites { sent, unsent } = self.batcher.give_up();
         if error.kind.may_pass() || error.kind == StoreErrorKind::OutcomeUnknown {
             self.parts.outage.fails(self.parts.id, error, ctx.now());
         } else if !sent.is_empty() || error.kind != StoreErrorKind::LeaseLost {
@@ -234,7 +234,7 @@ impl Shard {
             let unsent = format!("the write before this one failed, nothing changed; try again: {}", error.message);
             after(self, Err(ServiceError::unavailable(unsent)), ctx);
         }
-        self.start_anew("a commit failed", ctx);
+        self.reload("a commit failed", ctx);
     }
 }
 

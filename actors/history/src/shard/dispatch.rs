@@ -6,7 +6,7 @@ use perdure_runtime::Ctx;
 
 use super::{
     Shard,
-    handover::Stay,
+    handover::Ownership,
     memory::{
         executions::{Current, Executions},
         job::{Job, Selector},
@@ -51,7 +51,7 @@ impl<'h> Place<'h> {
 }
 
 /// Where a run is.
-enum Whereabouts {
+enum RunLocation {
     /// In memory, at this position.
     Here(usize),
     /// Nowhere: there is no such run.
@@ -80,13 +80,13 @@ impl Shard {
         if !executions.is_busy() {
             executions.runs.iter_mut().for_each(|run| self.release_queries(run, ctx));
         }
-        while !executions.is_busy() && self.stay != Stay::Moves {
+        while !executions.is_busy() && self.ownership != Ownership::Moving {
             let Some((selector, job)) = executions.waiting.pop_front() else { break };
             self.step(key, &mut executions, selector, job, ctx);
         }
         self.note_pending(&executions);
         executions.trim();
-        if !self.ledger.is_open() && executions.is_forgettable() {
+        if !self.batcher.is_open() && executions.is_forgettable() {
             // Without the lease another owner may change it at any time.
             return self.cache.forget(&executions);
         }
@@ -112,9 +112,9 @@ impl Shard {
         ctx: &mut Ctx<Self>,
     ) {
         let found = match locate(executions, &selector) {
-            Whereabouts::Here(index) => Some(index),
-            Whereabouts::Nowhere => None,
-            Whereabouts::Unknown => {
+            RunLocation::Here(index) => Some(index),
+            RunLocation::Nowhere => None,
+            RunLocation::Unknown => {
                 executions.waiting.push_front((selector.clone(), job));
                 return self.load(key, executions, selector, ctx);
             }
@@ -133,27 +133,27 @@ impl Shard {
             }
             Job::Again { ask, until } => self.act(place, ask, Some(until), ctx),
             Job::Wake { entry, archived, .. } => self.wake(place, entry, archived, ctx),
-            Job::Task { id, heard, key } => match place.run() {
-                Some(run) => self.work_task(id, run, heard, ctx),
+            Job::Task { id, task_result, key } => match place.run() {
+                Some(run) => self.work_task(id, run, task_result, ctx),
                 None => self.drop_task(id, key),
             },
         }
     }
 }
 
-fn locate(executions: &Executions, selector: &Selector) -> Whereabouts {
+fn locate(executions: &Executions, selector: &Selector) -> RunLocation {
     let run_id = match selector {
         Selector::Run(run_id) => run_id,
         Selector::Current => match &executions.current {
-            Current::Unknown => return Whereabouts::Unknown,
-            Current::Absent => return Whereabouts::Nowhere,
+            Current::Unknown => return RunLocation::Unknown,
+            Current::Absent => return RunLocation::Nowhere,
             Current::Run(run_id) => run_id,
         },
     };
     match executions.position(run_id) {
-        Some(index) => Whereabouts::Here(index),
-        None if executions.missing.as_ref() == Some(run_id) => Whereabouts::Nowhere,
-        None => Whereabouts::Unknown,
+        Some(index) => RunLocation::Here(index),
+        None if executions.missing.as_ref() == Some(run_id) => RunLocation::Nowhere,
+        None => RunLocation::Unknown,
     }
 }
 

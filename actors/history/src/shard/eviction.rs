@@ -37,7 +37,7 @@ impl Shard {
     /// Takes back the timers of runs that leave memory. What is stored stays.
     fn forget_wakes(&mut self, executions: &Executions) {
         for wake in executions.runs.iter().filter_map(|run| run.volatile_wake) {
-            self.ledger.timers.remove(wake);
+            self.batcher.timers.remove(wake);
         }
     }
 }

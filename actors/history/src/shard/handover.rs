@@ -19,20 +19,20 @@ use super::{
 
 /// Whether a shard goes on where it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stay {
+pub(super) enum Ownership {
     /// It does.
-    Stays,
+    Owned,
     /// The system stops: who waits is told to try again.
-    Stops,
+    Stopping,
     /// Another node gets it: what is decided is being written, and nothing else is begun.
-    Moves,
+    Moving,
     /// Nothing of it is here any more but answers on their way.
     Moved,
 }
 
 /// A request as it came. It is kept while its commit is under way, where another node can take the lease: then
 /// nothing was done, and the request is made again.
-pub(super) struct Spare<Q> {
+pub(super) struct SavedRequest<Q> {
     to: Address,
     caller: Caller,
     request: Q,
@@ -47,31 +47,31 @@ impl Shard {
 
     /// Whether whatever comes in is for another node.
     pub(super) fn has_let_go(&self) -> bool {
-        self.stay == Stay::Moved
+        self.ownership == Ownership::Moved
     }
 
     /// Another node owns the shard from now on.
     pub(super) fn release(&mut self) {
-        if self.stay == Stay::Stays {
+        if self.ownership == Ownership::Owned {
             tracing::debug!(shard = %self.parts.id, "shard moves to another node");
-            self.stay = Stay::Moves;
-            if self.ledger.is_open() {
+            self.ownership = Ownership::Moving;
+            if self.batcher.is_open() {
                 self.parts.history.announce_hand_over(self.parts.id);
             }
             self.deliveries.stop();
-            self.ledger.visibility.stop();
+            self.batcher.visibility.stop();
         }
     }
 
     /// Lets go once everything decided is stored. Says whether the actor can stop.
     pub(super) fn hand_over(&mut self, ctx: &mut Ctx<Self>) -> bool {
-        if self.stay == Stay::Moves {
+        if self.ownership == Ownership::Moving {
             let stored = self.store_started_tasks(ctx);
             // A lease that comes late would take the shard from its new owner.
-            if !stored || self.claim.is_taking() || !self.ledger.is_settled() || self.write_acks(ctx) {
+            if !stored || self.claim.is_taking() || !self.batcher.is_settled() || self.write_acks(ctx) {
                 return false;
             }
-            self.stay = Stay::Moved;
+            self.ownership = Ownership::Moved;
             self.refusals.close();
             self.serving = None;
             self.parts.outage.works(self.parts.id);
@@ -81,8 +81,8 @@ impl Shard {
             for (to, job) in std::mem::take(&mut self.waiting) {
                 self.send_on(to, job);
             }
-            self.cache = self.cache.anew();
-            self.ledger = self.ledger.anew();
+            self.cache = self.cache.emptied();
+            self.batcher = self.batcher.emptied();
             // A node that only thought for a moment that the shard was its own cannot speak for the one that has it.
             if !self.claim.awaits_predecessor() {
                 self.parts.history.pass_on(self.parts.id);
@@ -94,11 +94,11 @@ impl Shard {
     /// Writes the starts of workflow tasks that are in memory only: their workers will answer to the next owner. Says whether
     /// none is left. Those of ids that are busy are left until the store has answered.
     pub(super) fn store_started_tasks(&mut self, ctx: &mut Ctx<Self>) -> bool {
-        if self.ledger.is_open() && self.ledger.is_settled() {
+        if self.batcher.is_open() && self.batcher.is_settled() {
             self.store_speculative_tasks(ctx);
         }
         self.flush_lazy(Timestamp::MAX, ctx);
-        !self.ledger.is_open() || self.cache.flush_due().is_none()
+        !self.batcher.is_open() || self.cache.flush_due().is_none()
     }
 
     fn store_speculative_tasks(&mut self, ctx: &Ctx<Self>) {
@@ -152,30 +152,30 @@ impl Shard {
     }
 
     /// Keeps a request for the case that the lease is lost.
-    pub(super) fn spare<Q: Clone>(
+    pub(super) fn saved_request<Q: Clone>(
         &self,
         key: &BusinessKey,
         asked: &Selector,
         caller: &Caller,
         request: &Q,
-    ) -> Option<Spare<Q>> {
+    ) -> Option<SavedRequest<Q>> {
         self.parts.peer_client.as_ref()?;
         let to = Address { key: key.clone(), run_id: asked.clone().into_run_id() };
-        Some(Spare { to, caller: caller.clone(), request: request.clone() })
+        Some(SavedRequest { to, caller: caller.clone(), request: request.clone() })
     }
 
     /// Answers a request whose commit has ended, or has it made again.
     pub(super) fn conclude_commit<Q, R>(
         &mut self,
-        spare: Option<Spare<Q>>,
+        saved_request: Option<SavedRequest<Q>>,
         reply: Reply<ServiceResult<R>>,
         permit: Option<Permit>,
         result: ServiceResult<R>,
     ) where
         HistoryCall: From<Ask<Q, R>>,
     {
-        match (result, spare) {
-            (Err(_), Some(Spare { to, caller, request }))
+        match (result, saved_request) {
+            (Err(_), Some(SavedRequest { to, caller, request }))
                 if self.claim.is_lost() && self.waiting.len() < WAITING_FOR_LEASE_MAX =>
             {
                 let ask = Ask { caller, request, reply, permit };

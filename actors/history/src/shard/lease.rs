@@ -13,8 +13,8 @@ use prost::Message;
 
 use super::{
     Shard,
-    handover::Stay,
-    ledger::timers::PAGE,
+    batcher::timers::PAGE,
+    handover::Ownership,
     load::unreadable,
     memory::job::Job,
     message::{ShardMsg, TakenLease},
@@ -59,7 +59,7 @@ pub(super) struct Claim {
     predecessor: Predecessor,
     taking: bool,
     /// Whether another node may have taken it since the store was asked.
-    doubted: bool,
+    lease_check_due: bool,
     /// Whether the last one went to another node, and no other has come yet.
     lost: bool,
     losses: u32,
@@ -85,7 +85,7 @@ impl Claim {
             at: None,
             predecessor: Predecessor::Unknown,
             taking: false,
-            doubted: false,
+            lease_check_due: false,
             lost: false,
             losses: 0,
             last_loss: Timestamp::EPOCH,
@@ -166,13 +166,13 @@ impl Claim {
     }
 
     /// Another node may have it. What the store says of a lease that is being taken may be outdated when it arrives.
-    fn doubt(&mut self) {
-        self.doubted = self.taking;
+    fn request_lease_check(&mut self) {
+        self.lease_check_due = self.taking;
     }
 
     /// Whether the lease that has just arrived is in doubt.
-    fn take_doubt(&mut self) -> bool {
-        std::mem::take(&mut self.doubted)
+    fn take_lease_check(&mut self) -> bool {
+        std::mem::take(&mut self.lease_check_due)
     }
 
     /// When it may be taken, where that is later.
@@ -186,7 +186,7 @@ impl Claim {
         if begins {
             self.at = None;
             self.taking = true;
-            self.doubted = false;
+            self.lease_check_due = false;
             if self.awaits_predecessor() {
                 self.forget_predecessor();
             }
@@ -203,17 +203,17 @@ impl Claim {
 impl Shard {
     /// Finds out whether the lease is still here. Another node may have had the shard meanwhile. Until the next write
     /// nothing would tell, and what was begun there would never be woken here.
-    pub(super) fn doubt_lease(&mut self, ctx: &mut Ctx<Self>) {
-        if self.claim.shared && self.stay == Stay::Stays {
-            self.claim.doubt();
-            self.ledger.doubt();
+    pub(super) fn check_lease(&mut self, ctx: &mut Ctx<Self>) {
+        if self.claim.shared && self.ownership == Ownership::Owned {
+            self.claim.request_lease_check();
+            self.batcher.request_lease_check();
             self.flush(ctx);
         }
     }
 
     /// Takes the lease, if there is none and it may be taken.
     pub(super) fn claim_lease(&mut self, ctx: &mut Ctx<Self>) {
-        if self.ledger.is_open() || self.stay != Stay::Stays {
+        if self.batcher.is_open() || self.ownership != Ownership::Owned {
             return;
         }
         if !self.belongs_here() {
@@ -259,7 +259,7 @@ impl Shard {
             Ok(taken) => taken,
             Err(error) => {
                 self.parts.outage.fails(self.parts.id, &error, ctx.now());
-                if error.kind == StoreErrorKind::ReadOnly && self.stay == Stay::Stays {
+                if error.kind == StoreErrorKind::ReadOnly && self.ownership == Ownership::Owned {
                     self.go_without_writes(error.message, ctx);
                 } else {
                     self.refuse_at_last(&error, ctx.now());
@@ -268,18 +268,18 @@ impl Shard {
             }
         };
         self.parts.outage.works(self.parts.id);
-        if self.stay == Stay::Moves {
+        if self.ownership == Ownership::Moving {
             // Its tasks are for the new owner, who fences this lease by taking its own.
             return;
         }
         tracing::debug!(shard = %self.parts.id, range_id = taken.lease.range_id, "shard taken");
         self.write_again();
-        self.ledger.open(&taken.lease);
+        self.batcher.open(&taken.lease);
         self.serving = Some(self.parts.leases.serve(self.parts.id));
-        self.ledger.timers.resume(taken.timers, PAGE);
+        self.batcher.timers.resume(taken.timers, PAGE);
         for row in taken.immediate {
             match records::ImmediateTasks::decode(row.tasks) {
-                Ok(row) => self.ledger.immediate.resume(row.tasks),
+                Ok(row) => self.batcher.immediate.resume(row.tasks),
                 Err(error) => ctx.system().report_violation(InvariantViolation {
                     invariant: Invariant::StoredStateAgrees,
                     about: format!("shard {}", self.parts.id),
@@ -287,8 +287,8 @@ impl Shard {
                 }),
             }
         }
-        if self.claim.take_doubt() {
-            self.ledger.doubt();
+        if self.claim.take_lease_check() {
+            self.batcher.request_lease_check();
             self.flush(ctx);
         }
         self.begin_resumed(ctx);
@@ -353,12 +353,12 @@ mod tests {
     #[test]
     fn a_doubt_that_comes_while_the_lease_is_taken_is_about_the_one_that_arrives() {
         let mut claim = Claim::new(true, false);
-        claim.doubt();
-        assert!(!claim.take_doubt(), "there is none yet");
+        claim.request_lease_check();
+        assert!(!claim.take_lease_check(), "there is none yet");
         assert!(claim.begin(NOW));
-        claim.doubt();
+        claim.request_lease_check();
         claim.end(true);
-        assert!(claim.take_doubt() && !claim.take_doubt());
+        assert!(claim.take_lease_check() && !claim.take_lease_check());
     }
 
     #[test]

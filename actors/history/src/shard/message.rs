@@ -14,7 +14,7 @@ use perdure_rpc::{Address, Addressed, Ask};
 
 use super::memory::{
     executions::Current,
-    job::{Heard, ResetAsk},
+    job::{ResetAsk, TaskResult},
 };
 use crate::destinations::{Destination, Ticket};
 
@@ -38,13 +38,13 @@ pub(crate) enum ShardMsg {
     /// A copy of a closed run to its archives ended.
     Archived(Box<Archived>),
     /// Whom an immediate task called has answered.
-    TaskHeard {
+    TaskEnded {
         /// The incarnation of the shard for which the task called.
         epoch: u64,
         /// The task's id.
         id: i64,
         /// What was said.
-        heard: Heard,
+        task_result: TaskResult,
     },
     /// Matching refused a task that is in memory only: its sticky worker is gone.
     StickyWorkerGone(Box<records::ImmediateTask>),
@@ -76,7 +76,7 @@ pub(crate) enum ShardMsg {
     /// Another node owns the shard from now on.
     Release,
     /// Other nodes have come or gone: one of them may have taken the lease while it saw this one dead.
-    DoubtLease,
+    CheckLease,
     /// The database has changed, or other nodes have taken this one for dead.
     CacheIsStale,
     /// The node's memory for executions is used up: give back what is more than this shard's share.

@@ -5,7 +5,7 @@
 //! | what | where |
 //! |---|---|
 //! | executions in memory, and the work that waits for them; their visibility records | `memory`, `listed` |
-//! | what is to be written, and which rows are still needed | `ledger` |
+//! | what is to be written, and which rows are still needed | `batcher` |
 //! | what the actor is told | `message` |
 //! | work in its order; reading and writing; the lease, its hand-over, and a store that gives none; skipped time | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `without_writes`, `refusals`, `time_skipping` |
 //! | what is recorded of traced calls | `spans` |
@@ -14,6 +14,7 @@
 
 mod archetypes;
 mod archives;
+mod batcher;
 mod calls;
 mod commit;
 mod dispatch;
@@ -22,7 +23,6 @@ mod eviction;
 mod handover;
 mod immediate;
 mod lease;
-mod ledger;
 mod listed;
 mod load;
 mod memory;
@@ -48,12 +48,12 @@ use tokio::sync::Semaphore;
 pub(crate) use self::message::ShardMsg;
 use self::{
     archetypes::Waits,
+    batcher::{WriteBatcher, visibility::VisibilityQueue},
     calls::{updates::UpdateWaiters, watch::Watchers},
     commit::AfterCommit,
-    handover::Stay,
-    immediate::{Deliveries, Errands},
+    handover::Ownership,
+    immediate::{BatchTasks, Deliveries},
     lease::Claim,
-    ledger::{Ledger, visibility::VisibilityQueue},
     memory::{Memory, cache::Cache, job::Job, seeded},
     refusals::Refusals,
     time_skipping::News,
@@ -116,9 +116,9 @@ pub(crate) struct Shard {
     waiting: VecDeque<(Address, Job)>,
     memory: Memory,
     cache: Cache,
-    ledger: Ledger<AfterCommit>,
+    batcher: WriteBatcher<AfterCommit>,
     deliveries: Deliveries,
-    errands: Errands,
+    batch_tasks: BatchTasks,
     watchers: Watchers,
     waits: Waits,
     update_waiters: UpdateWaiters,
@@ -128,7 +128,7 @@ pub(crate) struct Shard {
     /// Why the store takes no writes, if it does not.
     no_writes: Option<String>,
     /// Whether the shard goes on here.
-    stay: Stay,
+    ownership: Ownership,
     /// Grows whenever the shard starts anew; answers of the store from before are void.
     epoch: u64,
 }
@@ -143,16 +143,16 @@ impl Shard {
             waiting: VecDeque::new(),
             memory: Memory::with_hasher(seeded(parts.seed)),
             cache: Cache::new(Arc::clone(&parts.budget), parts.settings.lazy_flush),
-            ledger: Ledger::new(parts.id, visibility),
+            batcher: WriteBatcher::new(parts.id, visibility),
             deliveries: Deliveries::default(),
-            errands: Errands::default(),
+            batch_tasks: BatchTasks::default(),
             watchers: Watchers::default(),
             waits: Waits::default(),
             update_waiters: UpdateWaiters::default(),
             refusals: Refusals::default(),
             news: parts.time.clone().map(News::new),
             no_writes: None,
-            stay: Stay::Stays,
+            ownership: Ownership::Owned,
             epoch: 0,
             parts: parts.clone(),
         }
@@ -162,11 +162,11 @@ impl Shard {
     fn accept(&mut self, to: Address, job: Job, ctx: &mut Ctx<Self>) {
         if self.has_let_go() {
             self.send_on(to, job);
-        } else if self.ledger.is_open() || (self.no_writes.is_some() && only_reads(&job)) {
+        } else if self.batcher.is_open() || (self.no_writes.is_some() && only_reads(&job)) {
             self.submit(to, job, ctx);
         } else if let Some(refusal) = self.refusal_of_changes() {
             job.refuse(refusal);
-        } else if self.waiting.len() < WAITING_FOR_LEASE_MAX && self.stay != Stay::Stops {
+        } else if self.waiting.len() < WAITING_FOR_LEASE_MAX && self.ownership != Ownership::Stopping {
             self.waiting.push_back((to, job));
         } else {
             job.refuse(ServiceError::unavailable(format!("shard {} is not ready; try again", self.parts.id)));
@@ -175,23 +175,23 @@ impl Shard {
 
     /// Whether what the shard has in its books may begin.
     fn works(&self) -> bool {
-        self.ledger.is_open() && self.stay != Stay::Moves
+        self.batcher.is_open() && self.ownership != Ownership::Moving
     }
 
     /// Sets the actor's one timer to whatever comes first. What may not begin sets none: it would be due again at once.
     fn arm_timer(&self, ctx: &mut Ctx<Self>) {
         let work = || {
             [
-                self.ledger.timers.first_due().map(|at| by_the_clock(at, ctx)),
-                self.ledger.timers.next_page(),
-                self.ledger.immediate.next_retry(),
-                self.ledger.visibility.next_try(),
+                self.batcher.timers.first_due().map(|at| by_the_clock(at, ctx)),
+                self.batcher.timers.next_page(),
+                self.batcher.immediate.next_retry(),
+                self.batcher.visibility.next_try(),
                 self.cache.flush_due(),
             ]
         };
         let work = self.works().then(work).into_iter().flatten();
         let waits = [self.watchers.next_due(), self.waits.next_due(), self.update_waiters.next_due()];
-        let claim = self.claim.due().filter(|_| self.stay == Stay::Stays);
+        let claim = self.claim.due().filter(|_| self.ownership == Ownership::Owned);
         if let Some(at) = work.chain(waits).chain([claim]).flatten().min() {
             ctx.set_timer(at);
         }
@@ -199,16 +199,16 @@ impl Shard {
 
     /// The shard can go on no longer (its lease is lost, its store does not answer): it starts anew. The
     /// supervisor builds a fresh one, which takes a new lease and so fences whatever this one left behind.
-    fn start_anew(&mut self, reason: &str, ctx: &mut Ctx<Self>) {
+    fn reload(&mut self, reason: &str, ctx: &mut Ctx<Self>) {
         tracing::debug!(shard = %self.parts.id, reason, "shard starts anew");
         self.epoch += 1;
         self.claim.forget_predecessor();
         self.serving = None;
-        self.cache = self.cache.anew();
-        self.ledger = self.ledger.anew();
+        self.cache = self.cache.emptied();
+        self.batcher = self.batcher.emptied();
         self.deliveries.stop();
         self.deliveries = Deliveries::default();
-        self.errands = Errands::default();
+        self.batch_tasks = BatchTasks::default();
         self.renew_updates(ctx);
         // Reads lose nothing with what was in memory: they wait on for the lease. A caller whose change waited behind the
         // one that failed decides for himself.
@@ -222,7 +222,7 @@ impl Shard {
 
     /// Whether a stop now would leave nobody without an answer. Without a lease there is nothing to finish.
     fn is_idle(&self, ctx: &Ctx<Self>) -> bool {
-        !self.ledger.is_open() || (self.ledger.is_settled() && ctx.io_in_flight() == 0)
+        !self.batcher.is_open() || (self.batcher.is_settled() && ctx.io_in_flight() == 0)
     }
 
     /// Lets go of those who wait, once nothing is under way any more. Says whether the actor can stop.
@@ -240,10 +240,10 @@ impl Shard {
     }
 
     fn stop_when_idle(&mut self, ctx: &mut Ctx<Self>) {
-        let ends = match self.stay {
-            Stay::Stays => false,
-            Stay::Stops => self.let_go(ctx),
-            Stay::Moves | Stay::Moved => self.hand_over(ctx),
+        let ends = match self.ownership {
+            Ownership::Owned => false,
+            Ownership::Stopping => self.let_go(ctx),
+            Ownership::Moving | Ownership::Moved => self.hand_over(ctx),
         };
         if ends {
             ctx.stop();
@@ -277,13 +277,13 @@ impl Actor for Shard {
                 ask.reply.send(Ok(()));
                 self.claim.hurry();
                 self.claim_lease(ctx);
-                self.doubt_lease(ctx);
+                self.check_lease(ctx);
             }
             ShardMsg::Call(Addressed { call: HistoryCall::AwaitHandOver(ask), .. }) => {
                 ask.reply.send(Ok(()));
                 self.claim.wait_longer(ctx.now());
             }
-            ShardMsg::DoubtLease => self.doubt_lease(ctx),
+            ShardMsg::CheckLease => self.check_lease(ctx),
             ShardMsg::CacheIsStale => self.evict_all(),
             ShardMsg::Release => self.release(),
             ShardMsg::Trim => self.evict(),
@@ -296,7 +296,9 @@ impl Actor for Shard {
             ShardMsg::Committed { epoch, result } if epoch == self.epoch => self.committed(result, ctx),
             ShardMsg::CallbackTried(tried) => self.callback_tried(*tried, ctx),
             ShardMsg::Archived(archived) => self.archived(*archived, ctx),
-            ShardMsg::TaskHeard { epoch, id, heard } if epoch == self.epoch => self.task_heard(id, heard, ctx),
+            ShardMsg::TaskEnded { epoch, id, task_result } if epoch == self.epoch => {
+                self.on_task_result(id, task_result, ctx)
+            }
             ShardMsg::TimersRead { epoch, rows } if epoch == self.epoch => self.timers_read(rows, ctx.now()),
             ShardMsg::VisibilityWritten { epoch, result } if epoch == self.epoch => {
                 self.visibility_written(result, ctx);
@@ -311,7 +313,7 @@ impl Actor for Shard {
             // taken one over since may rest on what was in memory only.
             ShardMsg::Loaded(_)
             | ShardMsg::Committed { .. }
-            | ShardMsg::TaskHeard { .. }
+            | ShardMsg::TaskEnded { .. }
             | ShardMsg::TimersRead { .. }
             | ShardMsg::VisibilityWritten { .. }
             | ShardMsg::VisibilityTasksRead { .. }
@@ -346,9 +348,9 @@ impl Actor for Shard {
 
     fn drain(&mut self, ctx: &mut Ctx<Self>) -> Drained {
         self.deliveries.stop();
-        self.ledger.visibility.stop();
-        if self.stay == Stay::Stays {
-            self.stay = Stay::Stops;
+        self.batcher.visibility.stop();
+        if self.ownership == Ownership::Owned {
+            self.ownership = Ownership::Stopping;
         }
         self.stop_when_idle(ctx);
         Drained::Later

@@ -11,7 +11,7 @@ use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
 use perdure_rpc::{HistoryCall, Refuse};
 use perdure_runtime::{Ctx, lock};
 
-use super::{Shard, commit::AfterCommit, handover::Stay, message::ShardMsg};
+use super::{Shard, commit::AfterCommit, handover::Ownership, message::ShardMsg};
 
 /// A refusal, and how to tell it.
 type Refusal = (ServiceError, Refuse);
@@ -76,10 +76,10 @@ impl Shard {
 
     /// Does something that rests on what this node knows, once a commit has shown that it is still so.
     pub(super) fn when_sure(&mut self, then: AfterCommit, ctx: &mut Ctx<Self>) {
-        let known: ServiceResult<()> = if self.ledger.is_open() && self.claim.is_shared() {
-            self.ledger.push_nothing(then);
+        let known: ServiceResult<()> = if self.batcher.is_open() && self.claim.is_shared() {
+            self.batcher.push_nothing(then);
             return self.flush(ctx);
-        } else if self.ledger.is_open() || self.no_writes.is_some() || self.stay == Stay::Moved {
+        } else if self.batcher.is_open() || self.no_writes.is_some() || self.ownership == Ownership::Moved {
             Ok(())
         } else {
             Err(ServiceError::unavailable(format!("shard {} is not ready; try again", self.parts.id)))

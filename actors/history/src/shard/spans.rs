@@ -22,8 +22,8 @@ impl Shard {
 
     /// Has what `work` decides, and whom that calls, be a part of a trace.
     pub(super) fn within(&mut self, trace: Trace, work: impl FnOnce(&mut Self)) {
-        let before = std::mem::replace(&mut self.ledger.trace, trace);
+        let before = std::mem::replace(&mut self.batcher.trace, trace);
         work(self);
-        self.ledger.trace = before;
+        self.batcher.trace = before;
     }
 }

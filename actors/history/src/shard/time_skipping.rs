@@ -15,19 +15,19 @@ pub(super) struct News {
     changed: Vec<(Party, Pending)>,
     /// Whether the clock waits for what runs have to say to others. True at first: an incarnation before this one may
     /// have left it so.
-    has_errands: bool,
+    has_internal_tasks: bool,
 }
 
 impl News {
     pub(super) fn new(time: TimeSkipper) -> Self {
-        Self { time, changed: Vec::new(), has_errands: true }
+        Self { time, changed: Vec::new(), has_internal_tasks: true }
     }
 
-    fn tell(&mut self, shard: ShardId, has_errands: bool) {
-        if has_errands != self.has_errands {
-            self.has_errands = has_errands;
-            let pending = if has_errands { Pending::Work } else { Pending::Nothing };
-            self.changed.push((Party::Errands(shard), pending));
+    fn tell(&mut self, shard: ShardId, has_internal_tasks: bool) {
+        if has_internal_tasks != self.has_internal_tasks {
+            self.has_internal_tasks = has_internal_tasks;
+            let pending = if has_internal_tasks { Pending::Work } else { Pending::Nothing };
+            self.changed.push((Party::InternalTasks(shard), pending));
         }
         if !self.changed.is_empty() {
             self.time.note(self.changed.drain(..));
@@ -63,7 +63,7 @@ impl Shard {
     /// Tells the clock. It may jump at once.
     pub(super) fn tell_pending(&mut self) {
         if let Some(news) = &mut self.news {
-            news.tell(self.parts.id, self.ledger.immediate.has_errands());
+            news.tell(self.parts.id, self.batcher.immediate.has_internal_tasks());
         }
     }
 }

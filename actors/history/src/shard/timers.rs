@@ -12,8 +12,8 @@ use perdure_runtime::Ctx;
 
 use super::{
     Shard,
+    batcher::timers::PAGE,
     dispatch::Place,
-    ledger::timers::PAGE,
     memory::{job::Job, run::Run},
     message::ShardMsg,
 };
@@ -33,10 +33,10 @@ impl Shard {
     pub(super) fn fire_timers(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
         let time_of_day = ctx.to_time_of_day(now);
         for _ in 0..FIRES_PER_TICK_MAX {
-            let Some((entry, key)) = self.ledger.timers.pop_due(time_of_day) else { break };
+            let Some((entry, key)) = self.batcher.timers.pop_due(time_of_day) else { break };
             self.submit(key.clone().into(), Job::Wake { key, entry, archived: None }, ctx);
         }
-        if let Some(after) = self.ledger.timers.begin_page(now) {
+        if let Some(after) = self.batcher.timers.begin_page(now) {
             let (store, shard, epoch) = (self.parts.store.clone(), self.parts.id, self.epoch);
             let page = async move { store.read_timers(shard, after, Timestamp::MAX, PAGE).await };
             ctx.spawn_io(page, move |rows| ShardMsg::TimersRead { epoch, rows });
@@ -46,10 +46,10 @@ impl Shard {
     /// A page of rows came.
     pub(super) fn timers_read(&mut self, rows: Result<Vec<TimerRow>, StoreError>, now: Timestamp) {
         match rows {
-            Ok(rows) => self.ledger.timers.end_page(rows),
+            Ok(rows) => self.batcher.timers.end_page(rows),
             Err(error) => {
                 tracing::warn!(shard = %self.parts.id, %error, "timers cannot be read; trying again");
-                self.ledger.timers.page_failed(now);
+                self.batcher.timers.page_failed(now);
             }
         }
     }
@@ -62,17 +62,17 @@ impl Shard {
         let Place { key, executions, found, .. } = at;
         let Some(index) = found.filter(|index| is_expected(&executions.runs[*index], entry)) else {
             // The run is gone, or waits for another instant by now.
-            return self.ledger.timers.finish(entry);
+            return self.batcher.timers.finish(entry);
         };
         let Some(namespace) = self.parts.namespaces.by_id(&key.namespace_id) else {
             let again = ctx.time_of_day() + UNKNOWN_NAMESPACE_DELAY;
-            return self.ledger.timers.postpone(entry, again, executions.runs[index].state.key.clone());
+            return self.batcher.timers.postpone(entry, again, executions.runs[index].state.key.clone());
         };
         let run = &mut executions.runs[index];
-        if !run.state.is_open() && self.ledger.immediate.starts_child_of(&run.run_id) {
+        if !run.state.is_open() && self.batcher.immediate.starts_child_of(&run.run_id) {
             // The child would wait for ever for a parent that is gone: what has begun ends first.
             let again = ctx.time_of_day() + CHILD_START_DELAY;
-            return self.ledger.timers.postpone(entry, again, run.state.key.clone());
+            return self.batcher.timers.postpone(entry, again, run.state.key.clone());
         }
         let wake_at = run.state.volatile.run.wake_at;
         let stored = run.state.volatile.run.wake_id == entry.1;
@@ -95,7 +95,7 @@ impl Shard {
                 let transition = limits::bounded(&run.state, *transition, &mut env);
                 let timeouts = timeouts::between(&run.state, &transition.state, env.now);
                 let after = move |shard: &mut Self, result: ServiceResult<()>, _: &mut Ctx<Self>| {
-                    shard.ledger.timers.finish(entry);
+                    shard.batcher.timers.finish(entry);
                     if result.is_ok() && !timeouts.is_empty() {
                         shard.parts.metrics.count_timeouts(&namespace, &timeouts);
                     }
@@ -105,12 +105,12 @@ impl Shard {
             // What it waits for lies further ahead: the store must know before the old row goes.
             Woken::TooEarly if stored && run.state.next_deadline().is_some() => {
                 let after = move |shard: &mut Self, _: ServiceResult<()>, _: &mut Ctx<Self>| {
-                    shard.ledger.timers.finish(entry);
+                    shard.batcher.timers.finish(entry);
                 };
                 self.stage(key, executions, index, Vec::new(), None, Box::new(after));
             }
             Woken::TooEarly => {
-                self.ledger.timers.finish(entry);
+                self.batcher.timers.finish(entry);
                 self.arm_volatile_wake(&mut executions.runs[index]);
             }
             Woken::Archive => {
@@ -123,7 +123,7 @@ impl Shard {
             }
             Woken::Delete => {
                 let after = move |shard: &mut Self, _: ServiceResult<()>, _: &mut Ctx<Self>| {
-                    shard.ledger.timers.finish(entry);
+                    shard.batcher.timers.finish(entry);
                 };
                 metrics::counter!("workflow_cleanup_delete").increment(1);
                 self.stage_delete(key, executions, index, Box::new(after));
@@ -136,12 +136,12 @@ impl Shard {
         let Some((at, _)) = run.state.next_deadline() else { return };
         let stored = Timestamp::from_nanos(run.state.volatile.run.wake_at);
         let earlier = (!stored.is_unset() && stored <= at) || run.volatile_wake.is_some_and(|(armed, _)| armed <= at);
-        let Some(id) = (if earlier { None } else { self.ledger.take_id() }) else { return };
+        let Some(id) = (if earlier { None } else { self.batcher.take_id() }) else { return };
         let entry = (at, id);
         if let Some(before) = run.volatile_wake.replace(entry) {
-            self.ledger.timers.remove(before);
+            self.batcher.timers.remove(before);
         }
-        self.ledger.timers.insert_volatile(entry, run.state.key.clone());
+        self.batcher.timers.insert_volatile(entry, run.state.key.clone());
     }
 }
 

@@ -15,8 +15,8 @@ use prost::Message;
 
 use super::{
     Shard,
-    immediate::AtWork,
-    ledger::{immediate::execution_key, visibility::Due},
+    batcher::{immediate::execution_key, visibility::Due},
+    immediate::TaskContext,
     listed::listed,
     memory::job::Job,
     message::ShardMsg,
@@ -40,33 +40,36 @@ const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 impl Shard {
     /// A task's turn will come.
     pub(super) fn visibility_due(&mut self, id: i64, now: Timestamp) {
-        let execution = self.ledger.immediate.get(id).and_then(|task| task.execution.as_ref());
-        let Some(key) = execution.map(execution_key) else { return self.ledger.immediate.finish(id) };
-        match self.ledger.visibility.due(id, key, now) {
+        let execution = self.batcher.immediate.get(id).and_then(|task| task.execution.as_ref());
+        let Some(key) = execution.map(execution_key) else { return self.batcher.immediate.finish(id) };
+        match self.batcher.visibility.due(id, key, now) {
             Due::Held => {}
-            Due::Needless => self.ledger.immediate.finish(id),
-            Due::Left => self.ledger.immediate.leave(id),
+            Due::Needless => self.batcher.immediate.finish(id),
+            Due::Left => self.batcher.immediate.leave(id),
         }
     }
 
     /// Asks the runs whose turn has come, and writes what is known by then.
     pub(super) fn deliver_visibility(&mut self, ctx: &mut Ctx<Self>) {
-        if self.ledger.visibility.is_empty() || !self.ledger.is_open() || !self.ledger.visibility.can_go_on(ctx.now()) {
+        if self.batcher.visibility.is_empty()
+            || !self.batcher.is_open()
+            || !self.batcher.visibility.can_go_on(ctx.now())
+        {
             return;
         }
-        while let Some((id, key)) = self.ledger.visibility.ask_next() {
-            self.submit(key.clone().into(), Job::Task { key, id, heard: None }, ctx);
+        while let Some((id, key)) = self.batcher.visibility.ask_next() {
+            self.submit(key.clone().into(), Job::Task { key, id, task_result: None }, ctx);
         }
         self.read_left_tasks(ctx);
         let (Some(writer), Some(changes)) =
-            (self.ledger.visibility.writer.clone(), self.ledger.visibility.take_ready())
+            (self.batcher.visibility.writer.clone(), self.batcher.visibility.take_ready())
         else {
             return;
         };
         metrics::histogram!("pending_tasks", "operation" => "VisibilityQueueProcessor", "task_category" => "visibility")
-            .record(self.ledger.visibility.len() as f64);
+            .record(self.batcher.visibility.len() as f64);
         metrics::counter!("task_requests", "operation" => OPERATION).increment(changes.len() as u64);
-        let (epoch, stopping) = (self.epoch, self.ledger.visibility.stopping.raised());
+        let (epoch, stopping) = (self.epoch, self.batcher.visibility.stopping.raised());
         let given_up = |why| StoreError::new(StoreErrorKind::OutcomeUnknown, "write_visibility", why);
         let work = async move {
             let stop = async {
@@ -85,13 +88,13 @@ impl Shard {
     }
 
     /// Says what lists show of a task's run.
-    pub(super) fn read_visibility(&mut self, at: &AtWork<'_>, now: Timestamp) {
+    pub(super) fn read_visibility(&mut self, at: &TaskContext<'_>, now: Timestamp) {
         let change = if at.key.archetype == Archetype::WORKFLOW {
             let run = &at.executions.runs[at.index];
             if run.unsaved.shown.is_some() {
                 // What is not durable is not shown. It will be soon.
-                self.ledger.visibility.no_answer(at.id);
-                return self.ledger.immediate.retry_at(at.id, now + self.parts.settings.lazy_flush);
+                self.batcher.visibility.no_answer(at.id);
+                return self.batcher.immediate.retry_at(at.id, now + self.parts.settings.lazy_flush);
             }
             let record = listed(visibility_record(&run.state), &*self.parts.namespaces);
             Some(VisibilityChange::Put { record, version: run.version })
@@ -99,10 +102,10 @@ impl Shard {
             self.shown_of_archetype_run(at.key, at.executions, at.index)
         };
         match change {
-            Some(change) => self.ledger.visibility.answer(at.id, change),
+            Some(change) => self.batcher.visibility.answer(at.id, change),
             None => {
-                self.ledger.visibility.forget(at.id);
-                self.ledger.immediate.finish(at.id);
+                self.batcher.visibility.forget(at.id);
+                self.batcher.immediate.finish(at.id);
             }
         }
     }
@@ -111,23 +114,23 @@ impl Shard {
     pub(super) fn visibility_written(&mut self, result: Result<(), StoreError>, ctx: &Ctx<Self>) {
         let now = ctx.now();
         let Err(error) = result else {
-            for (id, since) in self.ledger.visibility.written() {
+            for (id, since) in self.batcher.visibility.written() {
                 metrics::histogram!("task_latency_queue", "operation" => OPERATION)
                     .record(now.since(since).as_secs_f64());
-                self.ledger.immediate.finish(id);
+                self.batcher.immediate.finish(id);
             }
             return;
         };
         metrics::counter!("task_errors", "operation" => OPERATION).increment(1);
-        let waiting = self.ledger.visibility.len();
+        let waiting = self.batcher.visibility.len();
         tracing::warn!(shard = %self.parts.id, %error, waiting, "rows of lists cannot be written; trying again");
-        for id in self.ledger.visibility.failed(now, &mut self.random) {
-            self.ledger.immediate.finish(id);
+        for id in self.batcher.visibility.failed(now, &mut self.random) {
+            self.batcher.immediate.finish(id);
         }
     }
 
     fn read_left_tasks(&mut self, ctx: &mut Ctx<Self>) {
-        let Some(from) = self.ledger.visibility.begin_reading() else { return };
+        let Some(from) = self.batcher.visibility.begin_reading() else { return };
         let (store, shard, epoch) = (self.parts.store.clone(), self.parts.id, self.epoch);
         let page = async move { store.read_immediate(shard, from, PAGE).await };
         ctx.spawn_io(page, move |rows| ShardMsg::VisibilityTasksRead { epoch, rows });
@@ -135,13 +138,13 @@ impl Shard {
 
     /// Tasks that were left to the store are here.
     pub(super) fn visibility_tasks_read(&mut self, rows: Result<Vec<ImmediateBatch>, StoreError>, ctx: &Ctx<Self>) {
-        let (now, from, shard) = (ctx.now(), self.ledger.visibility.left(), self.parts.id);
+        let (now, from, shard) = (ctx.now(), self.batcher.visibility.left(), self.parts.id);
         let rows = match rows {
             Ok(rows) => rows,
             Err(error) => {
                 tracing::warn!(shard = %self.parts.id, %error, "visibility tasks cannot be read; trying again");
-                self.ledger.visibility.pause_until(now + READ_RETRY_DELAY);
-                return self.ledger.visibility.end_reading(from);
+                self.batcher.visibility.pause_until(now + READ_RETRY_DELAY);
+                return self.batcher.visibility.end_reading(from);
             }
         };
         let mut left = rows.last().filter(|_| rows.len() == PAGE).map(|row| row.last_id + 1);
@@ -154,17 +157,17 @@ impl Shard {
         });
         for task in tasks {
             let wanted = matches!(task.task, Some(Task::Visibility(_))) && from.is_some_and(|from| task.id >= from);
-            if !wanted || self.ledger.immediate.get(task.id).is_some() {
+            if !wanted || self.batcher.immediate.get(task.id).is_some() {
                 continue;
             }
-            if !self.ledger.visibility.has_room() {
+            if !self.batcher.visibility.has_capacity() {
                 left = Some(task.id);
                 break;
             }
             let id = task.id;
-            self.ledger.immediate.stage(task);
+            self.batcher.immediate.stage(task);
             self.visibility_due(id, now);
         }
-        self.ledger.visibility.end_reading(left);
+        self.batcher.visibility.end_reading(left);
     }
 }

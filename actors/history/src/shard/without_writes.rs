@@ -35,7 +35,7 @@ impl Shard {
             self.epoch += 1;
             let asked = self.take_back();
             self.waiting.extend(asked);
-            self.cache = self.cache.anew();
+            self.cache = self.cache.emptied();
         }
     }
 }

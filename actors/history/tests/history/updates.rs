@@ -13,7 +13,7 @@ use super::failures::{FAULTS, require_wording};
 use crate::kit::*;
 
 /// Has the shard give up all that it has in memory, by a commit of another workflow that fails.
-async fn start_anew(world: &World, node: &Node) {
+async fn reload(world: &World, node: &Node) {
     world.script.fail(Operation::Commit, 0, Fault::Before(StoreErrorKind::Unavailable));
     node.ask("other", start("other")).await.unwrap_err();
     settle().await;
@@ -102,7 +102,7 @@ fn a_shard_that_starts_anew_asks_again_for_whoever_waits() {
             let mut waiting = node.send("order", update("order", "u", Stage::Completed));
             let lost = world.matching.task().await;
             let held = if taken { Some(node.take_workflow_task(&lost).await.unwrap()) } else { None };
-            start_anew(&world, &node).await;
+            reload(&world, &node).await;
             // Tasks in the same place of a history are told apart by the time at which they start.
             pass(millis(1)).await;
             assert!(!waiting.is_answered());

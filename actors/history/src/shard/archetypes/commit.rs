@@ -13,8 +13,8 @@ use prost::Message;
 
 use crate::shard::{
     Shard,
+    batcher::Staged,
     commit::AfterCommit,
-    ledger::Staged,
     listed::listed,
     memory::{
         archetype_run::ArchetypeRun,
@@ -111,14 +111,14 @@ impl Shard {
         self.waits.notify(executions);
         let run = executions.archetype_runs.remove(index);
         self.note_removal(&run.key);
-        self.errands.remove(&run.run_id);
+        self.batch_tasks.remove(&run.run_id);
         let current = executions.forget_current(&run.run_id);
         let mut staged = Staged::new(key, after);
         if self.machine(key).is_some_and(|machine| machine.visibility(&run.state).is_some()) {
-            self.ledger.add_visibility(&run.key, &mut staged);
+            self.batcher.add_visibility(&run.key, &mut staged);
         }
         let write = ExecutionWrite { key: run.key, op: ExecutionOp::Delete, current };
-        self.ledger.push(write, staged);
+        self.batcher.push(write, staged);
         executions.uncommitted = true;
     }
 
@@ -134,11 +134,11 @@ impl Shard {
         if let Some(at) = machine.wake_at(&run.state).filter(|at| run.wake.0.is_unset() || *at < run.wake.0) {
             // Never the unset time, however far back the machine wants to be woken.
             let at = at.max(Timestamp::from_nanos(1));
-            let Some(id) = self.ledger.add_wake(&run.key, at, run.wake, &mut staged) else { return };
+            let Some(id) = self.batcher.add_wake(&run.key, at, run.wake, &mut staged) else { return };
             run.wake = (at, id);
         }
         for task in writes.tasks {
-            self.ledger.add_task(&run.key, task, &mut staged);
+            self.batcher.add_task(&run.key, task, &mut staged);
         }
         let mut items_put = Vec::new();
         let mut items_deleted = Vec::new();
@@ -151,8 +151,8 @@ impl Shard {
             }
         }
         let mut shown = if writes.shown { machine.visibility(&run.state) } else { None };
-        if self.ledger.visibility.is_separate() && shown.take().is_some() {
-            self.ledger.add_visibility(&run.key, &mut staged);
+        if self.batcher.visibility.is_separate() && shown.take().is_some() {
+            self.batcher.add_visibility(&run.key, &mut staged);
         }
         let shown = shown.map(|record| VisibilityWrite {
             record: listed(record, &*self.parts.namespaces),
@@ -173,7 +173,7 @@ impl Shard {
             visibility: shown,
         };
         let write = ExecutionWrite { key: run.key.clone(), op, current: writes.current };
-        self.ledger.push(write, staged);
+        self.batcher.push(write, staged);
         executions.uncommitted = true;
     }
 }

@@ -18,11 +18,11 @@ impl Shard {
         let expected = found.filter(|index| executions.archetype_runs[*index].wake.1 == entry.1);
         let (Some(index), Some(machine)) = (expected, self.machine(key)) else {
             // The run is gone, or waits for another instant by now.
-            return self.ledger.timers.finish(entry);
+            return self.batcher.timers.finish(entry);
         };
         let now = ctx.time_of_day();
         let Some(namespace) = self.parts.namespaces.by_id(&key.namespace_id) else {
-            return self.ledger.timers.postpone(
+            return self.batcher.timers.postpone(
                 entry,
                 now + UNKNOWN_NAMESPACE_DELAY,
                 executions.archetype_runs[index].key.clone(),
@@ -30,7 +30,7 @@ impl Shard {
         };
         let mut env = Env { now, namespace: &namespace, random: &mut self.random };
         let verdict = machine.wake(&executions.archetype_runs[index].state, &mut env);
-        let after: AfterCommit = Box::new(move |shard, _: ServiceResult<()>, _| shard.ledger.timers.finish(entry));
+        let after: AfterCommit = Box::new(move |shard, _: ServiceResult<()>, _| shard.batcher.timers.finish(entry));
         let run = &mut executions.archetype_runs[index];
         // This timer is spent. A run that still named it would count on it, and never be given another.
         let spent = std::mem::replace(&mut run.wake, (Timestamp::EPOCH, 0));
@@ -43,7 +43,7 @@ impl Shard {
                     let (archetype, id, run_id) = (key.archetype.0, &*key.business_id, &*run.key.run_id);
                     tracing::error!(shard = %self.parts.id, archetype, id, run_id, "an execution sleeps on when it is due");
                     run.wake = spent;
-                    self.ledger.timers.postpone(entry, now + IDLE_WAKE_DELAY, run.key.clone());
+                    self.batcher.timers.postpone(entry, now + IDLE_WAKE_DELAY, run.key.clone());
                 }
                 // It waits for a later time or for none: the store must know before the old row goes.
                 Some(_) | None => self.rest_archetype_run(key, executions, index, after),

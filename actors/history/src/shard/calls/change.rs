@@ -20,7 +20,7 @@ use crate::shard::{
     Shard,
     commit::AfterCommit,
     dispatch::{Place, Target},
-    handover::Spare,
+    handover::SavedRequest,
 };
 
 /// A request whose machine has decided: who waits for the answer, and the request itself in case it has to be made
@@ -28,7 +28,7 @@ use crate::shard::{
 pub(super) struct Decided<Q, R> {
     /// Whose bounds hold.
     pub(super) namespace: Arc<Namespace>,
-    pub(super) spare: Option<Spare<Q>>,
+    pub(super) saved_request: Option<SavedRequest<Q>>,
     pub(super) reply: Reply<ServiceResult<R>>,
     pub(super) permit: Option<Permit>,
 }
@@ -101,10 +101,10 @@ impl Shard {
         let Some((target, Ask { caller, request, reply, permit })) = at.run_for(ask) else { return };
         let namespace = Arc::clone(&caller.namespace);
         let state = &target.executions.runs[target.index].state;
-        let spare = self.spare(target.key, target.asked, &caller, &request);
+        let saved_request = self.saved_request(target.key, target.asked, &caller, &request);
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let decision = decide(state, request, &mut env);
-        self.conclude(target, decision, Decided { namespace, spare, reply, permit }, answer, ctx);
+        self.conclude(target, decision, Decided { namespace, saved_request, reply, permit }, answer, ctx);
     }
 
     /// Commits a decision, if there is anything to commit, and answers. With a decision that makes the run outgrow its
@@ -122,7 +122,7 @@ impl Shard {
         A: 'static,
         HistoryCall: From<Ask<Q, R>>,
     {
-        let Decided { namespace, spare, reply, permit } = decided;
+        let Decided { namespace, saved_request, reply, permit } = decided;
         let decision = match decision {
             Ok(decision) => decision,
             Err(error) => return reply.send(Err(error)),
@@ -148,7 +148,7 @@ impl Shard {
             Some(transition) => {
                 let given = decision.answer;
                 let after: AfterCommit = Box::new(move |shard, result, _| {
-                    shard.conclude_commit(spare, reply, permit, result.map(|()| answer(given)));
+                    shard.conclude_commit(saved_request, reply, permit, result.map(|()| answer(given)));
                 });
                 self.commit(key, executions, index, transition, after, ctx);
             }

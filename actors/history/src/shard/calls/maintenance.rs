@@ -29,7 +29,7 @@ impl Shard {
         let mut env = Env { now: ctx.time_of_day(), namespace: &caller.namespace, random: &mut self.random };
         let decision = Ok(calls::delete::decide(&target.executions.runs[target.index].state, &mut env));
         let namespace = Arc::clone(&caller.namespace);
-        let decided: Decided<RemoveRun, _> = Decided { namespace, spare: None, reply, permit };
+        let decided: Decided<RemoveRun, _> = Decided { namespace, saved_request: None, reply, permit };
         self.conclude(target, decision, decided, |()| true, ctx);
     }
 
@@ -50,22 +50,22 @@ impl Shard {
     /// The shard as it stands.
     pub(in crate::shard) fn describe(&self, now: Timestamp) -> ShardDescription {
         let (cache_bytes, cache_bytes_max) = self.cache.size();
-        let (timers, next_timer, timer_horizon) = self.ledger.timers.describe();
+        let (timers, next_timer, timer_horizon) = self.batcher.timers.describe();
         ShardDescription {
             shard: self.parts.id,
             owner: self.parts.settings.owner.clone(),
-            range_id: self.ledger.range_id(),
+            range_id: self.batcher.range_id(),
             renewals: self.epoch,
             executions: self.memory.len(),
             cache_bytes,
             cache_bytes_max,
-            tasks: self.ledger.immediate.len(),
+            tasks: self.batcher.immediate.len(),
             timers,
             next_timer,
             timer_horizon,
             long_polls: self.watchers.len(),
             waiting: self.waiting.len(),
-            commit_age: self.ledger.commit_age(now),
+            commit_age: self.batcher.commit_age(now),
         }
     }
 }

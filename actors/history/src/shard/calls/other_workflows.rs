@@ -79,7 +79,7 @@ impl Shard {
         new_run.start.parent_initiated_event_id = initiated_event_id;
         new_run.start.root_workflow_execution = Some(root);
         self.begin(key, executions, replaces, new_run, &namespace, ctx);
-        self.ledger.after_last(Box::new(move |_, result: ServiceResult<()>, _| {
+        self.batcher.after_last(Box::new(move |_, result: ServiceResult<()>, _| {
             let _permit = permit;
             reply.send(result.map(|()| run_key.run_id.to_string()));
         }));

@@ -139,7 +139,7 @@ impl Shard {
             self.commit(key, executions, index, transition, Box::new(|_, _, _| {}), ctx);
         }
         let response = ws::ResetWorkflowExecutionResponse { run_id: decision.run_id };
-        self.ledger.after_last(Box::new(move |_, result: ServiceResult<()>, _| {
+        self.batcher.after_last(Box::new(move |_, result: ServiceResult<()>, _| {
             let _permit = permit;
             reply.send(result.map(|()| response));
         }));

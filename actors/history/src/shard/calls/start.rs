@@ -47,7 +47,7 @@ impl Shard {
         if let Some(current) = current.filter(|current| continues_start(current, &request.request_id)) {
             return reply.send(Ok(started_before(current, current.first_run_id(), &namespace)));
         }
-        let spare = self.spare(key, asked, &caller, &request);
+        let saved_request = self.saved_request(key, asked, &caller, &request);
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let policies = IdPolicies::normalised(
             request.workflow_id_reuse_policy,
@@ -90,7 +90,7 @@ impl Shard {
                 let attachment = attachment(*request, options);
                 let decision = attach::decide(&executions.runs[index].state, attachment, &mut env);
                 let target = Target { key, executions, index, asked };
-                let decided = Decided { namespace: Arc::clone(&namespace), spare, reply, permit };
+                let decided = Decided { namespace: Arc::clone(&namespace), saved_request, reply, permit };
                 return self.conclude(target, decision, decided, move |()| answer, ctx);
             }
             Ok(Resolution::Start) => None,
@@ -110,9 +110,9 @@ impl Shard {
         self.begin(key, executions, replaces, new_run, &namespace, ctx);
         let run = if eager { executions.current_position() } else { None };
         let task = run.and_then(|index| eager_task(&executions.runs[index], &namespace, self.random.next_u64()));
-        self.ledger.after_last(Box::new(move |shard, result: ServiceResult<()>, ctx| {
+        self.batcher.after_last(Box::new(move |shard, result: ServiceResult<()>, ctx| {
             if let Err(error) = result {
-                return shard.conclude_commit(spare, reply, permit, Err(error));
+                return shard.conclude_commit(saved_request, reply, permit, Err(error));
             }
             let _permit = permit;
             let Some(task) = task else { return reply.send(Ok(response)) };
@@ -148,7 +148,7 @@ impl Shard {
     pub(in crate::shard) fn signal_with_start(&mut self, at: Place<'_>, ask: SignalWithStartAsk, ctx: &Ctx<Self>) {
         let Place { key, executions, found, asked } = at;
         let Ask { caller, request, reply, permit } = ask;
-        let spare = self.spare(key, asked, &caller, &request);
+        let saved_request = self.saved_request(key, asked, &caller, &request);
         let namespace = Arc::clone(&caller.namespace);
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let policies = IdPolicies::normalised(
@@ -179,7 +179,7 @@ impl Shard {
                 let answer = response(state.run_id(), state.first_run_id(), false);
                 let decision = signal::decide(state, signal, true, &mut env);
                 let target = Target { key, executions, index, asked };
-                let decided = Decided { namespace: Arc::clone(&namespace), spare, reply, permit };
+                let decided = Decided { namespace: Arc::clone(&namespace), saved_request, reply, permit };
                 return self.conclude(target, decision, decided, move |()| answer, ctx);
             }
             (Ok(Resolution::TerminateAndStart), Some(index)) => Some(index),
@@ -199,8 +199,8 @@ impl Shard {
         new_run.signal = Some(signal);
         self.begin(key, executions, replaces, new_run, &namespace, ctx);
         let answer = response(&run_key.run_id, &run_key.run_id, true);
-        self.ledger.after_last(Box::new(move |shard, result: ServiceResult<()>, _| {
-            shard.conclude_commit(spare, reply, permit, result.map(|()| answer));
+        self.batcher.after_last(Box::new(move |shard, result: ServiceResult<()>, _| {
+            shard.conclude_commit(saved_request, reply, permit, result.map(|()| answer));
         }));
     }
 }

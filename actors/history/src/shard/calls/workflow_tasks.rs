@@ -42,7 +42,7 @@ impl Shard {
         let Some((target, Ask { caller, request, reply, permit })) = at.run_for(ask) else { return };
         let namespace = Arc::clone(&caller.namespace);
         let Target { key, executions, index, asked } = target;
-        let spare = self.spare(key, asked, &caller, &request);
+        let saved_request = self.saved_request(key, asked, &caller, &request);
         let WithToken { token, request: mut completed } = *request;
         let query_results = std::mem::take(&mut completed.query_results);
         let run_key = executions.runs[index].state.key.clone();
@@ -89,7 +89,7 @@ impl Shard {
             let run_key = run_key.clone();
             move |shard: &mut Self, result: ServiceResult<()>, ctx: &mut Ctx<Self>| {
                 if let Err(error) = result {
-                    return shard.conclude_commit(spare, reply, permit, Err(error));
+                    return shard.conclude_commit(saved_request, reply, permit, Err(error));
                 }
                 let _permit = permit;
                 if let Some(refused) = refused {
@@ -112,7 +112,7 @@ impl Shard {
             self.release_queries(&mut executions.runs[index], ctx);
             return;
         }
-        self.ledger.after_last(Box::new(move |shard, result: ServiceResult<()>, ctx| {
+        self.batcher.after_last(Box::new(move |shard, result: ServiceResult<()>, ctx| {
             if result.is_ok() {
                 answered.tell();
             } else if let Some(run) = shard.run_mut(&run_key) {
@@ -167,9 +167,9 @@ impl Shard {
                 let run = &mut executions.runs[index];
                 // A task that matching has taken over may be the only one there is: where nodes share shards, another may have
                 // had this one and deleted the row. Then the start must show that the lease is still here.
-                let has_row = |row: &i64| !self.claim.is_shared() || self.ledger.immediate.get(*row).is_some();
+                let has_row = |row: &i64| !self.claim.is_shared() || self.batcher.immediate.get(*row).is_some();
                 let row = run.task_row.filter(|row| !offered_elsewhere && has_row(row));
-                run.kept_row = row.filter(|row| self.ledger.immediate.keep(*row));
+                run.kept_row = row.filter(|row| self.batcher.immediate.keep(*row));
                 committing = run.kept_row.is_none();
                 if committing {
                     self.commit(key, executions, index, transition, Box::new(|_, _, _| {}), ctx);
@@ -194,7 +194,7 @@ impl Shard {
             (Ok(()), None) => reply.send(Err(task_has_ended())),
         };
         if committing {
-            self.ledger.after_last(Box::new(send));
+            self.batcher.after_last(Box::new(send));
         } else if offered_elsewhere {
             self.when_sure(Box::new(send), ctx);
         } else {

@@ -14,8 +14,8 @@ use perdure_proto::api::{
 use perdure_rpc::Address;
 use perdure_runtime::Ctx;
 
-use super::{AtWork, SERVER_IDENTITY};
-use crate::shard::{Shard, memory::job::Heard};
+use super::{SERVER_IDENTITY, TaskContext};
+use crate::shard::{Shard, memory::job::TaskResult};
 
 /// Pause before a parent is asked again that still waits for the child.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(30);
@@ -25,24 +25,31 @@ const UNWANTED: &str = "its parent does not wait for it";
 
 impl Shard {
     /// Asks the parent, and ends the child if that does not want it.
-    pub(in crate::shard) fn ask_parent(&mut self, at: AtWork<'_>, heard: Option<Heard>, ctx: &Ctx<Self>) {
+    pub(in crate::shard) fn ask_parent(
+        &mut self,
+        at: TaskContext<'_>,
+        task_result: Option<TaskResult>,
+        ctx: &Ctx<Self>,
+    ) {
         let state = at.state();
         let parent = state.start.parent_workflow_execution.clone();
         let (true, Some(parent)) = (state.is_open() && state.volatile.run.first_task_held, parent) else {
-            return self.ledger.immediate.finish(at.id);
+            return self.batcher.immediate.finish(at.id);
         };
-        let takes_place = matches!(heard, Some(Heard::Started(Ok(_))));
-        let parent_run = match heard {
+        let takes_place = matches!(task_result, Some(TaskResult::Started(Ok(_))));
+        let parent_run = match task_result {
             None => parent.run_id,
             // It was reset: the run that took its place has its children.
-            Some(Heard::Started(Ok(run_id))) => run_id,
-            Some(Heard::Told(Err(error)) | Heard::Started(Err(error))) if error.kind.retry() == Retry::Yes => {
+            Some(TaskResult::Started(Ok(run_id))) => run_id,
+            Some(TaskResult::Told(Err(error)) | TaskResult::Started(Err(error)))
+                if error.kind.retry() == Retry::Yes =>
+            {
                 return self.retry_task(at.id, ctx);
             }
-            Some(Heard::Told(Err(_)) | Heard::Started(Err(_))) => return self.end_unwanted(at, ctx),
+            Some(TaskResult::Told(Err(_)) | TaskResult::Started(Err(_))) => return self.end_unwanted(at, ctx),
             // In a moment it lets the child begin, or gives it up.
-            Some(Heard::Told(Ok(())) | Heard::Delivered(_)) => {
-                return self.ledger.immediate.retry_at(at.id, ctx.now() + ASK_AGAIN_AFTER);
+            Some(TaskResult::Told(Ok(())) | TaskResult::Delivered(_)) => {
+                return self.batcher.immediate.retry_at(at.id, ctx.now() + ASK_AGAIN_AFTER);
             }
         };
         let namespace = NamespaceId::from(state.start.parent_workflow_namespace_id.as_str());
@@ -58,9 +65,9 @@ impl Shard {
         self.call(at.id, caller, to, request, move |answer| asked.answered(answer), ctx);
     }
 
-    fn end_unwanted(&mut self, at: AtWork<'_>, ctx: &Ctx<Self>) {
-        let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.ledger.immediate.finish(id);
-        self.record_heard(at, |state, env| terminate::by_parent(state, SERVER_IDENTITY, env), done, ctx);
+    fn end_unwanted(&mut self, at: TaskContext<'_>, ctx: &Ctx<Self>) {
+        let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.batcher.immediate.finish(id);
+        self.record_task_result(at, |state, env| terminate::by_parent(state, SERVER_IDENTITY, env), done, ctx);
     }
 }
 
@@ -75,15 +82,15 @@ struct Asked {
 
 impl Asked {
     /// What a parent's description says: that it waits, that it does not, or that another run is to be asked.
-    fn answered(self, answer: ServiceResult<DescribeWorkflowExecutionResponse>) -> Heard {
+    fn answered(self, answer: ServiceResult<DescribeWorkflowExecutionResponse>) -> TaskResult {
         let parent = match answer {
             Ok(parent) => parent,
-            Err(error) => return Heard::Told(Err(error)),
+            Err(error) => return TaskResult::Told(Err(error)),
         };
         let info = parent.workflow_execution_info.unwrap_or_default();
         if !self.takes_place && info.history_length < self.initiated_event_id {
             // A node that lost the parent without hearing of it tells of earlier times.
-            return Heard::Told(Err(ServiceError::unavailable("the parent's latest state is not known")));
+            return TaskResult::Told(Err(ServiceError::unavailable("the parent's latest state is not known")));
         }
         let is_open = matches!(info.status(), Status::Running | Status::Paused);
         // One whose start was recorded is let go on, or ended, by the task that recorded it.
@@ -96,11 +103,11 @@ impl Asked {
         });
         let successor = parent.workflow_extended_info.map(|info| info.reset_run_id).unwrap_or_default();
         if waits {
-            Heard::Told(Ok(()))
+            TaskResult::Told(Ok(()))
         } else if is_open || successor.is_empty() {
-            Heard::Told(Err(ServiceError::not_found(UNWANTED)))
+            TaskResult::Told(Err(ServiceError::not_found(UNWANTED)))
         } else {
-            Heard::Started(Ok(successor))
+            TaskResult::Started(Ok(successor))
         }
     }
 }

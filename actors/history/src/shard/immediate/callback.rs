@@ -29,13 +29,13 @@ use perdure_proto::{
 };
 use perdure_runtime::{Ctx, StopSignal};
 
-use super::AtWork;
+use super::TaskContext;
 use crate::{
     destinations::{Admission, Destination},
     shard::{
         Shard,
         events::EventRange,
-        memory::job::Heard,
+        memory::job::TaskResult,
         message::{CallbackTried, ShardMsg},
     },
 };
@@ -49,14 +49,14 @@ const AGAIN_DELAY: Duration = Duration::from_millis(500);
 /// What this shard has under way.
 #[derive(Default)]
 pub(in crate::shard) struct Deliveries {
-    lanes: BTreeMap<Destination, Lane>,
+    destination_queues: BTreeMap<Destination, DestinationQueue>,
     /// Says that the shard stops: calls under way are given up.
     stopping: StopSignal,
 }
 
 /// The deliveries of a shard to one destination.
 #[derive(Default)]
-struct Lane {
+struct DestinationQueue {
     calls: usize,
     /// Tasks that wait for one of those calls to end.
     waiting: VecDeque<i64>,
@@ -87,7 +87,7 @@ impl Report {
     }
 }
 
-impl AtWork<'_> {
+impl TaskContext<'_> {
     fn activity(&self) -> Option<&ActivityState> {
         self.executions.archetype_runs.get(self.index)?.state.downcast_ref()
     }
@@ -122,11 +122,11 @@ impl Deliveries {
 
     /// A call ended. Gives the task that waits for its place.
     fn end(&mut self, destination: &Destination) -> Option<i64> {
-        let lane = self.lanes.get_mut(destination)?;
-        lane.calls = lane.calls.saturating_sub(1);
-        let next = lane.waiting.pop_front();
-        if lane.calls == 0 && lane.waiting.is_empty() {
-            self.lanes.remove(destination);
+        let destination_queue = self.destination_queues.get_mut(destination)?;
+        destination_queue.calls = destination_queue.calls.saturating_sub(1);
+        let next = destination_queue.waiting.pop_front();
+        if destination_queue.calls == 0 && destination_queue.waiting.is_empty() {
+            self.destination_queues.remove(destination);
         }
         next
     }
@@ -136,62 +136,62 @@ impl Shard {
     /// Begins to deliver a callback, or records how that ended.
     pub(in crate::shard) fn callback(
         &mut self,
-        at: AtWork<'_>,
+        at: TaskContext<'_>,
         wanted: records::DeliverCallback,
-        heard: Option<Heard>,
+        task_result: Option<TaskResult>,
         ctx: &mut Ctx<Self>,
     ) {
         let id = CallbackId { request_id: wanted.request_id, index: wanted.index };
-        match heard {
+        match task_result {
             None => self.deliver(&at, id, wanted.attempt, ctx),
-            Some(Heard::Delivered(delivery)) if at.activity().is_some() => {
+            Some(TaskResult::Delivered(delivery)) if at.activity().is_some() => {
                 let Some(caller) = self.task_caller(at.id, &at.key.namespace_id, ctx) else { return };
                 let mut env = Env { now: ctx.time_of_day(), namespace: &caller.namespace, random: &mut self.random };
                 let transition =
                     at.activity().and_then(|activity| activity.callback_tried(&id, wanted.attempt, delivery, &mut env));
                 self.record_in_archetype_run(at, transition.map(Transition::erase));
             }
-            Some(Heard::Delivered(delivery)) => {
+            Some(TaskResult::Delivered(delivery)) => {
                 let attempt = wanted.attempt;
                 let decide = |state: &WorkflowState, env: &mut Env<'_>| {
                     Ok(callback_tried::decide(state, &id, attempt, delivery, env))
                 };
-                self.record_heard(at, decide, |shard, task, _| shard.ledger.immediate.finish(task), ctx);
+                self.record_task_result(at, decide, |shard, task, _| shard.batcher.immediate.finish(task), ctx);
             }
             // Answers to tasks of other kinds.
-            Some(Heard::Told(_) | Heard::Started(_)) => {}
+            Some(TaskResult::Told(_) | TaskResult::Started(_)) => {}
         }
     }
 
     /// Begins to deliver a callback, unless its task is stale.
-    fn deliver(&mut self, at: &AtWork<'_>, id: CallbackId, attempt: i32, ctx: &mut Ctx<Self>) {
+    fn deliver(&mut self, at: &TaskContext<'_>, id: CallbackId, attempt: i32, ctx: &mut Ctx<Self>) {
         let (task, key) = (at.id, at.key);
         let wanted = at.callback_to_deliver(&id, attempt).and_then(|callback| callback.variant.clone());
         let nexus = match wanted {
             Some(callback::Variant::Nexus(nexus)) => nexus,
             Some(callback::Variant::Internal(watch)) => return self.tell_schedule(at, watch.data, ctx),
-            Some(callback::Variant::NexusHandler(_)) | None => return self.ledger.immediate.finish(task),
+            Some(callback::Variant::NexusHandler(_)) | None => return self.batcher.immediate.finish(task),
         };
         let Some(caller) = self.task_caller(task, &key.namespace_id, ctx) else { return };
         let namespace = caller.namespace;
-        let Some(report) = at.report(&namespace.name) else { return self.ledger.immediate.finish(task) };
+        let Some(report) = at.report(&namespace.name) else { return self.batcher.immediate.finish(task) };
         let destination = destination_of(key, &nexus.url);
         let ticket = match self.parts.destinations.enter(&destination, ctx.now()) {
             Admission::Go(ticket) => ticket,
             Admission::Blocked(until) => {
                 let later = ctx.now() + AGAIN_DELAY;
-                return self.ledger.immediate.retry_at(task, until.unwrap_or(later));
+                return self.batcher.immediate.retry_at(task, until.unwrap_or(later));
             }
             Admission::Full => {
-                match self.deliveries.lanes.get_mut(&destination) {
-                    Some(lane) => lane.waiting.push_back(task),
+                match self.deliveries.destination_queues.get_mut(&destination) {
+                    Some(destination_queue) => destination_queue.waiting.push_back(task),
                     // Other shards fill it.
-                    None => self.ledger.immediate.retry_at(task, ctx.now() + AGAIN_DELAY),
+                    None => self.batcher.immediate.retry_at(task, ctx.now() + AGAIN_DELAY),
                 }
                 return;
             }
         };
-        self.deliveries.lanes.entry(destination.clone()).or_default().calls += 1;
+        self.deliveries.destination_queues.entry(destination.clone()).or_default().calls += 1;
         let place = destination.1.clone();
         let (sender, store, shard, epoch) =
             (Arc::clone(&self.parts.callbacks), self.parts.store.clone(), self.parts.id, self.epoch);
@@ -229,12 +229,12 @@ impl Shard {
             self.begin_task(next, ctx);
         }
         let delivery = match outcome {
-            None => return self.ledger.immediate.retry_at(task, ctx.now() + AGAIN_DELAY),
+            None => return self.batcher.immediate.retry_at(task, ctx.now() + AGAIN_DELAY),
             Some(Ok(())) => Delivery::Succeeded,
             Some(Err(Undelivered { text, retryable: true })) => Delivery::Retry(text),
             Some(Err(Undelivered { text, retryable: false })) => Delivery::Failed(text),
         };
-        self.submit_task(task, Some(Heard::Delivered(delivery)), ctx);
+        self.submit_task(task, Some(TaskResult::Delivered(delivery)), ctx);
     }
 
     /// Shows which callbacks wait because their destination is left alone.

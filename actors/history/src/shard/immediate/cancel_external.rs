@@ -8,21 +8,21 @@ use perdure_proto::api::{
 use perdure_rpc::{Address, other_workflows::ExternalCancel};
 use perdure_runtime::Ctx;
 
-use super::{AtWork, SERVER_IDENTITY};
-use crate::shard::{Shard, memory::job::Heard};
+use super::{SERVER_IDENTITY, TaskContext};
+use crate::shard::{Shard, memory::job::TaskResult};
 
 impl Shard {
     pub(in crate::shard) fn cancel_external(
         &mut self,
-        at: AtWork<'_>,
+        at: TaskContext<'_>,
         event_id: i64,
-        heard: Option<Heard>,
+        task_result: Option<TaskResult>,
         ctx: &Ctx<Self>,
     ) {
         let state = at.state();
         let pending = state.external_cancels.get(&event_id).filter(|_| state.is_open()).cloned();
         let Some(initiated) = pending.as_ref().and_then(|pending| pending.initiated.as_ref()) else {
-            return self.ledger.immediate.finish(at.id);
+            return self.batcher.immediate.finish(at.id);
         };
         let namespace = NamespaceId::from(initiated.namespace_id.as_str());
         let execution = initiated.workflow_execution.as_ref();
@@ -33,7 +33,7 @@ impl Shard {
             return self.record_cancel(at, event_id, name, outcome, ctx);
         };
         let namespace = caller.namespace.clone();
-        let outcome = match heard {
+        let outcome = match task_result {
             // A workflow does not cancel itself, whichever run is meant.
             None if target.key == *at.key => Err(Cause::ExternalWorkflowExecutionNotFound),
             None => {
@@ -50,28 +50,28 @@ impl Shard {
                     initiated_event_id: event_id,
                     child_only: initiated.child_workflow_only,
                 };
-                let told = |result: ServiceResult<()>| Heard::Told(result);
+                let told = |result: ServiceResult<()>| TaskResult::Told(result);
                 return self.call(at.id, caller, target, Box::new(call), told, ctx);
             }
-            Some(Heard::Told(Err(error))) => match failure(&error.kind) {
+            Some(TaskResult::Told(Err(error))) => match failure(&error.kind) {
                 Some(cause) => Err(cause),
                 None => return self.retry_task(at.id, ctx),
             },
-            Some(Heard::Told(Ok(())) | Heard::Started(_) | Heard::Delivered(_)) => Ok(()),
+            Some(TaskResult::Told(Ok(())) | TaskResult::Started(_) | TaskResult::Delivered(_)) => Ok(()),
         };
         self.record_cancel(at, event_id, namespace.name.clone(), outcome, ctx);
     }
 
     fn record_cancel(
         &mut self,
-        at: AtWork<'_>,
+        at: TaskContext<'_>,
         event_id: i64,
         namespace: String,
         outcome: Result<(), Cause>,
         ctx: &Ctx<Self>,
     ) {
-        let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.ledger.immediate.finish(id);
-        self.record_heard(
+        let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.batcher.immediate.finish(id);
+        self.record_task_result(
             at,
             |state, env| external_cancel::decide(state, event_id, namespace, outcome, env),
             done,

@@ -5,19 +5,19 @@ use perdure_proto::{api::common::WorkflowExecution, records::immediate_task::Tas
 use perdure_rpc::{Address, other_workflows::ParentClosed};
 use perdure_runtime::Ctx;
 
-use crate::shard::{Shard, memory::job::Heard};
+use crate::shard::{Shard, memory::job::TaskResult};
 
 impl Shard {
     /// Tells the child. One that is gone or closed is left alone.
     pub(in crate::shard) fn close_child(&mut self, id: i64, ctx: &Ctx<Self>) {
-        let Some(task) = self.ledger.immediate.get(id).cloned() else { return };
+        let Some(task) = self.batcher.immediate.get(id).cloned() else { return };
         let (Some(parent), Some(Task::CloseChild(close))) = (task.execution, task.task) else {
-            return self.ledger.immediate.finish(id);
+            return self.batcher.immediate.finish(id);
         };
         let namespace = NamespaceId::from(close.namespace_id.as_str());
         // Whichever run of the chain is the present one.
         let child = Address::workflow(&namespace, &close.workflow_id, "");
-        let Some(caller) = self.internal_caller(&namespace) else { return self.ledger.immediate.finish(id) };
+        let Some(caller) = self.internal_caller(&namespace) else { return self.batcher.immediate.finish(id) };
         let call = ParentClosed {
             policy: close.policy(),
             first_run_id: close.first_run_id,
@@ -25,6 +25,6 @@ impl Shard {
             initiated_event_id: close.initiated_event_id,
             identity: close.identity,
         };
-        self.call(id, caller, child, call, |result: ServiceResult<()>| Heard::Told(result), ctx);
+        self.call(id, caller, child, call, |result: ServiceResult<()>| TaskResult::Told(result), ctx);
     }
 }

@@ -16,12 +16,12 @@ use perdure_rpc::{
 };
 use perdure_runtime::{Ctx, Reply};
 
-use super::AtWork;
+use super::TaskContext;
 use crate::shard::{
     Shard,
+    batcher::immediate::{execution_key, stored_task},
     dispatch::{Place, Target},
-    ledger::immediate::{execution_key, stored_task},
-    memory::{executions::Executions, job::Heard, run::Run},
+    memory::{executions::Executions, job::TaskResult, run::Run},
     message::ShardMsg,
 };
 
@@ -32,28 +32,29 @@ const TAKE_OVER_AFTER: Duration = Duration::from_secs(1);
 impl Shard {
     /// Offers a task to matching.
     pub(in crate::shard) fn offer(&mut self, id: i64, ctx: &mut Ctx<Self>) {
-        let Some(task) = self.ledger.immediate.get(id) else { return };
-        let Some(mut add) = add_task(task, ctx.now()) else { return self.ledger.immediate.finish(id) };
-        add.task.offered_before = self.ledger.has_inherited(id);
-        self.ledger.immediate.start_of(id).clone_into(&mut add.task.start_request_id);
+        let Some(task) = self.batcher.immediate.get(id) else { return };
+        let Some(mut add) = add_task(task, ctx.now()) else { return self.batcher.immediate.finish(id) };
+        add.task.offered_before = self.batcher.has_inherited(id);
+        self.batcher.immediate.start_of(id).clone_into(&mut add.task.start_request_id);
         let Some(caller) = self.internal_caller(&add.queue.namespace_id) else {
             // A deleted namespace's runs are gone, and their tasks go with them.
             return self.submit_task(id, None, ctx);
         };
         let queue = add.queue.clone();
-        let hear = self.ear(id, ctx);
-        let ask = Ask::with_callback(caller, add, move |result: ServiceResult<()>| hear(Heard::Told(result)));
+        let report_result = self.result_callback(id, ctx);
+        let ask =
+            Ask::with_callback(caller, add, move |result: ServiceResult<()>| report_result(TaskResult::Told(result)));
         self.parts.matching.send(&queue, MatchingCall::AddTask(ask));
     }
 
     /// Offers a task that an earlier owner left, or whose namespace was not known here, unless its work is done.
-    pub(super) fn offer_if_awaited(&mut self, at: AtWork<'_>, task: &NewTask, ctx: &mut Ctx<Self>) {
+    pub(super) fn offer_if_awaited(&mut self, at: TaskContext<'_>, task: &NewTask, ctx: &mut Ctx<Self>) {
         // After a crash a start may have been stored and never answered. After a hand-over its worker has the task.
         let is_with_worker = matches!(task, NewTask::Workflow(_))
             && self.claim.was_handed_over()
             && at.executions.runs.get(at.index).is_some_and(|run| run.state.started_task().is_some());
         if is_with_worker || !self.awaits_worker(at.key, at.executions, at.index, task) {
-            self.ledger.immediate.finish(at.id);
+            self.batcher.immediate.finish(at.id);
         } else if self.task_caller(at.id, &at.key.namespace_id, ctx).is_some() {
             if let (NewTask::Workflow(task), Some(run)) = (task, at.executions.runs.get_mut(at.index)) {
                 run.offered_twice = self.claim.was_handed_over().then_some(task.scheduled_event_id);
@@ -105,12 +106,12 @@ impl Shard {
 
     /// Matching answered.
     pub(in crate::shard) fn offered(&mut self, id: i64, result: ServiceResult<()>, ctx: &mut Ctx<Self>) {
-        let Err(error) = result else { return self.ledger.immediate.finish(id) };
+        let Err(error) = result else { return self.batcher.immediate.finish(id) };
         self.keep_start(id);
         if error.kind == ErrorKind::StickyWorkerUnavailable {
             // The worker that had the workflow in its cache is gone: any worker will do.
             if let Some(Task::WorkflowTask(task)) =
-                self.ledger.immediate.get_mut(id).and_then(|task| task.task.as_mut())
+                self.batcher.immediate.get_mut(id).and_then(|task| task.task.as_mut())
             {
                 task.sticky = false;
                 task.task_queue.clone_from(&task.normal_task_queue);
@@ -121,7 +122,7 @@ impl Shard {
             Retry::Yes => self.retry_task(id, ctx),
             Retry::No => {
                 tracing::debug!(shard = %self.parts.id, id, %error, "task dropped by matching");
-                self.ledger.immediate.finish(id);
+                self.batcher.immediate.finish(id);
             }
         }
     }
@@ -176,7 +177,7 @@ impl Shard {
     /// on with that start for as long as the task is on offer, and would take it for done once it has stored it.
     fn keep_start(&mut self, id: i64) {
         let Some(records::ImmediateTask { execution: Some(execution), task: Some(task), .. }) =
-            self.ledger.immediate.get(id)
+            self.batcher.immediate.get(id)
         else {
             return;
         };
@@ -184,7 +185,7 @@ impl Shard {
         let key = execution_key(execution);
         let start = self.run_mut(&key).and_then(|run| begun(&run.state, task_type, scheduled_event_id));
         if let Some(start) = start.map(str::to_owned) {
-            self.ledger.immediate.go_on_with(id, start);
+            self.batcher.immediate.go_on_with(id, start);
         }
     }
 
@@ -226,7 +227,7 @@ impl Shard {
     /// Whether a task is certainly with no worker: see `Immediate::is_on_offer`.
     fn is_on_offer(&self, state: &WorkflowState, task_type: TaskType, scheduled_event_id: i64) -> bool {
         let asked = Some((task_type, scheduled_event_id));
-        self.ledger.immediate.is_on_offer(state.run_id(), |task| for_worker(task) == asked)
+        self.batcher.immediate.is_on_offer(state.run_id(), |task| for_worker(task) == asked)
     }
 }
 

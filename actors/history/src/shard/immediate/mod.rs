@@ -6,7 +6,7 @@
 //! recognised when it is said twice.
 //!
 //! A new kind of task needs a message in `records.proto`, a variant of `NewTask`, a file here, and its lines in
-//! `begin_task`, `task_heard` and, when it is about a run, `work_task`.
+//! `begin_task`, `on_task_result` and, when it is about a run, `work_task`.
 
 mod ask_parent;
 mod batch;
@@ -34,18 +34,18 @@ use perdure_runtime::Ctx;
 
 use super::{
     Shard,
+    batcher::immediate::execution_key,
     commit::AfterCommit,
     dispatch::Target,
-    handover::Stay,
-    ledger::immediate::execution_key,
+    handover::Ownership,
     memory::{
         executions::Executions,
-        job::{Heard, Job},
+        job::{Job, TaskResult},
     },
     message::ShardMsg,
 };
 
-pub(super) use self::{batch::Errands, callback::Deliveries};
+pub(super) use self::{batch::BatchTasks, callback::Deliveries};
 
 /// Wait before a task of a namespace that is not known here is tried.
 const UNKNOWN_NAMESPACE_DELAY: Duration = Duration::from_secs(1);
@@ -54,7 +54,7 @@ const UNKNOWN_NAMESPACE_DELAY: Duration = Duration::from_secs(1);
 const SERVER_IDENTITY: &str = "history-service";
 
 /// A task at work on its run.
-pub(in crate::shard) struct AtWork<'h> {
+pub(in crate::shard) struct TaskContext<'h> {
     /// The task.
     pub(in crate::shard) id: i64,
     pub(in crate::shard) key: &'h BusinessKey,
@@ -63,7 +63,7 @@ pub(in crate::shard) struct AtWork<'h> {
     pub(in crate::shard) index: usize,
 }
 
-impl AtWork<'_> {
+impl TaskContext<'_> {
     fn state(&self) -> &WorkflowState {
         &self.executions.runs[self.index].state
     }
@@ -72,8 +72,8 @@ impl AtWork<'_> {
 impl Shard {
     /// Begins the tasks that an earlier owner left.
     pub(in crate::shard) fn begin_resumed(&mut self, ctx: &mut Ctx<Self>) {
-        for id in self.ledger.immediate.take_resumed() {
-            match self.ledger.immediate.get(id).and_then(|task| task.task.as_ref()) {
+        for id in self.batcher.immediate.take_resumed() {
+            match self.batcher.immediate.get(id).and_then(|task| task.task.as_ref()) {
                 // What workers were to do may be done: the run knows.
                 Some(Task::WorkflowTask(_) | Task::ActivityTask(_)) => self.submit_task(id, None, ctx),
                 Some(_) | None => self.begin_task(id, ctx),
@@ -83,24 +83,24 @@ impl Shard {
 
     /// Begins again what failed.
     pub(in crate::shard) fn retry_tasks(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
-        while let Some(id) = self.ledger.immediate.pop_retry(now) {
+        while let Some(id) = self.batcher.immediate.pop_retry(now) {
             self.begin_task(id, ctx);
         }
     }
 
     /// Lets a task that failed be tried again later.
     pub(in crate::shard) fn retry_task(&mut self, id: i64, ctx: &Ctx<Self>) {
-        self.ledger.visibility.no_answer(id);
-        self.ledger.immediate.retry(id, ctx.now(), &mut self.random);
+        self.batcher.visibility.no_answer(id);
+        self.batcher.immediate.retry(id, ctx.now(), &mut self.random);
     }
 
     /// Begins a task whose commit is durable.
     pub(in crate::shard) fn begin_task(&mut self, id: i64, ctx: &mut Ctx<Self>) {
-        if self.stay == Stay::Moves {
+        if self.ownership == Ownership::Moving {
             // The new owner finds it in the store.
             return;
         }
-        match self.ledger.immediate.get(id).map(|task| task.task.as_ref()) {
+        match self.batcher.immediate.get(id).map(|task| task.task.as_ref()) {
             None => {}
             // A kind that this version does not know: a newer one wrote it, and it stays for that.
             Some(None) => tracing::error!(shard = %self.parts.id, id, "immediate task of an unknown kind"),
@@ -121,35 +121,41 @@ impl Shard {
     }
 
     /// Whom a task called has answered.
-    pub(in crate::shard) fn task_heard(&mut self, id: i64, heard: Heard, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn on_task_result(&mut self, id: i64, task_result: TaskResult, ctx: &mut Ctx<Self>) {
         // Without an entry it is a task of an earlier lease, or one that was finished by another answer.
-        let Some(Some(task)) = self.ledger.immediate.get(id).map(|task| task.task.as_ref()) else { return };
-        match (task, heard) {
-            (Task::WorkflowTask(_) | Task::ActivityTask(_), Heard::Told(result)) => self.offered(id, result, ctx),
-            (Task::ReportClose(_) | Task::CloseChild(_) | Task::Batch(_), Heard::Told(result)) => {
+        let Some(Some(task)) = self.batcher.immediate.get(id).map(|task| task.task.as_ref()) else { return };
+        match (task, task_result) {
+            (Task::WorkflowTask(_) | Task::ActivityTask(_), TaskResult::Told(result)) => self.offered(id, result, ctx),
+            (Task::ReportClose(_) | Task::CloseChild(_) | Task::Batch(_), TaskResult::Told(result)) => {
                 self.told(id, result, ctx);
             }
-            (Task::StartChild(_) | Task::SignalExternal(_) | Task::CancelExternal(_) | Task::Schedule(_) | Task::AskParent(_), heard)
+            (Task::StartChild(_) | Task::SignalExternal(_) | Task::CancelExternal(_) | Task::Schedule(_) | Task::AskParent(_), task_result)
             // The end of a run was told to a schedule.
-            | (Task::Callback(_), heard @ Heard::Delivered(_)) => self.submit_task(id, Some(heard), ctx),
-            (_, Heard::Started(_) | Heard::Delivered(_))
-            | (Task::Callback(_) | Task::Visibility(_), Heard::Told(_)) => {}
+            | (Task::Callback(_), task_result @ TaskResult::Delivered(_)) => self.submit_task(id, Some(task_result), ctx),
+            (_, TaskResult::Started(_) | TaskResult::Delivered(_))
+            | (Task::Callback(_) | Task::Visibility(_), TaskResult::Told(_)) => {}
         }
     }
 
     /// Works on a task that is about a run.
-    pub(in crate::shard) fn work_task(&mut self, id: i64, run: Target<'_>, heard: Option<Heard>, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn work_task(
+        &mut self,
+        id: i64,
+        run: Target<'_>,
+        task_result: Option<TaskResult>,
+        ctx: &mut Ctx<Self>,
+    ) {
         let Target { key, executions, index, .. } = run;
-        let at = AtWork { id, key, executions, index };
-        let Some(Some(task)) = self.ledger.immediate.get(at.id).map(|task| task.task.clone()) else { return };
+        let at = TaskContext { id, key, executions, index };
+        let Some(Some(task)) = self.batcher.immediate.get(at.id).map(|task| task.task.clone()) else { return };
         match task {
-            Task::StartChild(task) => self.start_child(at, task.initiated_event_id, heard, ctx),
-            Task::SignalExternal(task) => self.signal_external(at, task.initiated_event_id, heard, ctx),
-            Task::Callback(task) => self.callback(at, task, heard, ctx),
-            Task::AskParent(_) => self.ask_parent(at, heard, ctx),
-            Task::CancelExternal(task) => self.cancel_external(at, task.initiated_event_id, heard, ctx),
+            Task::StartChild(task) => self.start_child(at, task.initiated_event_id, task_result, ctx),
+            Task::SignalExternal(task) => self.signal_external(at, task.initiated_event_id, task_result, ctx),
+            Task::Callback(task) => self.callback(at, task, task_result, ctx),
+            Task::AskParent(_) => self.ask_parent(at, task_result, ctx),
+            Task::CancelExternal(task) => self.cancel_external(at, task.initiated_event_id, task_result, ctx),
             Task::Visibility(_) => self.read_visibility(&at, ctx.now()),
-            Task::Schedule(task) => self.run_schedule_task(at, &task, heard, ctx),
+            Task::Schedule(task) => self.run_schedule_task(at, &task, task_result, ctx),
             Task::Batch(task) => self.run_batch(at, &task, ctx),
             Task::WorkflowTask(task) => self.offer_if_awaited(at, &NewTask::Workflow(task), ctx),
             Task::ActivityTask(task) => self.offer_if_awaited(at, &NewTask::Activity(task), ctx),
@@ -159,16 +165,16 @@ impl Shard {
 
     /// A task's run is gone: there is nothing to say and nobody to tell, but its row goes.
     pub(in crate::shard) fn drop_task(&mut self, id: i64, key: ExecutionKey) {
-        match self.ledger.immediate.get(id).map(|task| task.task.as_ref()) {
-            Some(Some(Task::Visibility(_))) => self.ledger.visibility.answer(id, VisibilityChange::Remove { key }),
-            Some(_) | None => self.ledger.immediate.finish(id),
+        match self.batcher.immediate.get(id).map(|task| task.task.as_ref()) {
+            Some(Some(Task::Visibility(_))) => self.batcher.visibility.answer(id, VisibilityChange::Remove { key }),
+            Some(_) | None => self.batcher.immediate.finish(id),
         }
     }
 
-    fn submit_task(&mut self, id: i64, heard: Option<Heard>, ctx: &mut Ctx<Self>) {
-        let Some(execution) = self.ledger.immediate.get(id).and_then(|task| task.execution.as_ref()) else { return };
+    fn submit_task(&mut self, id: i64, task_result: Option<TaskResult>, ctx: &mut Ctx<Self>) {
+        let Some(execution) = self.batcher.immediate.get(id).and_then(|task| task.execution.as_ref()) else { return };
         let key = execution_key(execution);
-        self.submit(key.clone().into(), Job::Task { key, id, heard }, ctx);
+        self.submit(key.clone().into(), Job::Task { key, id, task_result }, ctx);
     }
 
     /// A task that only tells somebody something has an answer: whoever is not there any more need not know.
@@ -177,54 +183,54 @@ impl Shard {
             Err(error) if error.kind.retry() == Retry::Yes => self.retry_task(id, ctx),
             Err(error) => {
                 tracing::debug!(shard = %self.parts.id, id, %error, "task refused");
-                self.ledger.immediate.finish(id);
+                self.batcher.immediate.finish(id);
             }
-            Ok(()) => self.ledger.immediate.finish(id),
+            Ok(()) => self.batcher.immediate.finish(id),
         }
     }
 
     /// Tells the shard what a task hears, as long as the lease is the one under which it asked. After that, as in a shard
     /// that is gone, the task is read from the store and begins anew.
-    fn ear(&self, id: i64, ctx: &Ctx<Self>) -> impl FnOnce(Heard) + Send + use<> {
+    fn result_callback(&self, id: i64, ctx: &Ctx<Self>) -> impl FnOnce(TaskResult) + Send + use<> {
         let (myself, epoch) = (ctx.incarnation(), self.epoch);
-        move |heard| {
-            let _ = myself.tell(ShardMsg::TaskHeard { epoch, id, heard });
+        move |task_result| {
+            let _ = myself.tell(ShardMsg::TaskEnded { epoch, id, task_result });
         }
     }
 
-    /// Calls another execution for a task; its answer comes back as [`Heard`].
+    /// Calls another execution for a task; its answer comes back as [`TaskResult`].
     fn call<Q: 'static, R: Send + 'static>(
         &self,
         id: i64,
         caller: Caller,
         to: Address,
         request: Q,
-        heard: impl FnOnce(ServiceResult<R>) -> Heard + Send + 'static,
+        task_result: impl FnOnce(ServiceResult<R>) -> TaskResult + Send + 'static,
         ctx: &Ctx<Self>,
     ) where
         HistoryCall: From<Ask<Q, R>>,
     {
-        let hear = self.ear(id, ctx);
-        let ask = Ask::with_callback(caller, request, move |result| hear(heard(result)));
+        let report_result = self.result_callback(id, ctx);
+        let ask = Ask::with_callback(caller, request, move |result| report_result(task_result(result)));
         self.parts.history.send(to, ask.into());
     }
 
     /// Records what a task heard in its run. The task is finished once that is durable, or when the run does
     /// not want to know.
-    fn record_heard(
+    fn record_task_result(
         &mut self,
-        at: AtWork<'_>,
+        at: TaskContext<'_>,
         decide: impl FnOnce(&WorkflowState, &mut Env<'_>) -> ServiceResult<Decision<()>>,
         then: fn(&mut Self, i64, &mut Ctx<Self>),
         ctx: &Ctx<Self>,
     ) {
-        let AtWork { id, key, executions, index } = at;
+        let TaskContext { id, key, executions, index } = at;
         let Some(caller) = self.task_caller(id, &key.namespace_id, ctx) else { return };
         let namespace: Arc<Namespace> = caller.namespace;
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let state = &executions.runs[index].state;
         let transition = decide(state, &mut env).ok().and_then(|decision| decision.transition);
-        let Some(transition) = transition else { return self.ledger.immediate.finish(id) };
+        let Some(transition) = transition else { return self.batcher.immediate.finish(id) };
         let transition = limits::bounded(state, transition, &mut env);
         let after: AfterCommit = Box::new(move |shard, result, ctx| {
             if result.is_ok() {
@@ -234,13 +240,13 @@ impl Shard {
         self.commit(key, executions, index, transition, after, ctx);
     }
 
-    /// Like [`Self::record_heard`], for a run of another archetype whose machine has decided.
-    fn record_in_archetype_run(&mut self, at: AtWork<'_>, transition: Option<Transition<AnyState>>) {
-        let AtWork { id, key, executions, index } = at;
-        let Some(transition) = transition else { return self.ledger.immediate.finish(id) };
+    /// Like [`Self::record_task_result`], for a run of another archetype whose machine has decided.
+    fn record_in_archetype_run(&mut self, at: TaskContext<'_>, transition: Option<Transition<AnyState>>) {
+        let TaskContext { id, key, executions, index } = at;
+        let Some(transition) = transition else { return self.batcher.immediate.finish(id) };
         let after: AfterCommit = Box::new(move |shard, result, _| {
             if result.is_ok() {
-                shard.ledger.immediate.finish(id);
+                shard.batcher.immediate.finish(id);
             }
         });
         self.change_archetype_run(key, executions, index, transition, after);
@@ -250,7 +256,7 @@ impl Shard {
     fn task_caller(&mut self, id: i64, namespace: &NamespaceId, ctx: &Ctx<Self>) -> Option<Caller> {
         let caller = self.internal_caller(namespace);
         if caller.is_none() {
-            self.ledger.immediate.retry_at(id, ctx.now() + UNKNOWN_NAMESPACE_DELAY);
+            self.batcher.immediate.retry_at(id, ctx.now() + UNKNOWN_NAMESPACE_DELAY);
         }
         caller
     }
@@ -258,6 +264,6 @@ impl Shard {
     /// The shard as a caller: on behalf of a namespace, without a deadline. `None` when the namespace is gone.
     pub(in crate::shard) fn internal_caller(&self, namespace: &NamespaceId) -> Option<Caller> {
         let namespace: Arc<Namespace> = self.parts.namespaces.by_id(namespace)?;
-        Some(Caller { trace: self.ledger.trace.clone(), ..Caller::server(namespace) })
+        Some(Caller { trace: self.batcher.trace.clone(), ..Caller::server(namespace) })
     }
 }

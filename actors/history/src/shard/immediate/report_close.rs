@@ -5,22 +5,22 @@ use perdure_proto::{api::common::WorkflowExecution, records::immediate_task::Tas
 use perdure_rpc::other_workflows::ChildClosed;
 use perdure_runtime::Ctx;
 
-use crate::shard::{Shard, ledger::immediate::execution_key, memory::job::Heard};
+use crate::shard::{Shard, batcher::immediate::execution_key, memory::job::TaskResult};
 
 impl Shard {
     /// Tells the parent. A parent that is gone, or does not wait for this child any more, need not know.
     pub(in crate::shard) fn report_close(&mut self, id: i64, ctx: &Ctx<Self>) {
-        let Some(task) = self.ledger.immediate.get(id).cloned() else { return };
+        let Some(task) = self.batcher.immediate.get(id).cloned() else { return };
         let (Some(child), Some(Task::ReportClose(report))) = (task.execution, task.task) else {
-            return self.ledger.immediate.finish(id);
+            return self.batcher.immediate.finish(id);
         };
         let (Some(parent), Some(close_event)) = (report.parent, report.close_event) else {
-            return self.ledger.immediate.finish(id);
+            return self.batcher.immediate.finish(id);
         };
         let parent = execution_key(&parent);
         // Namespaces of the cluster are all known: this one is gone, and the parent with it.
         let Some(caller) = self.internal_caller(&parent.business.namespace_id) else {
-            return self.ledger.immediate.finish(id);
+            return self.batcher.immediate.finish(id);
         };
         let call = ChildClosed {
             initiated_event_id: report.initiated_event_id,
@@ -28,6 +28,6 @@ impl Shard {
             first_run_id: report.first_run_id,
             close_event,
         };
-        self.call(id, caller, parent.into(), Box::new(call), |result: ServiceResult<()>| Heard::Told(result), ctx);
+        self.call(id, caller, parent.into(), Box::new(call), |result: ServiceResult<()>| TaskResult::Told(result), ctx);
     }
 }

@@ -21,8 +21,8 @@ use perdure_rpc::{
 use perdure_runtime::Ctx;
 use prost::Message;
 
-use super::AtWork;
-use crate::shard::{Shard, ledger::immediate::execution_key, memory::job::Heard, message::ShardMsg};
+use super::TaskContext;
+use crate::shard::{Shard, batcher::immediate::execution_key, memory::job::TaskResult, message::ShardMsg};
 
 /// How long after the end of a run its news may be on their way to its schedule.
 const NEWS_TIME: Duration = Duration::from_secs(60);
@@ -31,37 +31,37 @@ impl Shard {
     /// Has something done for a schedule, or takes in what came of it.
     pub(in crate::shard) fn run_schedule_task(
         &mut self,
-        at: AtWork<'_>,
+        at: TaskContext<'_>,
         task: &records::ScheduleTask,
-        heard: Option<Heard>,
+        task_result: Option<TaskResult>,
         ctx: &Ctx<Self>,
     ) {
-        let AtWork { id, key, executions, index } = at;
+        let TaskContext { id, key, executions, index } = at;
         let Some(caller) = self.task_caller(id, &key.namespace_id, ctx) else { return };
         let namespace = Arc::clone(&caller.namespace);
         let run = executions.archetype_runs.get(index).and_then(|run| run.state.downcast_ref::<ScheduleState>());
-        let Some(schedule) = run else { return self.ledger.immediate.finish(id) };
-        let outcome = match heard {
+        let Some(schedule) = run else { return self.batcher.immediate.finish(id) };
+        let outcome = match task_result {
             None => match schedule.next_request(task, &namespace, ctx.time_of_day()) {
                 Some(ScheduleRequest::Late) => Some(Outcome::Late),
-                Some(schedule_request) => return self.send_errand(id, schedule_request, caller, ctx),
+                Some(schedule_request) => return self.send_schedule_request(id, schedule_request, caller, ctx),
                 None => None,
             },
-            Some(Heard::Started(result)) => match refusal(result) {
+            Some(TaskResult::Started(result)) => match refusal(result) {
                 Some(outcome) => Some(outcome),
                 None => return self.retry_task(id, ctx),
             },
-            Some(Heard::Told(Err(error))) if error.kind.retry() == Retry::Yes => return self.retry_task(id, ctx),
-            Some(Heard::Told(Err(_))) if task.kind() == records::ScheduleTaskKind::Check => Some(Outcome::Gone),
+            Some(TaskResult::Told(Err(error))) if error.kind.retry() == Retry::Yes => return self.retry_task(id, ctx),
+            Some(TaskResult::Told(Err(_))) if task.kind() == records::ScheduleTaskKind::Check => Some(Outcome::Gone),
             // Who had ended already says so himself.
-            Some(Heard::Told(_) | Heard::Delivered(_)) => None,
+            Some(TaskResult::Told(_) | TaskResult::Delivered(_)) => None,
         };
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let transition = outcome.and_then(|outcome| schedule.on_outcome(task.action_id, outcome, &mut env));
-        self.record_in_archetype_run(AtWork { id, key, executions, index }, transition.map(Transition::erase));
+        self.record_in_archetype_run(TaskContext { id, key, executions, index }, transition.map(Transition::erase));
     }
 
-    fn send_errand(&self, id: i64, schedule_request: ScheduleRequest, caller: Caller, ctx: &Ctx<Self>) {
+    fn send_schedule_request(&self, id: i64, schedule_request: ScheduleRequest, caller: Caller, ctx: &Ctx<Self>) {
         let namespace = caller.namespace.id.clone();
         let to = |workflow_id: &str| Address::workflow(&namespace, workflow_id, "");
         let named = |execution: &Option<WorkflowExecution>| {
@@ -70,20 +70,22 @@ impl Shard {
         match schedule_request {
             ScheduleRequest::Start(mut request) => {
                 self.parts.namespaces.settings(&caller.namespace.name).fill_workflow_retries(&mut request.retry_policy);
-                let heard = |result: ServiceResult<ws::StartWorkflowExecutionResponse>| {
-                    Heard::Started(result.map(|started| started.first_execution_run_id))
+                let task_result = |result: ServiceResult<ws::StartWorkflowExecutionResponse>| {
+                    TaskResult::Started(result.map(|started| started.first_execution_run_id))
                 };
-                self.call(id, caller, to(&request.workflow_id), request, heard, ctx);
+                self.call(id, caller, to(&request.workflow_id), request, task_result, ctx);
             }
             ScheduleRequest::Cancel(request) => {
-                let heard =
-                    |result: ServiceResult<ws::RequestCancelWorkflowExecutionResponse>| Heard::Told(result.map(|_| ()));
-                self.call(id, caller, named(&request.workflow_execution), request, heard, ctx);
+                let task_result = |result: ServiceResult<ws::RequestCancelWorkflowExecutionResponse>| {
+                    TaskResult::Told(result.map(|_| ()))
+                };
+                self.call(id, caller, named(&request.workflow_execution), request, task_result, ctx);
             }
             ScheduleRequest::Terminate(request) => {
-                let heard =
-                    |result: ServiceResult<ws::TerminateWorkflowExecutionResponse>| Heard::Told(result.map(|_| ()));
-                self.call(id, caller, named(&request.workflow_execution), request, heard, ctx);
+                let task_result = |result: ServiceResult<ws::TerminateWorkflowExecutionResponse>| {
+                    TaskResult::Told(result.map(|_| ()))
+                };
+                self.call(id, caller, named(&request.workflow_execution), request, task_result, ctx);
             }
             ScheduleRequest::Check(first) => {
                 let request = ws::DescribeWorkflowExecutionRequest {
@@ -91,29 +93,29 @@ impl Shard {
                     execution: Some(WorkflowExecution { run_id: String::new(), ..first.clone() }),
                 };
                 let (target, now) = (to(&first.workflow_id), ctx.time_of_day());
-                let heard = move |result| Heard::Told(still_runs(result, &first.run_id, now));
-                self.call(id, caller, target, request, heard, ctx);
+                let task_result = move |result| TaskResult::Told(still_runs(result, &first.run_id, now));
+                self.call(id, caller, target, request, task_result, ctx);
             }
             ScheduleRequest::Late => {}
         }
     }
 
     /// Tells a schedule that a workflow of its own has closed. The answer comes back as that to any callback.
-    pub(in crate::shard) fn tell_schedule(&mut self, at: &AtWork<'_>, watch: Bytes, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn tell_schedule(&mut self, at: &TaskContext<'_>, watch: Bytes, ctx: &mut Ctx<Self>) {
         let id = at.id;
         let (Ok(watch), Some(run)) = (records::ScheduleWatch::decode(watch), at.executions.runs.get(at.index)) else {
-            return self.ledger.immediate.finish(id);
+            return self.batcher.immediate.finish(id);
         };
         let Some(schedule) = watch.schedule.as_ref().map(execution_key) else {
-            return self.ledger.immediate.finish(id);
+            return self.batcher.immediate.finish(id);
         };
         let Some(caller) = self.task_caller(id, &schedule.business.namespace_id, ctx) else { return };
         let close_event = run.state.record.close_event_id;
         let (close, key) = (run.events(close_event, close_event + 1), run.state.key.clone());
         let first_run_id = run.state.first_run_id().to_owned();
         let (store, shard, history) = (self.parts.store.clone(), self.parts.id, self.parts.history.clone());
-        let hear = self.ear(id, ctx);
-        let told = move |delivery| hear(Heard::Delivered(delivery));
+        let report_result = self.result_callback(id, ctx);
+        let told = move |delivery| report_result(TaskResult::Delivered(delivery));
         let work = async move {
             let events = match close.read(&store, shard, &key).await {
                 Ok(events) => events,

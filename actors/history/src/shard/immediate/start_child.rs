@@ -16,42 +16,44 @@ use perdure_rpc::{
 };
 use perdure_runtime::Ctx;
 
-use super::{AtWork, SERVER_IDENTITY};
-use crate::shard::{Shard, memory::job::Heard};
+use super::{SERVER_IDENTITY, TaskContext};
+use crate::shard::{Shard, memory::job::TaskResult};
 
 impl Shard {
     pub(in crate::shard) fn start_child(
         &mut self,
-        at: AtWork<'_>,
+        at: TaskContext<'_>,
         event_id: i64,
-        heard: Option<Heard>,
+        task_result: Option<TaskResult>,
         ctx: &Ctx<Self>,
     ) {
         let state = at.state();
         let (open, child) = (state.is_open(), state.children.get(&event_id).cloned());
-        let Some(child) = child else { return self.ledger.immediate.finish(at.id) };
+        let Some(child) = child else { return self.batcher.immediate.finish(at.id) };
         let started = !child.started_run_id.is_empty();
-        match heard {
-            Some(Heard::Started(Ok(run_id))) if open && !started => {
+        match task_result {
+            Some(TaskResult::Started(Ok(run_id))) if open && !started => {
                 let outcome = Outcome::Started(run_id);
                 // Once more, to let the child begin.
                 let again = |shard: &mut Self, id, ctx: &mut Ctx<Self>| shard.begin_task(id, ctx);
-                return self.record_heard(
+                return self.record_task_result(
                     at,
                     |state, env| child_start::decide(state, event_id, outcome, env),
                     again,
                     ctx,
                 );
             }
-            Some(Heard::Started(Err(error))) => {
+            Some(TaskResult::Started(Err(error))) => {
                 return match failure(&error.kind) {
                     Some(cause) => self.record_failure(at, event_id, cause, ctx),
                     None => self.retry_task(at.id, ctx),
                 };
             }
-            Some(Heard::Told(Err(error))) if error.kind.retry() == Retry::Yes => return self.retry_task(at.id, ctx),
-            Some(Heard::Told(_) | Heard::Delivered(_)) => return self.ledger.immediate.finish(at.id),
-            Some(Heard::Started(Ok(_))) | None => {}
+            Some(TaskResult::Told(Err(error))) if error.kind.retry() == Retry::Yes => {
+                return self.retry_task(at.id, ctx);
+            }
+            Some(TaskResult::Told(_) | TaskResult::Delivered(_)) => return self.batcher.immediate.finish(at.id),
+            Some(TaskResult::Started(Ok(_))) | None => {}
         }
         let namespace = NamespaceId::from(child.namespace_id.as_str());
         // Its started run; before that, whichever one the id has.
@@ -59,7 +61,7 @@ impl Shard {
         let Some(caller) = self.internal_caller(&namespace) else {
             return self.record_failure(at, event_id, Cause::NamespaceNotFound, ctx);
         };
-        let told = |result: ServiceResult<()>| Heard::Told(result);
+        let told = |result: ServiceResult<()>| TaskResult::Told(result);
         // A reset leaves the children alone, and the run that comes of it may never hear of this one.
         let lives_on = child.parent_close_policy() == ParentClosePolicy::Abandon || state.leaves_children_to_reset();
         match (open, started, lives_on) {
@@ -68,7 +70,7 @@ impl Shard {
                 self.call(at.id, caller, target, FirstTask, told, ctx);
             }
             // The parent's policy is applied by a task of its own.
-            (false, true, false) => self.ledger.immediate.finish(at.id),
+            (false, true, false) => self.batcher.immediate.finish(at.id),
             // The parent closed first. Should the child have been started meanwhile, it is ended: it never began.
             (false, false, _) => {
                 let call = ParentClosed {
@@ -85,14 +87,14 @@ impl Shard {
 
     fn ask_start(
         &mut self,
-        at: &AtWork<'_>,
+        at: &TaskContext<'_>,
         child: &records::PendingChild,
         caller: Caller,
         target: Address,
         ctx: &Ctx<Self>,
     ) {
         let state = at.state();
-        let Some(initiated) = &child.initiated else { return self.ledger.immediate.finish(at.id) };
+        let Some(initiated) = &child.initiated else { return self.batcher.immediate.finish(at.id) };
         let parent_namespace_id = at.key.namespace_id.to_string();
         let parent_namespace = self.parts.namespaces.by_id(&at.key.namespace_id);
         let request = StartWorkflowExecutionRequest {
@@ -127,13 +129,13 @@ impl Shard {
             root: state.root(),
             time_skipping: initiated.time_skipping_state_propagation,
         };
-        self.call(at.id, caller, target, Box::new(start), Heard::Started, ctx);
+        self.call(at.id, caller, target, Box::new(start), TaskResult::Started, ctx);
     }
 
-    fn record_failure(&mut self, at: AtWork<'_>, event_id: i64, cause: Cause, ctx: &Ctx<Self>) {
+    fn record_failure(&mut self, at: TaskContext<'_>, event_id: i64, cause: Cause, ctx: &Ctx<Self>) {
         let outcome = Outcome::Failed(cause);
-        let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.ledger.immediate.finish(id);
-        self.record_heard(at, |state, env| child_start::decide(state, event_id, outcome, env), done, ctx);
+        let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.batcher.immediate.finish(id);
+        self.record_task_result(at, |state, env| child_start::decide(state, event_id, outcome, env), done, ctx);
     }
 }
 

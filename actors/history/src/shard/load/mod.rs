@@ -14,7 +14,7 @@ use perdure_runtime::{ActorSystem, Ctx};
 
 use super::{
     Shard,
-    ledger::timers::TimerQueue,
+    batcher::timers::TimerQueue,
     memory::{
         executions::{Current, Executions},
         job::{Job, Selector},
@@ -55,7 +55,7 @@ impl Shard {
         let failed_task = match loaded.result {
             Ok(found) => {
                 executions.current = found.current;
-                let (timers, now) = (&self.ledger.timers, ctx.latest());
+                let (timers, now) = (&self.batcher.timers, ctx.latest());
                 let will_wake = |entry| timers.will_wake(entry, now);
                 if let Err(error) = place(&self.parts.archetypes, executions, &loaded.key, found.run, &will_wake) {
                     ctx.system().report_violation(InvariantViolation {
@@ -65,7 +65,7 @@ impl Shard {
                     });
                     refuse_first(
                         executions,
-                        &mut self.ledger.timers,
+                        &mut self.batcher.timers,
                         ctx.time_of_day(),
                         ServiceError::new(ErrorKind::DataLoss, error),
                     )
@@ -76,7 +76,7 @@ impl Shard {
             Err(error) => {
                 let workflow_id = &*loaded.key.business_id;
                 tracing::warn!(shard = %self.parts.id, workflow_id, %error, throttled = true, "execution cannot be read");
-                refuse_first(executions, &mut self.ledger.timers, ctx.time_of_day(), unreadable(&error))
+                refuse_first(executions, &mut self.batcher.timers, ctx.time_of_day(), unreadable(&error))
             }
         };
         if let Some(id) = failed_task {

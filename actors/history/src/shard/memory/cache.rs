@@ -30,7 +30,7 @@ impl Cache {
     }
 
     /// An empty cache in place of this one.
-    pub(in crate::shard) fn anew(&self) -> Self {
+    pub(in crate::shard) fn emptied(&self) -> Self {
         Self::new(Arc::clone(&self.budget), self.lazy_flush)
     }
 

@@ -50,7 +50,7 @@ pub(in crate::shard) enum Job {
         /// The task.
         id: i64,
         /// What it heard; `None` when it begins.
-        heard: Option<Heard>,
+        task_result: Option<TaskResult>,
     },
 }
 
@@ -64,7 +64,7 @@ pub(in crate::shard) enum ResetStage {
 
 /// What an immediate task heard from whom it called.
 #[derive(Debug)]
-pub(crate) enum Heard {
+pub(crate) enum TaskResult {
     /// Somebody was told something.
     Told(ServiceResult<()>),
     /// A child was started, under this run id.

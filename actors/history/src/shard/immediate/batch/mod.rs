@@ -22,11 +22,11 @@ use perdure_runtime::Ctx;
 use tokio::sync::oneshot;
 
 use self::pace::Pace;
-use super::AtWork;
-use crate::shard::{Shard, memory::job::Heard, message::ShardMsg};
+use super::TaskContext;
+use crate::shard::{Shard, memory::job::TaskResult, message::ShardMsg};
 
 /// The errands of a shard, by the run of their batch: the task, and what ends it when it is dropped.
-pub(in crate::shard) type Errands = BTreeMap<Arc<str>, (i64, oneshot::Sender<()>)>;
+pub(in crate::shard) type BatchTasks = BTreeMap<Arc<str>, (i64, oneshot::Sender<()>)>;
 
 /// An errand at work.
 struct Work {
@@ -39,17 +39,17 @@ struct Work {
 
 impl Shard {
     /// Begins what a batch wants done.
-    pub(in crate::shard) fn run_batch(&mut self, at: AtWork<'_>, task: &records::BatchTask, ctx: &mut Ctx<Self>) {
-        let AtWork { id, key, executions, index } = at;
+    pub(in crate::shard) fn run_batch(&mut self, at: TaskContext<'_>, task: &records::BatchTask, ctx: &mut Ctx<Self>) {
+        let TaskContext { id, key, executions, index } = at;
         let run = executions.archetype_runs.get(index).and_then(|run| run.state.downcast_ref::<BatchState>());
         let Some((batch, errand)) = run.and_then(|run| Some((run.clone(), run.next_step(task)?))) else {
-            return self.ledger.immediate.finish(id);
+            return self.batcher.immediate.finish(id);
         };
         let Some(caller) = self.task_caller(id, &key.namespace_id, ctx) else { return };
         let (halt, halted) = oneshot::channel();
-        self.errands.insert(Arc::clone(&batch.key.run_id), (id, halt));
+        self.batch_tasks.insert(Arc::clone(&batch.key.run_id), (id, halt));
         let stopping = self.deliveries.stopping();
-        let (history, hear) = (self.parts.history.clone(), self.ear(id, ctx));
+        let (history, report_result) = (self.parts.history.clone(), self.result_callback(id, ctx));
         let batch_itself = Address::from(batch.key.clone());
         let work = Rc::new(Work {
             pace: Pace::new(&batch, &caller.namespace.limits, ctx.time_of_day()),
@@ -70,7 +70,7 @@ impl Shard {
             };
             let report = Input::Report(BatchReport { errand: number, outcome: Some(outcome) });
             let told: ServiceResult<Reply> = history.act(batch_itself, caller, report, None).await;
-            hear(Heard::Told(told.map(|_| ())));
+            report_result(TaskResult::Told(told.map(|_| ())));
         };
         ctx.spawn_io(Box::pin(errand), |()| ShardMsg::Answered);
     }
@@ -97,8 +97,8 @@ impl Shard {
             let (job_id, reason) = (after.job_id(), &*after.record.trouble);
             tracing::warn!(job_id, reason, "the executions of a batch operation cannot be listed");
         }
-        if let Some((task, _halt)) = self.errands.remove(&after.key.run_id) {
-            self.ledger.immediate.finish(task);
+        if let Some((task, _halt)) = self.batch_tasks.remove(&after.key.run_id) {
+            self.batcher.immediate.finish(task);
         }
     }
 }

@@ -7,7 +7,7 @@ use perdure_kernel::{Limits, Timestamp};
 use tokio::time::{Instant, sleep_until};
 
 /// How long an errand begins with new targets. Then it tells how far it has come.
-const ERRAND_TIME: Duration = Duration::from_secs(1);
+const STEP_TIME: Duration = Duration::from_secs(1);
 
 /// Longest time between two targets, whatever rate was asked for.
 const GAP_MAX: Duration = Duration::from_secs(3600);
@@ -36,7 +36,7 @@ impl Pace {
     /// Waits for the next turn. False when this errand has none any more; it always has the first.
     pub(super) async fn turn(&self, is_first: bool) -> bool {
         let (turn, now) = (self.next.get(), Instant::now());
-        if !is_first && turn.max(now) >= self.began + ERRAND_TIME {
+        if !is_first && turn.max(now) >= self.began + STEP_TIME {
             return false;
         }
         self.next.set(turn.max(now.checked_sub(LAG_MAX).unwrap_or(now)) + self.gap);

@@ -81,7 +81,7 @@ impl Immediate {
 
     /// Whether runs have something to say to others that these have not heard yet. What workers are to do is not among
     /// it, nor are lists.
-    pub(in crate::shard) fn has_errands(&self) -> bool {
+    pub(in crate::shard) fn has_internal_tasks(&self) -> bool {
         self.outstanding.values().filter_map(|outstanding| outstanding.task.task.as_ref()).any(|task| match task {
             Task::StartChild(_)
             | Task::SignalExternal(_)

@@ -38,7 +38,7 @@ const FINISHED_ROWS_TO_ACK: usize = 256;
 const COMMIT_BYTES_MAX: usize = 2 << 20;
 
 /// The books of a shard.
-pub(super) struct Ledger<A> {
+pub(super) struct WriteBatcher<A> {
     shard: ShardId,
     /// Fence and id source; `None` until the store gave it.
     lease: Option<Lease>,
@@ -47,7 +47,7 @@ pub(super) struct Ledger<A> {
     /// When the commit in flight was sent.
     sent: Timestamp,
     /// Whether another node may have taken the lease since: the next commit tells.
-    doubted: bool,
+    lease_check_due: bool,
     /// What is decided now is a part of this.
     pub(super) trace: Trace,
     pub(super) immediate: Immediate,
@@ -142,14 +142,14 @@ pub(super) struct Stored<A> {
 }
 
 /// Decisions that were given up, as what is to be done about each.
-pub(super) struct GivenUp<A> {
+pub(super) struct AbortedWrites<A> {
     /// Those that were on their way to the store.
     pub(super) sent: Vec<A>,
     /// Those that were decided after them.
     pub(super) unsent: Vec<A>,
 }
 
-impl<A> Ledger<A> {
+impl<A> WriteBatcher<A> {
     /// The books of a shard that has no lease yet.
     pub(super) fn new(shard: ShardId, visibility: VisibilityQueue) -> Self {
         Self {
@@ -158,7 +158,7 @@ impl<A> Ledger<A> {
             open: Batch::default(),
             in_flight: None,
             sent: Timestamp::EPOCH,
-            doubted: false,
+            lease_check_due: false,
             trace: Trace::default(),
             immediate: Immediate::default(),
             timers: TimerQueue::default(),
@@ -167,8 +167,8 @@ impl<A> Ledger<A> {
     }
 
     /// New books in place of these.
-    pub(super) fn anew(&self) -> Self {
-        Self::new(self.shard, self.visibility.anew())
+    pub(super) fn emptied(&self) -> Self {
+        Self::new(self.shard, self.visibility.emptied())
     }
 
     /// Begins to write under a lease.
@@ -182,8 +182,8 @@ impl<A> Ledger<A> {
     }
 
     /// Another node may have taken the lease: there will be a commit, even without anything to write.
-    pub(super) fn doubt(&mut self) {
-        self.doubted = self.is_open();
+    pub(super) fn request_lease_check(&mut self) {
+        self.lease_check_due = self.is_open();
     }
 
     /// The range id of the lease.
@@ -282,7 +282,7 @@ impl<A> Ledger<A> {
     /// As much of the open batch as fits, unless it is empty and the lease beyond doubt, or a commit is on its way. From
     /// here on it is on its way itself.
     pub(super) fn next_commit(&mut self, now: Timestamp) -> Option<ShardCommit> {
-        let due = self.in_flight.is_none() && (self.doubted || !self.open.staged.is_empty());
+        let due = self.in_flight.is_none() && (self.lease_check_due || !self.open.staged.is_empty());
         if due { self.send(FINISHED_ROWS_TO_ACK, now) } else { None }
     }
 
@@ -303,7 +303,7 @@ impl<A> Ledger<A> {
         });
         self.in_flight = Some(batch.staged);
         self.sent = now;
-        self.doubted = false;
+        self.lease_check_due = false;
         Some(ShardCommit {
             shard: self.shard,
             range_id: lease.range_id,
@@ -339,14 +339,14 @@ impl<A> Ledger<A> {
 
     /// The commit failed, or it is not known what became of it. What was decided after it rests on it, and is given
     /// up too.
-    pub(super) fn give_up(&mut self) -> GivenUp<A> {
+    pub(super) fn give_up(&mut self) -> AbortedWrites<A> {
         let given_up = |mut staged: Staged<A>| {
             staged.recording.fail_with("the commit failed");
             staged.after
         };
         let after = |staged: Vec<Staged<A>>| staged.into_iter().map(given_up).collect();
         let open = std::mem::take(&mut self.open);
-        GivenUp { sent: after(self.in_flight.take().unwrap_or_default()), unsent: after(open.staged) }
+        AbortedWrites { sent: after(self.in_flight.take().unwrap_or_default()), unsent: after(open.staged) }
     }
 }
 
@@ -402,8 +402,8 @@ mod tests {
     fn a_row_stays_until_what_it_asks_for_is_done() {
         for seed in 0..200 {
             let mut random = SplitMix::new(seed);
-            let mut ledger = Ledger::new(ShardId(1), VisibilityQueue::new(None, 1));
-            ledger.open(&lease());
+            let mut batcher = WriteBatcher::new(ShardId(1), VisibilityQueue::new(None, 1));
+            batcher.open(&lease());
             let (mut rows, mut now) = (Rows::default(), START);
             let mut sent: Option<ShardCommit> = None;
             let (mut to_do, mut firing) = (BTreeSet::new(), BTreeSet::new());
@@ -415,47 +415,47 @@ mod tests {
                         let key = run(step);
                         let mut staged = Staged::new(&key.business, ());
                         let task = NewTask::SignalExternal(records::SignalExternal { initiated_event_id: 1 });
-                        assert!(ledger.add_task(&key, task, &mut staged).is_some());
+                        assert!(batcher.add_task(&key, task, &mut staged).is_some());
                         let at = now + Duration::from_millis(random.below(1_000));
                         // Sometimes in place of the wake-up that was made last.
                         before = if random.below(2) == 0 { before } else { (Timestamp::EPOCH, 0) };
-                        let id = ledger.add_wake(&key, at, before, &mut staged);
+                        let id = batcher.add_wake(&key, at, before, &mut staged);
                         before = (at, id.expect("there is a lease"));
-                        ledger.push(ExecutionWrite { key, op: ExecutionOp::Delete, current: None }, staged);
-                        sent = sent.or_else(|| ledger.next_commit(now));
+                        batcher.push(ExecutionWrite { key, op: ExecutionOp::Delete, current: None }, staged);
+                        sent = sent.or_else(|| batcher.next_commit(now));
                     }
                     2 => {
                         let Some(commit) = sent.take() else { continue };
                         rows.apply(commit);
-                        to_do.extend(ledger.committed().flat_map(|stored| stored.tasks));
-                        sent = ledger.next_commit(now);
+                        to_do.extend(batcher.committed().flat_map(|stored| stored.tasks));
+                        sent = batcher.next_commit(now);
                     }
                     3 => {
                         if let Some(id) = to_do.pop_first() {
-                            ledger.immediate.finish(id);
+                            batcher.immediate.finish(id);
                         }
                     }
                     _ => {
-                        firing.extend(ledger.timers.pop_due(now).map(|(entry, _)| entry));
+                        firing.extend(batcher.timers.pop_due(now).map(|(entry, _)| entry));
                         if random.below(2) == 0
                             && let Some(entry) = firing.pop_last()
                         {
-                            ledger.timers.finish(entry);
+                            batcher.timers.finish(entry);
                         }
                     }
                 }
                 assert!(to_do.iter().all(|id| rows.has_task(*id)), "seed {seed}, step {step}");
                 assert!(firing.iter().all(|entry| rows.timers.contains(entry)), "seed {seed}, step {step}");
             }
-            while let Some(commit) = sent.take().or_else(|| ledger.next_commit(now)) {
+            while let Some(commit) = sent.take().or_else(|| batcher.next_commit(now)) {
                 rows.apply(commit);
-                to_do.extend(ledger.committed().flat_map(|stored| stored.tasks));
+                to_do.extend(batcher.committed().flat_map(|stored| stored.tasks));
             }
-            to_do.into_iter().for_each(|id| ledger.immediate.finish(id));
+            to_do.into_iter().for_each(|id| batcher.immediate.finish(id));
             now = now + Duration::from_secs(10);
-            firing.extend(std::iter::from_fn(|| ledger.timers.pop_due(now)).map(|(entry, _)| entry));
-            firing.into_iter().for_each(|entry| ledger.timers.finish(entry));
-            if let Some(commit) = ledger.last_commit(now) {
+            firing.extend(std::iter::from_fn(|| batcher.timers.pop_due(now)).map(|(entry, _)| entry));
+            firing.into_iter().for_each(|entry| batcher.timers.finish(entry));
+            if let Some(commit) = batcher.last_commit(now) {
                 rows.apply(commit);
             }
             assert!(rows.tasks.is_empty() && rows.timers.is_empty(), "seed {seed}");
@@ -464,14 +464,14 @@ mod tests {
 
     #[test]
     fn a_large_batch_is_split_between_business_ids() {
-        let mut ledger = Ledger::new(ShardId(1), VisibilityQueue::new(None, 1));
-        ledger.open(&lease());
+        let mut batcher = WriteBatcher::new(ShardId(1), VisibilityQueue::new(None, 1));
+        batcher.open(&lease());
         let third = COMMIT_BYTES_MAX / 3;
         for (number, bytes) in [(1, third), (2, third), (3, 0), (3, third), (4, 9 * third), (5, 0), (6, 0)] {
             let key = run(number);
             let mut staged = Staged::new(&key.business, number);
-            ledger.add_task(&key, NewTask::AskParent, &mut staged);
-            ledger.add_wake(&key, START, (Timestamp::EPOCH, 0), &mut staged);
+            batcher.add_task(&key, NewTask::AskParent, &mut staged);
+            batcher.add_wake(&key, START, (Timestamp::EPOCH, 0), &mut staged);
             let op = ExecutionOp::Put {
                 expected_version: None,
                 version: 1,
@@ -481,59 +481,59 @@ mod tests {
                 history: Vec::new(),
                 visibility: None,
             };
-            ledger.push(ExecutionWrite { key, op, current: None }, staged);
+            batcher.push(ExecutionWrite { key, op, current: None }, staged);
             if number == 1 {
-                ledger.push_nothing(0);
+                batcher.push_nothing(0);
             }
         }
         for expected in [&[1, 2][..], &[3, 3], &[4], &[5, 6]] {
-            let commit = ledger.next_commit(START).expect("decisions are left");
+            let commit = batcher.next_commit(START).expect("decisions are left");
             let runs: Vec<_> = expected.iter().copied().map(run).collect();
             assert_eq!(commit.executions.iter().map(|write| write.key.clone()).collect::<Vec<_>>(), runs);
             let mut rows = Rows::default();
             rows.apply(commit);
-            let stored: Vec<_> = ledger.committed().filter(|stored| stored.key.is_some()).collect();
+            let stored: Vec<_> = batcher.committed().filter(|stored| stored.key.is_some()).collect();
             assert_eq!(stored.iter().map(|stored| stored.after).collect::<Vec<_>>(), expected);
             let tasks: Vec<_> = stored.into_iter().flat_map(|stored| stored.tasks).collect();
             // Each timer took the id after its decision's task.
             assert_eq!(rows.timers, tasks.iter().map(|id| (START, id + 1)).collect());
             assert_eq!(rows.tasks.into_values().flatten().collect::<Vec<_>>(), tasks);
         }
-        assert!(ledger.is_settled());
+        assert!(batcher.is_settled());
     }
 
     #[test]
     fn what_is_decided_after_a_commit_that_failed_is_given_up_with_it() {
-        let mut ledger = Ledger::new(ShardId(1), VisibilityQueue::new(None, 1));
-        let decide = |ledger: &mut Ledger<u64>, number| {
+        let mut batcher = WriteBatcher::new(ShardId(1), VisibilityQueue::new(None, 1));
+        let decide = |batcher: &mut WriteBatcher<u64>, number| {
             let key = run(number);
             let staged = Staged::new(&key.business, number);
-            ledger.push(ExecutionWrite { key, op: ExecutionOp::Delete, current: None }, staged);
+            batcher.push(ExecutionWrite { key, op: ExecutionOp::Delete, current: None }, staged);
         };
-        decide(&mut ledger, 1);
-        assert!(ledger.next_commit(START).is_none(), "nothing is written without a lease");
-        ledger.open(&lease());
-        assert_eq!(ledger.next_commit(START).map(|commit| commit.range_id), Some(7));
-        decide(&mut ledger, 2);
-        assert!(ledger.next_commit(START).is_none() && !ledger.is_settled(), "one commit at a time");
-        let GivenUp { sent, unsent } = ledger.give_up();
-        assert_eq!((sent, unsent, ledger.is_settled()), (vec![1], vec![2], true));
+        decide(&mut batcher, 1);
+        assert!(batcher.next_commit(START).is_none(), "nothing is written without a lease");
+        batcher.open(&lease());
+        assert_eq!(batcher.next_commit(START).map(|commit| commit.range_id), Some(7));
+        decide(&mut batcher, 2);
+        assert!(batcher.next_commit(START).is_none() && !batcher.is_settled(), "one commit at a time");
+        let AbortedWrites { sent, unsent } = batcher.give_up();
+        assert_eq!((sent, unsent, batcher.is_settled()), (vec![1], vec![2], true));
     }
 
     #[test]
     fn a_lease_in_doubt_is_tried_by_a_commit_that_began_after_the_doubt() {
-        let mut ledger = Ledger::<()>::new(ShardId(1), VisibilityQueue::new(None, 1));
-        ledger.doubt();
-        assert!(ledger.next_commit(START).is_none(), "there is no lease to doubt");
-        ledger.open(&lease());
-        assert!(ledger.next_commit(START).is_none(), "nothing to write, and no doubt");
-        ledger.doubt();
-        assert_eq!(ledger.next_commit(START).map(|commit| (commit.range_id, commit.executions.len())), Some((7, 0)));
-        ledger.doubt();
-        assert!(ledger.next_commit(START).is_none(), "one commit at a time");
-        assert_eq!(ledger.committed().count(), 0);
-        assert!(ledger.next_commit(START).is_some(), "the one before may have been written before the lease went");
-        assert_eq!(ledger.committed().count(), 0);
-        assert!(ledger.next_commit(START).is_none());
+        let mut batcher = WriteBatcher::<()>::new(ShardId(1), VisibilityQueue::new(None, 1));
+        batcher.request_lease_check();
+        assert!(batcher.next_commit(START).is_none(), "there is no lease to doubt");
+        batcher.open(&lease());
+        assert!(batcher.next_commit(START).is_none(), "nothing to write, and no doubt");
+        batcher.request_lease_check();
+        assert_eq!(batcher.next_commit(START).map(|commit| (commit.range_id, commit.executions.len())), Some((7, 0)));
+        batcher.request_lease_check();
+        assert!(batcher.next_commit(START).is_none(), "one commit at a time");
+        assert_eq!(batcher.committed().count(), 0);
+        assert!(batcher.next_commit(START).is_some(), "the one before may have been written before the lease went");
+        assert_eq!(batcher.committed().count(), 0);
+        assert!(batcher.next_commit(START).is_none());
     }
 }

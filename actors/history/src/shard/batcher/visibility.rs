@@ -96,7 +96,7 @@ impl VisibilityQueue {
     }
 
     /// An empty queue in place of this one.
-    pub(in crate::shard) fn anew(&self) -> Self {
+    pub(in crate::shard) fn emptied(&self) -> Self {
         Self::new(self.writer.clone(), self.held_max)
     }
 
@@ -132,7 +132,7 @@ impl VisibilityQueue {
             return Due::Needless;
         }
         // The page that is being read may miss it.
-        if !self.held.contains_key(&id) && !self.reading && (self.left.is_some() || !self.has_room()) {
+        if !self.held.contains_key(&id) && !self.reading && (self.left.is_some() || !self.has_capacity()) {
             self.left = Some(self.left.map_or(id, |left| left.min(id)));
             return Due::Left;
         }
@@ -142,7 +142,7 @@ impl VisibilityQueue {
         Due::Held
     }
 
-    pub(in crate::shard) fn has_room(&self) -> bool {
+    pub(in crate::shard) fn has_capacity(&self) -> bool {
         self.held.len() < self.held_max
     }
 
