@@ -9,8 +9,8 @@ use perdure_kernel::{
     limits::RequestSettings,
     settings::{
         ArchiveSettings, ClusterFrontendSettings, ConnectionSettings, DeletionRules, FrontendSettings, Group,
-        JobSettings, ListSettings, ListWrites, MemorySettings, NamespaceSettings, Partitions, QueueSettings,
-        RegistrySettings, StoreRates,
+        JobSettings, MemorySettings, NamespaceSettings, Partitions, QueueSettings, RegistrySettings, StoreRates,
+        VisibilitySettings, VisibilityWriteMode,
     },
 };
 
@@ -29,7 +29,7 @@ pub static SERVED: LazyLock<Vec<Served>> = LazyLock::new(|| {
         FrontendSettings::keys(),
         ConnectionSettings::keys(),
         MemorySettings::keys(),
-        ListSettings::keys(),
+        VisibilitySettings::keys(),
         ArchiveSettings::keys(),
         NamespaceSettings::keys(),
         StoreRates::keys(),
@@ -75,14 +75,14 @@ pub(crate) fn read(served: &Served, value: &Value) -> Result<Setting, &'static s
         Setting::Time(_) => value.as_duration().map(Setting::Time),
         Setting::Addresses(_) => value.as_addresses().map(|rules| Setting::Addresses(rules.into())),
         Setting::Names(_) => value.as_names().map(Setting::Names).ok_or("a list of names"),
-        Setting::ListWrites(_) => match value {
-            Value::Text(name) => ListWrites::from_name(name),
+        Setting::VisibilityWriteMode(_) => match value {
+            Value::Text(name) => VisibilityWriteMode::from_name(name),
             // What YAML makes of the words without quotes.
-            Value::Bool(false) => Some(ListWrites::First),
-            Value::Bool(true) => Some(ListWrites::Second),
+            Value::Bool(false) => Some(VisibilityWriteMode::First),
+            Value::Bool(true) => Some(VisibilityWriteMode::Second),
             Value::Null | Value::Int(_) | Value::Float(_) | Value::List(_) | Value::Map(_) => None,
         }
-        .map(Setting::ListWrites)
+        .map(Setting::VisibilityWriteMode)
         .ok_or("off, on or dual"),
         Setting::Text(_) => value.as_text().map(Setting::Text).ok_or("a text"),
         Setting::Retries(_) => value.as_retries().map(Setting::Retries),
@@ -109,7 +109,7 @@ pub(crate) fn written(setting: &Setting) -> String {
             format!("[{}]", shown.collect::<Vec<_>>().join(", "))
         }
         Setting::Names(names) => format!("{names:?}"),
-        Setting::ListWrites(writes) => format!("{:?}", writes.name()),
+        Setting::VisibilityWriteMode(writes) => format!("{:?}", writes.name()),
         Setting::Text(text) => format!("{text:?}"),
         Setting::Retries(it) => format!(
             "{{InitialInterval: {}, BackoffCoefficient: {:?}, MaximumIntervalCoefficient: {:?}, MaximumAttempts: {}}}",
@@ -152,7 +152,7 @@ mod tests {
                 Setting::Time(_) => "duration",
                 Setting::Addresses(_) | Setting::Retries(_) => "struct",
                 Setting::Names(_) => "list<string",
-                Setting::ListWrites(_) | Setting::Text(_) => "string",
+                Setting::VisibilityWriteMode(_) | Setting::Text(_) => "string",
             };
             assert!(known.kind.starts_with(kind), "{}", served.name);
             // The look-ups know these three scopes.

@@ -7,7 +7,7 @@ const DECLARED: [&str; 7] = [
     "core/kernel/src/limits.rs",
     "core/kernel/src/settings/frontend.rs",
     "core/kernel/src/settings/jobs.rs",
-    "core/kernel/src/settings/lists.rs",
+    "core/kernel/src/settings/visibility.rs",
     "core/kernel/src/settings/namespace.rs",
     "core/kernel/src/settings/node.rs",
     "core/kernel/src/settings/queue.rs",

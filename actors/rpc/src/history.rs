@@ -17,7 +17,7 @@ use perdure_runtime::{Permit, Reply};
 use crate::{
     Ask, Caller, PeerClient, QueueName, Route,
     ask::calls,
-    maintenance::{AwaitHandOver, DescribeShard, MendRun, RemoveRun, ShardDescription, TakeOver},
+    maintenance::{AwaitHandOver, DescribeShard, RemoveRun, RepairRun, ShardDescription, TakeOver},
     other_workflows::{ChildClosed, ChildStart, ExternalCancel, ExternalSignal, FirstTask, ParentClosed},
     peer_client::{Destination, NotHere, carry},
 };
@@ -226,7 +226,7 @@ calls! {
         /// From the server itself: removes a run. Answers whether it was there; it is gone soon after.
         37 RemoveRun(RemoveRun) -> bool;
         /// From the server itself: writes anew what is derived from the run's record.
-        38 MendRun(MendRun) -> ();
+        38 RepairRun(RepairRun) -> ();
         /// About the shard as a whole; answered at once, whatever else it does.
         39 DescribeShard(DescribeShard) -> ShardDescription;
         /// To a shard's new owner from the last one.

@@ -14,7 +14,7 @@ pub struct CheckScope {
     /// Whether histories are read too: most of the work.
     pub histories: bool,
     /// Whether what can be set right is set right.
-    pub mend: bool,
+    pub repair: bool,
     /// Executions looked at each second, at most; `None` for as many as there can be.
     pub rate: Option<u32>,
 }
@@ -38,7 +38,7 @@ pub enum Outcome {
     /// Nothing was tried.
     Left,
     /// It is set right.
-    Mended,
+    Repaired,
     /// Setting it right failed.
     Failed(String),
 }
@@ -59,14 +59,14 @@ pub struct CheckSummary {
     /// Findings.
     pub findings: u64,
     /// Findings that were set right.
-    pub mended: u64,
+    pub repaired: u64,
 }
 
 impl From<Finding> for admin::Finding {
     fn from(finding: Finding) -> Self {
         let (repaired, failure) = match finding.outcome {
             Outcome::Left => (false, String::new()),
-            Outcome::Mended => (true, String::new()),
+            Outcome::Repaired => (true, String::new()),
             Outcome::Failed(why) => (false, why),
         };
         let run = finding.run.as_ref();
@@ -92,7 +92,7 @@ impl From<CheckSummary> for admin::CheckSummary {
             rows: summary.rows,
             unsettled: summary.unsettled,
             findings: summary.findings,
-            repaired: summary.mended,
+            repaired: summary.repaired,
         }
     }
 }

@@ -10,7 +10,7 @@ pub struct RemoveRun;
 
 /// Write again what is derived from a run's record: its row of lists and its wake-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MendRun;
+pub struct RepairRun;
 
 /// Tell about the shard itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -27,7 +27,7 @@ use perdure_rpc::{
     namespaces::Deletion,
 };
 use perdure_runtime::{ActorRef, ActorSystem, Recipient, TokioClock};
-use perdure_worker::{Jobs, JobsParts, WorkerSettings, scavenger::ListsCheck};
+use perdure_worker::{Jobs, JobsParts, WorkerSettings, scavenger::VisibilityCheck};
 
 const SHARD: ShardId = ShardId(1);
 const NOW: Timestamp = Timestamp::from_nanos(1_700_000_000_000_000_000);
@@ -202,7 +202,7 @@ impl FindingSink for Found {
 }
 
 fn everything() -> CheckScope {
-    CheckScope { namespace: None, histories: true, mend: true, rate: None }
+    CheckScope { namespace: None, histories: true, repair: true, rate: None }
 }
 
 #[test]
@@ -297,7 +297,7 @@ fn rows_without_runs_count_when_they_stay() {
         };
         let put = |run_id| VisibilityChange::Put { record: Box::new(row(run_id)), version: 1 };
         lists.write_visibility(vec![put("gone"), put("going")]).await.unwrap();
-        let check = ListsCheck {
+        let check = VisibilityCheck {
             store: store as SharedStore,
             shard_map: Arc::new(ShardMap::uniform(1)),
             archetypes: Arc::default(),
@@ -324,7 +324,7 @@ fn a_check_finds_what_cannot_be_read() {
         world.fill("some", 3).await;
         let found = Found::default();
         let summary = world.jobs.check(everything(), Box::new(found.clone())).await.unwrap();
-        assert_eq!((summary.runs, summary.findings, summary.mended), (3, 3, 0));
+        assert_eq!((summary.runs, summary.findings, summary.repaired), (3, 3, 0));
         assert!(found.0.lock().unwrap().iter().all(|finding| finding.problem == "unreadable"));
         let breaches = world.system.violations().all();
         let counts: Vec<_> = breaches.iter().map(|breach| (breach.last.invariant, breach.count)).collect();

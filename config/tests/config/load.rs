@@ -277,7 +277,7 @@ fn every_served_key_can_be_set() {
                         Value::List(vec![Value::Map(vec![("pattern".into(), Value::Text("77".into()))])])
                     }
                     served::Setting::Names(_) => Value::List(vec![Value::Text("77".into())]),
-                    served::Setting::ListWrites(_) => Value::Text("dual".into()),
+                    served::Setting::VisibilityWriteMode(_) => Value::Text("dual".into()),
                     served::Setting::Text(_) => Value::Text("77".into()),
                     served::Setting::Retries(_) => Value::Map([("MaximumAttempts".into(), Value::Int(77))].into()),
                 },

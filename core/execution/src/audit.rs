@@ -102,7 +102,7 @@ impl Problem {
     }
 
     /// Whether the run's shard can set it right from the record.
-    pub fn is_mendable(&self) -> bool {
+    pub fn is_repairable(&self) -> bool {
         match self {
             Self::NotShown | Self::ShownWrongly { .. } | Self::NotWoken => true,
             Self::Unreadable(_)

@@ -29,7 +29,7 @@ impl Admin {
         let scope = CheckScope {
             namespace,
             histories: !request.without_histories,
-            mend: request.repair,
+            repair: request.repair,
             rate: Some(request.rate).filter(|rate| *rate > 0),
         };
         let (sender, findings) = mpsc::channel(FINDINGS_WAITING_MAX);

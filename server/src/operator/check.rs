@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use perdure_proto::admin::{self, check_database_response::Part};
 use perdure_rpc::jobs::{CheckScope, Finding, FindingSink};
 use perdure_runtime::SystemClock;
-use perdure_worker::scavenger::{Check, ListsCheck};
+use perdure_worker::scavenger::{Check, VisibilityCheck};
 
 use super::{
     client::{connect, refused},
@@ -61,19 +61,19 @@ async fn check_here(source: &DatabaseSource, options: &CheckOptions) -> Result<a
         archetypes: Arc::default(),
         clock: Arc::new(SystemClock::new()),
         lists: beside.is_empty(),
-        mender: None,
+        repairer: None,
         scope: CheckScope {
             namespace: None,
             histories: !options.without_histories,
-            mend: false,
+            repair: false,
             rate: Some(options.rate).filter(|rate| *rate > 0),
         },
     };
     let sink = || Box::new(Printer { json: options.json });
     let mut summary = check.run(sink()).await.map_err(|error| main.refuse(&error.to_string()))?;
     for database in beside {
-        let (lists, close) = database.open_lists().await?;
-        let check = ListsCheck {
+        let (lists, close) = database.open_visibility().await?;
+        let check = VisibilityCheck {
             store: Arc::clone(&store),
             shard_map: Arc::clone(&shard_map),
             archetypes: Arc::default(),

@@ -144,7 +144,7 @@ impl Database {
                 let migrated = CassandraStore::migrate((**options).clone()).await;
                 migrated.map(drop).map_err(|error| cassandra::refused(name, &error))
             }
-            Self::Index { .. } => self.open_lists().await.map(drop),
+            Self::Index { .. } => self.open_visibility().await.map(drop),
         }
     }
 
@@ -205,7 +205,7 @@ impl Database {
     }
 
     /// The lists in it, and the store to close behind them if there is one.
-    pub(super) async fn open_lists(&self) -> Result<(Arc<dyn MaintenanceStore>, Option<SharedStore>), StartError> {
+    pub(super) async fn open_visibility(&self) -> Result<(Arc<dyn MaintenanceStore>, Option<SharedStore>), StartError> {
         if let Self::Index { name, options } = self {
             let store = ElasticStore::open((**options).clone(), Arc::new(SystemClock::new())).await;
             return Ok((Arc::new(store.map_err(|error| elastic::refused(name, &error))?), None));

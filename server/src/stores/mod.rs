@@ -1,9 +1,9 @@
 //! Opening stores: what flags, and what a static configuration, say of them.
 
 pub(crate) mod cassandra;
+mod dual_visibility;
 pub(crate) mod elastic;
 pub(crate) mod servers;
-mod two_lists;
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
@@ -21,7 +21,7 @@ use perdure_persistence::{
 use perdure_persistence_sql::{SqliteOpenError, SqliteOptions, SqliteStore};
 use perdure_runtime::SystemClock;
 
-use self::{servers::Product, two_lists::TwoLists};
+use self::{dual_visibility::DualVisibility, servers::Product};
 use crate::{StartError, database::check_database, node::Stores, operator::Database};
 
 /// Connections that read a database file. Each is a thread with memory of its own; the cache leaves them little to
@@ -74,13 +74,15 @@ pub(crate) async fn open(
     };
     let mut remarks = Vec::new();
     let lists = datastore(persistence, &persistence.visibility_store)?;
-    let mut separate = open_lists(persistence, (lists, VISIBILITY_INDEX), own, &mut store).await?;
-    if let Some(second) = second_lists(persistence, lists)? {
+    let mut separate = open_visibility(persistence, (lists, VISIBILITY_INDEX), own, &mut store).await?;
+    if let Some(second) = secondary_visibility(persistence, lists)? {
         match separate.take() {
             Some(first) => {
                 let namespaces = Arc::clone(&store);
-                separate = match open_lists(persistence, second, own, &mut store).await? {
-                    Some(second) => Some(Arc::new(TwoLists { first, second, config: config.clone(), namespaces })),
+                separate = match open_visibility(persistence, second, own, &mut store).await? {
+                    Some(second) => {
+                        Some(Arc::new(DualVisibility { first, second, config: config.clone(), namespaces }))
+                    }
                     None => Some(first),
                 };
             }
@@ -99,7 +101,7 @@ pub(crate) async fn open(
 }
 
 /// Opens a store of lists beside the main one; `None` where lists live in that. An index is named by its use.
-async fn open_lists(
+async fn open_visibility(
     persistence: &Persistence,
     (lists, index): (&DataStore, &str),
     own: &OwnStores,
@@ -128,7 +130,7 @@ pub(crate) async fn open_to_rebuild(
     secondary: bool,
 ) -> Result<(SharedStore, Arc<dyn SeparateVisibility>), StartError> {
     let first = (datastore(persistence, &persistence.visibility_store)?, VISIBILITY_INDEX);
-    let lists = if secondary { second_lists(persistence, first.0)? } else { Some(first) };
+    let lists = if secondary { secondary_visibility(persistence, first.0)? } else { Some(first) };
     let missing =
         |key| StartError::Usage(format!("persistence.{key} names no store of lists beside the main database"));
     let lists = lists.ok_or_else(|| missing("secondaryVisibilityStore"))?;
@@ -140,12 +142,12 @@ pub(crate) async fn open_to_rebuild(
             database(main, VISIBILITY_INDEX)?.open().await?
         }
     };
-    let lists = open_lists(persistence, lists, &own, &mut store).await?;
+    let lists = open_visibility(persistence, lists, &own, &mut store).await?;
     Ok((store, lists.ok_or_else(|| missing("visibilityStore"))?))
 }
 
 /// The second store of lists: a datastore of its own, or another index of the first.
-fn second_lists<'a>(
+fn secondary_visibility<'a>(
     persistence: &'a Persistence,
     first: &'a DataStore,
 ) -> Result<Option<(&'a DataStore, &'static str)>, StartError> {
@@ -161,7 +163,7 @@ fn second_lists<'a>(
 pub(crate) fn databases(persistence: &Persistence, only: Option<&str>) -> Result<Vec<Database>, StartError> {
     let main = datastore(persistence, &persistence.default_store)?;
     let first = datastore(persistence, &persistence.visibility_store)?;
-    let beside = [Some((first, VISIBILITY_INDEX)), second_lists(persistence, first)?].into_iter().flatten();
+    let beside = [Some((first, VISIBILITY_INDEX)), secondary_visibility(persistence, first)?].into_iter().flatten();
     // What SQL databases keep in the main one, Cassandra leaves to them.
     let is_used = |lists: &DataStore| lists.elasticsearch.is_some() || main.kind() == Some(StoreKind::Cassandra);
     let beside = if is_used(first) { beside.filter(|(lists, _)| is_used(lists)).collect() } else { Vec::new() };

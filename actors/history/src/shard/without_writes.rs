@@ -59,7 +59,7 @@ pub(super) fn only_reads(job: &Job) -> bool {
             | C::PollUpdate(_) => true,
             C::RemoveRun(_)
             | C::ReturnTask(_)
-            | C::MendRun(_)
+            | C::RepairRun(_)
             | C::StartWorkflow(_)
             | C::SignalWithStart(_)
             | C::UpdateWithStart(_)

@@ -3,7 +3,7 @@
 use perdure_execution::audit::{self, Found, Problem};
 use perdure_kernel::{ExecutionKey, Timestamp};
 use perdure_persistence::{MaintenanceStore, Operation, ShardStore, StoreErrorKind, shard::Direction};
-use perdure_rpc::maintenance::{MendRun, RemoveRun};
+use perdure_rpc::maintenance::{RemoveRun, RepairRun};
 
 use crate::kit::*;
 
@@ -74,12 +74,12 @@ fn what_is_derived_from_a_record_is_written_anew() {
 
         // A failure says so and changes nothing.
         world.script.fail(Operation::Commit, 0, Fault::Before(StoreErrorKind::Unavailable));
-        let mend = || node.history.ask(key.clone().into(), node.caller(), MendRun, None);
-        mend().await.unwrap_err();
+        let repair = || node.history.ask(key.clone().into(), node.caller(), RepairRun, None);
+        repair().await.unwrap_err();
         settle().await;
         assert_eq!(problems(&world).await, [("order".to_owned(), Problem::NotShown)]);
 
-        mend().await.unwrap();
+        repair().await.unwrap();
         assert_eq!(problems(&world).await, []);
         // It still wakes, once.
         pass(secs(61)).await;

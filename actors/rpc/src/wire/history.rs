@@ -16,7 +16,7 @@ use crate::{
         Act, Acted, ActivityOutcome, ActivityTaskStart, QueryTaskStart, UpdateWithStart, UpdateWorkflow, WithToken,
         WorkflowTaskStart,
     },
-    maintenance::{AwaitHandOver, DescribeShard, MendRun, RemoveRun, ShardDescription, TakeOver},
+    maintenance::{AwaitHandOver, DescribeShard, RemoveRun, RepairRun, ShardDescription, TakeOver},
     other_workflows::{ChildClosed, ChildStart, ExternalCancel, ExternalSignal, FirstTask, ParentClosed},
 };
 
@@ -309,7 +309,7 @@ macro_rules! nothing_more {
     };
 }
 
-nothing_more!(FirstTask, RemoveRun, MendRun, DescribeShard, TakeOver, AwaitHandOver);
+nothing_more!(FirstTask, RemoveRun, RepairRun, DescribeShard, TakeOver, AwaitHandOver);
 
 impl Wire for ShardDescription {
     type Encoded = peer::ShardDescription;

@@ -44,7 +44,7 @@ impl Idempotency for HistoryCall {
             | Self::UpdateActivityOptions(_)
             | Self::ResetSticky(_)
             | Self::RemoveRun(_)
-            | Self::MendRun(_)
+            | Self::RepairRun(_)
             | Self::AwaitHandOver(_)
             | Self::TakeOver(_) => true,
             // They change nothing.

@@ -13,11 +13,11 @@ use perdure_proto::api::enums::{ResourceExhaustedCause, ResourceExhaustedScope};
 use perdure_rpc::{
     Caller,
     jobs::{CheckScope, CheckSummary, Finding, FindingSink, Outcome},
-    maintenance::MendRun,
+    maintenance::RepairRun,
 };
 use perdure_runtime::{Actor, ActorSystem, Ctx, Reply, lock};
 
-use super::check::{Check, Mender};
+use super::check::{Check, Repairer};
 use crate::service::Shared;
 
 /// Time between checks that nobody asked for, as Temporal's scanners have it.
@@ -63,7 +63,7 @@ impl Scavenger {
             archetypes: Arc::clone(&shared.archetypes),
             clock: Arc::clone(&shared.clock),
             lists: shared.lists,
-            mender: Some(Arc::new(ByShard(Arc::clone(shared)))),
+            repairer: Some(Arc::new(ByShard(Arc::clone(shared)))),
             scope,
         };
         let sink = Box::new(Reporting { system: ctx.system().clone(), sink });
@@ -86,7 +86,7 @@ impl Scavenger {
                     runs = summary.runs,
                     rows = summary.rows,
                     findings = summary.findings,
-                    mended = summary.mended,
+                    repaired = summary.repaired,
                     took = ?summary.took,
                     "database checked"
                 );
@@ -139,7 +139,7 @@ impl Actor for Scavenger {
         let scope = CheckScope {
             namespace: None,
             histories: settings.scavenger_histories,
-            mend: true,
+            repair: true,
             rate: Some(settings.scavenger_rate),
         };
         self.check(scope, Box::new(Log), None, ctx);
@@ -155,7 +155,7 @@ struct Reporting {
 #[async_trait]
 impl FindingSink for Reporting {
     async fn found(&mut self, finding: Finding) {
-        if finding.outcome != Outcome::Mended {
+        if finding.outcome != Outcome::Repaired {
             let about = finding.run.as_ref().map(|run| run.business.business_id.to_string());
             self.system.report_violation(InvariantViolation {
                 invariant: Invariant::StoredStateAgrees,
@@ -181,14 +181,14 @@ impl FindingSink for Log {
 struct ByShard(Arc<Shared>);
 
 #[async_trait]
-impl Mender for ByShard {
-    async fn mend(&self, run: &ExecutionKey) -> ServiceResult<()> {
+impl Repairer for ByShard {
+    async fn repair(&self, run: &ExecutionKey) -> ServiceResult<()> {
         let namespace_id = &run.business.namespace_id;
         let namespace =
             self.0.namespaces.by_id(namespace_id).ok_or_else(|| {
                 ServiceError::new(ErrorKind::NotFound, format!("there is no namespace {namespace_id}"))
             })?;
         let caller = Caller::server(namespace);
-        self.0.history.ask(run.clone().into(), caller, MendRun, None).await
+        self.0.history.ask(run.clone().into(), caller, RepairRun, None).await
     }
 }

@@ -15,9 +15,9 @@ pub(super) const PAGE: usize = 200;
 
 /// Sets right what can be set right. Only shards change what is stored of a run.
 #[async_trait]
-pub trait Mender: Send + Sync {
+pub trait Repairer: Send + Sync {
     /// Has a run's shard write anew what is derived from its record.
-    async fn mend(&self, run: &ExecutionKey) -> ServiceResult<()>;
+    async fn repair(&self, run: &ExecutionKey) -> ServiceResult<()>;
 }
 
 /// What a check is made with.
@@ -32,8 +32,8 @@ pub struct Check {
     pub clock: Arc<dyn Clock>,
     /// Whether the database holds the rows of lists too; where they are kept elsewhere, they are not looked at.
     pub lists: bool,
-    /// Who sets things right; without one [`CheckScope::mend`] has no effect on runs.
-    pub mender: Option<Arc<dyn Mender>>,
+    /// Who sets things right; without one [`CheckScope::repair`] has no effect on runs.
+    pub repairer: Option<Arc<dyn Repairer>>,
     /// What it looks at.
     pub scope: CheckScope,
 }
@@ -57,8 +57,8 @@ impl Tally {
 
     pub(super) async fn add(&mut self, finding: Finding) {
         self.summary.findings += 1;
-        if finding.outcome == Outcome::Mended {
-            self.summary.mended += 1;
+        if finding.outcome == Outcome::Repaired {
+            self.summary.repaired += 1;
         }
         metrics::counter!("scavenger_validation_failures", "failure" => finding.problem).increment(1);
         self.sink.found(finding).await;

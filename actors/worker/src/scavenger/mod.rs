@@ -2,12 +2,12 @@
 
 mod actor;
 mod check;
-mod lists;
 mod rows;
 mod runs;
 mod tasks;
+mod visibility;
 
-pub use check::{Check, Mender};
-pub use lists::ListsCheck;
+pub use check::{Check, Repairer};
+pub use visibility::VisibilityCheck;
 
 pub(crate) use actor::{Msg, Scavenger};

@@ -36,9 +36,9 @@ impl Check {
         if self.store.load_visibility(std::slice::from_ref(&key)).await?.pop().flatten().is_none() {
             return Ok(());
         }
-        let outcome = if self.scope.mend {
+        let outcome = if self.scope.repair {
             match self.store.remove_visibility(std::slice::from_ref(&key)).await {
-                Ok(()) => Outcome::Mended,
+                Ok(()) => Outcome::Repaired,
                 Err(error) => Outcome::Failed(error.message),
             }
         } else {
@@ -51,8 +51,8 @@ impl Check {
 
     /// What the store itself holds that belongs to nothing.
     pub(super) async fn remains(&self, tally: &mut Tally) -> StoreResult<()> {
-        for remains in self.store.verify(self.scope.mend).await? {
-            let outcome = if remains.removed { Outcome::Mended } else { Outcome::Left };
+        for remains in self.store.verify(self.scope.repair).await? {
+            let outcome = if remains.removed { Outcome::Repaired } else { Outcome::Left };
             tally.add(Finding { run: None, problem: remains.problem, text: remains.text, outcome }).await;
         }
         Ok(())

@@ -68,15 +68,15 @@ impl Check {
             }
             Look::Wrong(problems) => problems,
         };
-        let mendable = problems.iter().any(Problem::is_mendable);
-        let mended = match &self.mender {
-            Some(mender) if self.scope.mend && mendable => Some(self.mend(shard, key, mender.as_ref()).await),
+        let repairable = problems.iter().any(Problem::is_repairable);
+        let repaired = match &self.repairer {
+            Some(repairer) if self.scope.repair && repairable => Some(self.repair(shard, key, repairer.as_ref()).await),
             Some(_) | None => None,
         };
         for problem in problems {
-            let outcome = match &mended {
-                Some(result) if problem.is_mendable() => match result {
-                    Ok(()) => Outcome::Mended,
+            let outcome = match &repaired {
+                Some(result) if problem.is_repairable() => match result {
+                    Ok(()) => Outcome::Repaired,
                     Err(why) => Outcome::Failed(why.clone()),
                 },
                 Some(_) | None => Outcome::Left,
@@ -89,11 +89,11 @@ impl Check {
     }
 
     /// Sets a run right, and looks whether it is.
-    async fn mend(&self, shard: ShardId, key: &ExecutionKey, mender: &dyn super::Mender) -> Result<(), String> {
-        mender.mend(key).await.map_err(|error| error.message.to_string())?;
+    async fn repair(&self, shard: ShardId, key: &ExecutionKey, repairer: &dyn super::Repairer) -> Result<(), String> {
+        repairer.repair(key).await.map_err(|error| error.message.to_string())?;
         match self.look(shard, key, None).await {
             Ok(Look::Well | Look::Unsettled) => Ok(()),
-            Ok(Look::Wrong(problems)) if !problems.iter().any(Problem::is_mendable) => Ok(()),
+            Ok(Look::Wrong(problems)) if !problems.iter().any(Problem::is_repairable) => Ok(()),
             Ok(Look::Wrong(_)) => Err("it is as it was after its shard has written it anew".to_owned()),
             Err(error) => Err(error.message),
         }

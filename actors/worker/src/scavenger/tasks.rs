@@ -127,11 +127,11 @@ impl Check {
             if search.lacks_any(&tasks)
                 && self.store.load_execution(shard, &key).await?.is_some_and(|run| run.version == version)
             {
-                let outcome = match self.mender.as_ref().filter(|_| self.scope.mend) {
-                    Some(mender) => mender
-                        .mend(&key)
+                let outcome = match self.repairer.as_ref().filter(|_| self.scope.repair) {
+                    Some(repairer) => repairer
+                        .repair(&key)
                         .await
-                        .map_or_else(|error| Outcome::Failed(error.message.to_string()), |()| Outcome::Mended),
+                        .map_or_else(|error| Outcome::Failed(error.message.to_string()), |()| Outcome::Repaired),
                     None => Outcome::Left,
                 };
                 let text = "it waits for a worker, but its task is in no queue".to_owned();

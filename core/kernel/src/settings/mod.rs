@@ -5,19 +5,19 @@
 
 mod frontend;
 mod jobs;
-mod lists;
 mod namespace;
 mod node;
 mod queue;
+mod visibility;
 
 use std::time::Duration;
 
 pub use frontend::{ConnectionSettings, FrontendSettings};
 pub use jobs::{ArchiveSettings, DeletionRules, JobSettings, MemorySettings};
-pub use lists::{ListSettings, ListWrites};
 pub use namespace::NamespaceSettings;
 pub use node::{ClusterFrontendSettings, StoreRates, share_of};
 pub use queue::{Partitions, QueueSettings, RegistrySettings};
+pub use visibility::{VisibilitySettings, VisibilityWriteMode};
 
 use crate::{AllowedAddresses, retry_policy::RetryDefaults};
 
@@ -84,7 +84,7 @@ pub enum Setting {
     /// Names.
     Names(Vec<String>),
     /// Which of two stores lists are written to.
-    ListWrites(ListWrites),
+    VisibilityWriteMode(VisibilityWriteMode),
     /// A word.
     Text(String),
     /// What unset fields of a retry policy become.
@@ -176,7 +176,7 @@ impl Setting {
             Self::Switch(_)
             | Self::Addresses(_)
             | Self::Names(_)
-            | Self::ListWrites(_)
+            | Self::VisibilityWriteMode(_)
             | Self::Text(_)
             | Self::Retries(_) => false,
             Self::Time(value) => value.is_zero(),

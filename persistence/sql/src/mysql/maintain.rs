@@ -14,12 +14,12 @@ pub(super) struct Kind {
     /// What such rows meet; the table is `t`.
     pub(super) condition: &'static str,
     /// What mends it; none where a shard's memory may rest on the rows.
-    pub(super) mend: Mend,
+    pub(super) repair: Repair,
 }
 
 /// How something is mended: in one statement, so that nobody sees it half done.
 #[derive(Debug)]
-pub(super) enum Mend {
+pub(super) enum Repair {
     Never,
     /// Deletes the rows.
     Delete,
@@ -32,28 +32,28 @@ static KINDS: &[Kind] = &[
         what: "stored items of runs that do not exist",
         table: "item",
         condition: "NOT EXISTS (SELECT 1 FROM execution AS e WHERE e.run = t.run)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "history_without_run",
         what: "history batches of runs that do not exist",
         table: "history",
         condition: "NOT EXISTS (SELECT 1 FROM execution AS e WHERE e.run = t.run)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "task_without_queue",
         what: "backlog tasks of task queues that do not exist",
         table: "queue_task",
         condition: "NOT EXISTS (SELECT 1 FROM queue AS q WHERE q.queue = t.queue)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "pointer_to_nothing",
         what: "ids that point to runs that do not exist",
         table: "current_run",
         condition: "NOT EXISTS (SELECT 1 FROM execution AS e WHERE e.identity = concat(t.business, t.run_id))",
-        mend: Mend::Never,
+        repair: Repair::Never,
     },
 ];
 
@@ -61,16 +61,16 @@ static KINDS: &[Kind] = &[
 pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains>> {
     let operation = Operation::Verify;
     let mut found = Vec::new();
-    for &Kind { problem, what, table, condition, ref mend } in KINDS.iter().chain(visibility::KINDS) {
+    for &Kind { problem, what, table, condition, ref repair } in KINDS.iter().chain(visibility::KINDS) {
         let count = Script::of(&format!("SELECT count(*) FROM {table} AS t WHERE {condition}"), &[]);
         let row = only(pool.look_through(operation, count).await?, operation)?;
         let count = int(&row, 0).map_err(unreadable(operation))?;
         if count == 0 {
             continue;
         }
-        let removed = match mend {
-            Mend::Delete => remove,
-            Mend::Never => false,
+        let removed = match repair {
+            Repair::Delete => remove,
+            Repair::Never => false,
         };
         if removed {
             let delete = Script::of(&format!("DELETE t FROM {table} AS t WHERE {condition}"), &[]);

@@ -13,12 +13,12 @@ pub(super) struct Kind {
     /// ` FROM .. WHERE ..` of the rows.
     pub(super) rows: &'static str,
     /// What mends it; none where a shard's memory may rest on the rows.
-    pub(super) mend: Mend,
+    pub(super) repair: Repair,
 }
 
 /// How something is mended: in one statement, so that nobody sees it half done.
 #[derive(Debug)]
-pub(super) enum Mend {
+pub(super) enum Repair {
     Never,
     /// Deletes the rows.
     Delete,
@@ -30,31 +30,31 @@ static KINDS: &[Kind] = &[
         problem: "item_without_run",
         what: "stored items of runs that do not exist",
         rows: " FROM item WHERE NOT EXISTS (SELECT FROM execution WHERE execution.run = item.run)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "history_without_run",
         what: "history batches of runs that do not exist",
         rows: " FROM history WHERE NOT EXISTS (SELECT FROM execution WHERE execution.run = history.run)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "task_without_queue",
         what: "backlog tasks of task queues that do not exist",
         rows: " FROM queue_task WHERE NOT EXISTS (SELECT FROM queue WHERE queue.queue = queue_task.queue)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "pointer_to_nothing",
         what: "ids that point to runs that do not exist",
         rows: " FROM current_run WHERE NOT EXISTS (SELECT FROM execution WHERE key = business || run_id)",
-        mend: Mend::Never,
+        repair: Repair::Never,
     },
     Kind {
         problem: "shared_run_number",
         what: "run numbers that several runs share, each of which may have overwritten the other's history",
         rows: " FROM (SELECT FROM execution GROUP BY run HAVING count(*) > 1) AS shared",
-        mend: Mend::Never,
+        repair: Repair::Never,
     },
 ];
 
@@ -69,13 +69,13 @@ pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains
         if count == 0 {
             continue;
         }
-        let mend = match kind.mend {
-            Mend::Delete if remove => Some(format!("DELETE{}", kind.rows)),
-            Mend::Delete | Mend::Never => None,
+        let repair = match kind.repair {
+            Repair::Delete if remove => Some(format!("DELETE{}", kind.rows)),
+            Repair::Delete | Repair::Never => None,
         };
-        let removed = mend.is_some();
-        if let Some(mend) = mend {
-            pool.look_through(operation, sqlx::query(AssertSqlSafe(mend))).await?;
+        let removed = repair.is_some();
+        if let Some(repair) = repair {
+            pool.look_through(operation, sqlx::query(AssertSqlSafe(repair))).await?;
         }
         found.push(Remains { problem: kind.problem, text: format!("{count} {}", kind.what), removed });
     }

@@ -16,11 +16,11 @@ pub(super) struct Kind {
     /// ` FROM .. WHERE ..` of the rows.
     rows: &'static str,
     /// What mends it; none where a shard's memory may rest on the rows.
-    mend: Mend,
+    repair: Repair,
 }
 
 #[derive(Debug)]
-enum Mend {
+enum Repair {
     Never,
     /// Deletes the rows.
     Delete,
@@ -34,19 +34,19 @@ pub(super) static KINDS: &[Kind] = &[
         problem: "item_without_run",
         what: "stored items of runs that do not exist",
         rows: " FROM item WHERE run NOT IN (SELECT run FROM execution)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "history_without_run",
         what: "history batches of runs that do not exist",
         rows: " FROM history WHERE run NOT IN (SELECT run FROM execution)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "attribute_without_row",
         what: "search attributes of runs that lists do not show",
         rows: " FROM visibility_attribute WHERE run NOT IN (SELECT run FROM visibility)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "wrong_count",
@@ -55,7 +55,7 @@ pub(super) static KINDS: &[Kind] = &[
                (SELECT scope, type_name, task_queue, status, 1 AS number FROM visibility UNION ALL \
                 SELECT scope, type_name, task_queue, status, -number FROM visibility_count) \
                GROUP BY scope, type_name, task_queue, status HAVING sum(number) <> 0)",
-        mend: Mend::Run(
+        repair: Repair::Run(
             "DELETE FROM visibility_count; \
              INSERT INTO visibility_count(scope, type_name, task_queue, status, number) \
              SELECT scope, type_name, task_queue, status, count(*) FROM visibility \
@@ -66,14 +66,14 @@ pub(super) static KINDS: &[Kind] = &[
         problem: "task_without_queue",
         what: "backlog tasks of task queues that do not exist",
         rows: " FROM queue_task WHERE queue NOT IN (SELECT queue FROM queue)",
-        mend: Mend::Delete,
+        repair: Repair::Delete,
     },
     Kind {
         problem: "pointer_to_nothing",
         what: "ids that point to runs that do not exist",
         rows: " FROM current_run WHERE NOT EXISTS \
                (SELECT 1 FROM execution WHERE key = CAST(business || run_id AS BLOB))",
-        mend: Mend::Never,
+        repair: Repair::Never,
     },
 ];
 
@@ -85,11 +85,11 @@ async fn count(lists: &Lists, kind: &Kind) -> StoreResult<i64> {
 }
 
 /// Mends a kind.
-pub(super) async fn mend(conn: &mut SqliteConnection, kind: &Kind) -> sqlx::Result<()> {
-    let statements = match kind.mend {
-        Mend::Never => return Ok(()),
-        Mend::Delete => format!("DELETE{}", kind.rows),
-        Mend::Run(statements) => statements.to_owned(),
+pub(super) async fn repair(conn: &mut SqliteConnection, kind: &Kind) -> sqlx::Result<()> {
+    let statements = match kind.repair {
+        Repair::Never => return Ok(()),
+        Repair::Delete => format!("DELETE{}", kind.rows),
+        Repair::Run(statements) => statements.to_owned(),
     };
     sqlx::raw_sql(AssertSqlSafe(statements)).execute(conn).await.map(drop)
 }
@@ -101,7 +101,7 @@ pub(super) async fn look(lists: &Lists) -> StoreResult<Vec<(Option<&'static Kind
         let count = count(lists, kind).await?;
         if count > 0 {
             let remains = Remains { problem: kind.problem, text: format!("{count} {}", kind.what), removed: false };
-            found.push(((!matches!(kind.mend, Mend::Never)).then_some(kind), remains));
+            found.push(((!matches!(kind.repair, Repair::Never)).then_some(kind), remains));
         }
     }
     let check = sqlx::query(AssertSqlSafe(format!("PRAGMA integrity_check({DAMAGES_MAX})")));

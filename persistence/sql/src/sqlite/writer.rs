@@ -317,7 +317,7 @@ async fn apply(
                 *answer = registry::update_namespace(conn, row).await?.map(Written::Version);
             }
             Write::DeleteNamespace(id) => registry::delete_namespace(conn, id).await?,
-            Write::MendRemains(kind) => maintain::mend(conn, kind).await?,
+            Write::MendRemains(kind) => maintain::repair(conn, kind).await?,
             Write::RemoveVisibility(runs) => visibility::remove(conn, runs).await?,
             Write::PutClusterRecord { name, expected, record } => {
                 let put = registry::put_cluster_record(conn, name, *expected, record).await?;

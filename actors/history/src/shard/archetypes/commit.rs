@@ -82,7 +82,7 @@ impl Shard {
     }
 
     /// Rewrites a run's visibility record, its timer and its undelivered tasks.
-    pub(in crate::shard) fn mend_archetype_run(
+    pub(in crate::shard) fn repair_archetype_run(
         &mut self,
         key: &BusinessKey,
         executions: &mut Executions,

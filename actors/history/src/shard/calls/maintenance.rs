@@ -6,7 +6,7 @@ use perdure_execution::{Env, workflow::calls};
 use perdure_kernel::{Archetype, ServiceResult, Timestamp};
 use perdure_rpc::{
     Ask,
-    maintenance::{MendRun, RemoveRun, ShardDescription},
+    maintenance::{RemoveRun, RepairRun, ShardDescription},
 };
 use perdure_runtime::Ctx;
 
@@ -34,11 +34,11 @@ impl Shard {
     }
 
     /// Rewrites a run's visibility record, its timer and its undelivered tasks. Of two copies of a task only one can start.
-    pub(in crate::shard) fn mend_run(&mut self, at: Place<'_>, ask: Ask<MendRun, ()>) {
+    pub(in crate::shard) fn repair_run(&mut self, at: Place<'_>, ask: Ask<RepairRun, ()>) {
         let Some((Target { key, executions, index, .. }, ask)) = at.run_for(ask) else { return };
         let after: AfterCommit = Box::new(move |_, result: ServiceResult<()>, _| ask.reply.send(result));
         if key.archetype != Archetype::WORKFLOW {
-            return self.mend_archetype_run(key, executions, index, after);
+            return self.repair_archetype_run(key, executions, index, after);
         }
         let run = &mut executions.runs[index];
         run.unsaved.shown = Some(true);

@@ -17,7 +17,7 @@ use perdure_visibility::{GroupBy, Query};
 pub(super) use write::write;
 
 use super::{
-    maintain::{Kind, Mend},
+    maintain::{Kind, Repair},
     pool::Pool,
 };
 use crate::visibility::{
@@ -32,7 +32,7 @@ pub(super) static KINDS: &[Kind] = &[Kind {
     what: "search attributes of runs that lists do not show",
     table: "visibility_attribute",
     condition: "NOT EXISTS (SELECT 1 FROM visibility AS v WHERE v.run = t.run)",
-    mend: Mend::Delete,
+    repair: Repair::Delete,
 }];
 
 pub(super) async fn list(

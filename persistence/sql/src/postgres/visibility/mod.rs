@@ -18,7 +18,7 @@ use perdure_visibility::{GroupBy, Query};
 pub(super) use write::changes;
 
 use super::{
-    maintain::{Kind, Mend},
+    maintain::{Kind, Repair},
     pool::Pool,
 };
 use crate::visibility as lists;
@@ -31,7 +31,7 @@ pub(super) static KINDS: &[Kind] = &[Kind {
     problem: "attribute_without_row",
     what: "search attributes of runs that lists do not show",
     rows: " FROM visibility_attribute AS a WHERE NOT EXISTS (SELECT FROM visibility AS v WHERE v.run = a.run)",
-    mend: Mend::Delete,
+    repair: Repair::Delete,
 }];
 
 pub(super) async fn list(

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use perdure_config::{At, DynamicConfig};
 use perdure_kernel::{
     NamespaceId,
-    settings::{ListSettings, ListWrites},
+    settings::{VisibilitySettings, VisibilityWriteMode},
 };
 use perdure_persistence::{
     SeparateVisibility, SharedStore, StoreResult, VisibilityChange, VisibilityStore, VisibilityWriter,
@@ -15,7 +15,7 @@ use perdure_persistence::{
 use perdure_visibility::{GroupBy, OrderBy, Query};
 
 /// Writes to one of two stores or to both, and reads from one: as the dynamic configuration says now.
-pub(super) struct TwoLists {
+pub(super) struct DualVisibility {
     pub(super) first: Arc<dyn SeparateVisibility>,
     pub(super) second: Arc<dyn SeparateVisibility>,
     pub(super) config: DynamicConfig,
@@ -23,23 +23,23 @@ pub(super) struct TwoLists {
     pub(super) namespaces: SharedStore,
 }
 
-impl TwoLists {
+impl DualVisibility {
     async fn read_from(&self, namespace: &NamespaceId) -> StoreResult<&Arc<dyn SeparateVisibility>> {
         let row = self.namespaces.namespace_by_id(namespace).await?;
         let name = row.as_ref().map_or("", |row| &row.name);
-        let settings: ListSettings = self.config.settings().read(At::Namespace(name));
+        let settings: VisibilitySettings = self.config.settings().read(At::Namespace(name));
         Ok(if settings.read_second { &self.second } else { &self.first })
     }
 }
 
 #[async_trait]
-impl VisibilityWriter for TwoLists {
+impl VisibilityWriter for DualVisibility {
     async fn write_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
-        let settings: ListSettings = self.config.settings().read(At::Server);
+        let settings: VisibilitySettings = self.config.settings().read(At::Server);
         match settings.writes {
-            ListWrites::First => self.first.write_visibility(changes).await,
-            ListWrites::Second => self.second.write_visibility(changes).await,
-            ListWrites::Both => {
+            VisibilityWriteMode::First => self.first.write_visibility(changes).await,
+            VisibilityWriteMode::Second => self.second.write_visibility(changes).await,
+            VisibilityWriteMode::Both => {
                 // What fails is made again in both. One that is away does not keep the other from what is new.
                 let first = self.first.write_visibility(changes.clone()).await;
                 self.second.write_visibility(changes).await.and(first)
@@ -53,7 +53,7 @@ impl VisibilityWriter for TwoLists {
 }
 
 #[async_trait]
-impl VisibilityStore for TwoLists {
+impl VisibilityStore for DualVisibility {
     async fn list_visibility(
         &self,
         namespace: &NamespaceId,
@@ -124,7 +124,7 @@ mod tests {
         let (namespaces, namespace) = (Arc::new(MemoryStore::new()), NamespaceId::from("id"));
         namespaces.create_namespace(&namespace, "orders", Bytes::new()).await.unwrap();
         let config = DynamicConfig::default();
-        let lists = TwoLists {
+        let lists = DualVisibility {
             first: Arc::clone(&first) as _,
             second: Arc::clone(&second) as _,
             config: config.clone(),

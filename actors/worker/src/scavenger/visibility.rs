@@ -26,7 +26,7 @@ const LOOKS_MAX: usize = 5;
 const SUSPECTS_MAX: usize = 10_000;
 
 /// What lists beside the main database are checked with.
-pub struct ListsCheck {
+pub struct VisibilityCheck {
     /// The main database, with its runs.
     pub store: SharedStore,
     /// Its shards.
@@ -39,7 +39,7 @@ pub struct ListsCheck {
     pub rate: u32,
 }
 
-impl std::fmt::Debug for ListsCheck {
+impl std::fmt::Debug for VisibilityCheck {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ListsCheck").field("rate", &self.rate).finish_non_exhaustive()
     }
@@ -60,7 +60,7 @@ struct Wrong {
     text: String,
 }
 
-impl ListsCheck {
+impl VisibilityCheck {
     /// Looks at every run and every row, and hands out findings as they come.
     ///
     /// # Errors

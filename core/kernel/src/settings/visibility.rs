@@ -5,9 +5,9 @@ use crate::settings;
 
 settings! {
     /// Knobs of two visibility stores at once. They have no effect where there is one.
-    pub struct ListSettings {
+    pub struct VisibilitySettings {
         /// Where rows of lists are written: `off`, to `visibilityStore`; `on`, to `secondaryVisibilityStore`; `dual`, to both.
-        writes: ListWrites = ListWrites::First, "system.secondaryVisibilityWritingMode" (Global, Any);
+        writes: VisibilityWriteMode = VisibilityWriteMode::First, "system.secondaryVisibilityWritingMode" (Global, Any);
         /// Whether lists are read from `secondaryVisibilityStore`.
         read_second: bool = false, "system.enableReadFromSecondaryVisibility" (Namespace, Any);
     }
@@ -15,7 +15,7 @@ settings! {
 
 /// Which of two visibility stores are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ListWrites {
+pub enum VisibilityWriteMode {
     /// The first.
     First,
     /// The second.
@@ -24,7 +24,7 @@ pub enum ListWrites {
     Both,
 }
 
-impl ListWrites {
+impl VisibilityWriteMode {
     const ALL: [Self; 3] = [Self::First, Self::Second, Self::Both];
 
     /// As a configuration says it.
@@ -42,12 +42,12 @@ impl ListWrites {
     }
 }
 
-impl SettingType for ListWrites {
+impl SettingType for VisibilityWriteMode {
     fn of(setting: &Setting) -> Option<Self> {
-        if let Setting::ListWrites(writes) = setting { Some(*writes) } else { None }
+        if let Setting::VisibilityWriteMode(writes) = setting { Some(*writes) } else { None }
     }
 
     fn into_setting(self) -> Setting {
-        Setting::ListWrites(self)
+        Setting::VisibilityWriteMode(self)
     }
 }
