@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::{HeaderMap, header};
-use perdure_frontend::{REQUEST_SIZE_MAX, Within};
+use perdure_frontend::{InProcessChannel, REQUEST_SIZE_MAX};
 use perdure_proto::{
     perdure::admin::v1::admin_service_client::AdminServiceClient,
     temporal::api::{
@@ -33,13 +33,13 @@ const ANSWER_SIZE_MAX: usize = 16 * REQUEST_SIZE_MAX;
 /// Asks the services with the credentials of a browser. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Caller {
-    within: Within,
+    within: InProcessChannel,
     credentials: Vec<(AsciiMetadataKey, MetadataValue<Ascii>)>,
 }
 
 impl Caller {
     /// Shows what the browser shows, else the token that a person has entered.
-    pub(crate) fn new(within: Within, headers: &HeaderMap, token: Option<&str>) -> Self {
+    pub(crate) fn new(within: InProcessChannel, headers: &HeaderMap, token: Option<&str>) -> Self {
         let mut credentials = Vec::new();
         for name in CREDENTIALS {
             let shown = headers.get(name).map(|value| value.as_bytes().to_vec());
@@ -52,17 +52,17 @@ impl Caller {
     }
 
     /// WorkflowService.
-    pub(crate) fn workflows(&self) -> WorkflowServiceClient<Within> {
+    pub(crate) fn workflows(&self) -> WorkflowServiceClient<InProcessChannel> {
         WorkflowServiceClient::new(self.within.clone()).max_decoding_message_size(ANSWER_SIZE_MAX)
     }
 
     /// OperatorService.
-    pub(crate) fn operators(&self) -> OperatorServiceClient<Within> {
+    pub(crate) fn operators(&self) -> OperatorServiceClient<InProcessChannel> {
         OperatorServiceClient::new(self.within.clone())
     }
 
     /// What only this server has.
-    pub(crate) fn admins(&self) -> AdminServiceClient<Within> {
+    pub(crate) fn admins(&self) -> AdminServiceClient<InProcessChannel> {
         AdminServiceClient::new(self.within.clone())
     }
 

@@ -5,7 +5,7 @@ use std::{convert::Infallible, net::SocketAddr, pin::pin, time::Duration};
 use http::{Request, Response};
 use hyper::{body::Incoming, server::conn::http1::Builder, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use perdure_frontend::Within;
+use perdure_frontend::InProcessChannel;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::{Console, reply::Body, route};
@@ -18,7 +18,7 @@ const HEADERS_WAIT: Duration = Duration::from_secs(30);
 
 /// Where browsers come in.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Door {
+pub(crate) struct Acceptor {
     /// The address that is listened on.
     pub(crate) address: SocketAddr,
     /// Whether there is TLS.
@@ -26,13 +26,18 @@ pub(crate) struct Door {
 }
 
 /// Serves a connection until its browser goes or `stopping` resolves; what is under way then is answered.
-pub(crate) async fn serve<I>(io: I, console: &Console, within: Within, door: Door, stopping: impl Future<Output = ()>)
-where
+pub(crate) async fn serve<I>(
+    io: I,
+    console: &Console,
+    within: InProcessChannel,
+    acceptor: Acceptor,
+    stopping: impl Future<Output = ()>,
+) where
     I: AsyncRead + AsyncWrite + Unpin + 'static,
 {
     let service = service_fn(|request: Request<Incoming>| {
         let within = within.clone();
-        async move { Ok::<Response<Body>, Infallible>(route::answer(console, within, door, request).await) }
+        async move { Ok::<Response<Body>, Infallible>(route::answer(console, within, acceptor, request).await) }
     });
     let mut builder = Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(HEADERS_WAIT).max_buf_size(HEAD_SIZE_MAX);

@@ -14,7 +14,7 @@ use crate::{events, values::failure_text};
 
 /// Where failures come from.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Culprit {
+pub(crate) enum FailureSource {
     /// Activities of a type.
     Activity(String),
     /// The code of a type of workflow.
@@ -38,7 +38,7 @@ pub(crate) struct Failures {
 
 /// Failures by where they come from.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tally(BTreeMap<Culprit, Failures>);
+pub(crate) struct Tally(BTreeMap<FailureSource, Failures>);
 
 impl Tally {
     /// Adds what an open execution tries again.
@@ -46,15 +46,16 @@ impl Tally {
         let Some(info) = &described.workflow_execution_info else { return };
         for activity in &described.pending_activities {
             if let Some(failure) = &activity.last_failure {
-                let culprit = Culprit::Activity(events::activity(activity.activity_type.as_ref()).to_owned());
-                let failures = self.of(culprit, info, || failure_text(failure));
+                let failure_source =
+                    FailureSource::Activity(events::activity(activity.activity_type.as_ref()).to_owned());
+                let failures = self.of(failure_source, info, || failure_text(failure));
                 failures.trying += 1;
                 failures.attempts += i64::from(activity.attempt.saturating_sub(1));
             }
         }
         if let Some(task) = described.pending_workflow_task.as_ref().filter(|task| task.attempt > 1) {
-            let culprit = Culprit::Code(events::workflow(info.r#type.as_ref()).to_owned());
-            let failures = self.of(culprit, info, || "its workflow task does not get done".to_owned());
+            let failure_source = FailureSource::Code(events::workflow(info.r#type.as_ref()).to_owned());
+            let failures = self.of(failure_source, info, || "its workflow task does not get done".to_owned());
             failures.trying += 1;
             failures.attempts += i64::from(task.attempt.saturating_sub(1));
         }
@@ -64,19 +65,24 @@ impl Tally {
     pub(crate) fn failed(&mut self, info: &WorkflowExecutionInfo, last: &HistoryEvent) {
         let Some(Attributes::WorkflowExecutionFailedEventAttributes(end)) = &last.attributes else { return };
         let Some(failure) = &end.failure else { return };
-        let (culprit, failure) = match (&failure.failure_info, &failure.cause) {
+        let (failure_source, failure) = match (&failure.failure_info, &failure.cause) {
             (Some(FailureInfo::ActivityFailureInfo(activity)), cause) => {
                 let name = events::activity(activity.activity_type.as_ref()).to_owned();
-                (Culprit::Activity(name), cause.as_deref().unwrap_or(failure))
+                (FailureSource::Activity(name), cause.as_deref().unwrap_or(failure))
             }
-            _ => (Culprit::Code(events::workflow(info.r#type.as_ref()).to_owned()), failure),
+            _ => (FailureSource::Code(events::workflow(info.r#type.as_ref()).to_owned()), failure),
         };
         let text = |failure: &Failure| failure_text(failure);
-        self.of(culprit, info, || text(failure)).failed += 1;
+        self.of(failure_source, info, || text(failure)).failed += 1;
     }
 
-    fn of(&mut self, culprit: Culprit, info: &WorkflowExecutionInfo, text: impl FnOnce() -> String) -> &mut Failures {
-        self.0.entry(culprit).or_insert_with(|| Failures {
+    fn of(
+        &mut self,
+        failure_source: FailureSource,
+        info: &WorkflowExecutionInfo,
+        text: impl FnOnce() -> String,
+    ) -> &mut Failures {
+        self.0.entry(failure_source).or_insert_with(|| Failures {
             text: text(),
             example: info.execution.clone().unwrap_or_default(),
             ..Failures::default()
@@ -84,7 +90,7 @@ impl Tally {
     }
 
     /// All of them: first who fails in most executions.
-    pub(crate) fn sorted(self) -> Vec<(Culprit, Failures)> {
+    pub(crate) fn sorted(self) -> Vec<(FailureSource, Failures)> {
         let mut all: Vec<_> = self.0.into_iter().collect();
         all.sort_by_key(|(_, failures)| std::cmp::Reverse((failures.trying + failures.failed, failures.attempts)));
         all
@@ -153,12 +159,14 @@ mod tests {
         let told: Vec<_> = tally
             .sorted()
             .into_iter()
-            .map(|(culprit, it)| (culprit, it.trying, it.failed, it.attempts, it.text, it.example.workflow_id))
+            .map(|(failure_source, it)| {
+                (failure_source, it.trying, it.failed, it.attempts, it.text, it.example.workflow_id)
+            })
             .collect();
         let expected = [
-            (Culprit::Activity("charge".into()), 1, 1, 1, "declined".into(), "b".into()),
-            (Culprit::Activity("ship".into()), 1, 0, 8, "declined".into(), "a".into()),
-            (Culprit::Code("Order".into()), 1, 0, 2, "its workflow task does not get done".into(), "b".into()),
+            (FailureSource::Activity("charge".into()), 1, 1, 1, "declined".into(), "b".into()),
+            (FailureSource::Activity("ship".into()), 1, 0, 8, "declined".into(), "a".into()),
+            (FailureSource::Code("Order".into()), 1, 0, 2, "its workflow task does not get done".into(), "b".into()),
         ];
         assert_eq!(told, expected);
     }

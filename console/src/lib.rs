@@ -1,7 +1,7 @@
 //! The console: web pages that show what a cluster does, and let people do something about it.
 //!
 //! A [`Console`] serves HTTP on a listener of its own and asks the public gRPC services within the process
-//! ([`perdure_frontend::Within`]), with the credentials that the browser shows. So it sees and does what the authorizer
+//! ([`perdure_frontend::InProcessChannel`]), with the credentials that the browser shows. So it sees and does what the authorizer
 //! allows to whoever looks at it, and nothing else.
 //!
 //! | folder or file | what |

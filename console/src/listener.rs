@@ -23,7 +23,7 @@ impl Console {
     /// The socket cannot be used.
     pub fn listen(self, system: &ActorSystem, listener: TcpListener, tls: Option<Arc<ServerSide>>) -> io::Result<()> {
         listener.set_nonblocking(true)?;
-        let door = connection::Door { address: listener.local_addr()?, secure: tls.is_some() };
+        let acceptor = connection::Acceptor { address: listener.local_addr()?, secure: tls.is_some() };
         let (connections, stopping) = (system.clone(), system.stopping());
         system.spawn_task(Placement::Thread(0), "console", move || async move {
             let listener = match tokio::net::TcpListener::from_std(listener) {
@@ -34,7 +34,7 @@ impl Console {
             let accept = async {
                 for turn in 0.. {
                     match listener.accept().await {
-                        Ok((io, _)) => self.welcome(&connections, Placement::Thread(turn), io, (door, &tls), &room),
+                        Ok((io, _)) => self.welcome(&connections, Placement::Thread(turn), io, (acceptor, &tls), &room),
                         Err(error) => {
                             tracing::warn!(%error, "a browser's connection is not accepted");
                             sleep(RETRY_DELAY).await;
@@ -57,7 +57,7 @@ impl Console {
         system: &ActorSystem,
         placement: Placement,
         io: TcpStream,
-        (door, tls): (connection::Door, &Option<Arc<ServerSide>>),
+        (acceptor, tls): (connection::Acceptor, &Option<Arc<ServerSide>>),
         room: &Permits,
     ) {
         let Some(permit) = room.try_acquire() else { return };
@@ -69,14 +69,14 @@ impl Console {
             let address = io.peer_addr().ok().map(|address| address.ip());
             let visitor = |certificate| console.frontend.within(Visitor::new(certificate), address);
             let Some(tls) = tls else {
-                return connection::serve(io, &console, visitor(None), door, stopping).await;
+                return connection::serve(io, &console, visitor(None), acceptor, stopping).await;
             };
             match tls.accept_as(io, Speaks::Http1).await {
                 Ok(secured) => {
                     let within = visitor(secured.certificate);
                     match secured.io {
-                        Stream::Plain(io) => connection::serve(io, &console, within, door, stopping).await,
-                        Stream::Tls(io) => connection::serve(io, &console, within, door, stopping).await,
+                        Stream::Plain(io) => connection::serve(io, &console, within, acceptor, stopping).await,
+                        Stream::Tls(io) => connection::serve(io, &console, within, acceptor, stopping).await,
                     }
                 }
                 Err(refusal) => tracing::debug!(reason = refusal.reason, "no TLS with a browser"),

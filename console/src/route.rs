@@ -2,14 +2,14 @@
 
 use http::{Request, Response};
 use hyper::body::Incoming;
-use perdure_frontend::Within;
+use perdure_frontend::InProcessChannel;
 
 use crate::{
     Console,
     address::decode,
     assets,
     codec::Codec,
-    connection::Door,
+    connection::Acceptor,
     page::{
         self, Answer, Page, Problem, actions, batches, cluster, codec, execution, executions, failures, file,
         namespaces, problem, queues, schedules, sign_in, start_batch,
@@ -21,8 +21,8 @@ use crate::{
 /// The answer to any request.
 pub(crate) async fn answer(
     console: &Console,
-    within: Within,
-    door: Door,
+    within: InProcessChannel,
+    acceptor: Acceptor,
     request: Request<Incoming>,
 ) -> Response<Body> {
     let path: Vec<String> = request.uri().path().split('/').skip(1).take(4).map(|part| decode(part, false)).collect();
@@ -31,12 +31,12 @@ pub(crate) async fn answer(
     }
     // The headers that a page of this console sets when it brings itself up to date.
     let is_update = request.headers().contains_key("perdure-update");
-    let visit = match Visit::read(console, within, door, request).await {
+    let visit = match Visit::read(console, within, acceptor, request).await {
         Ok(visit) => visit,
         Err(refusal) => return page::bare(console, &problem::page(&refusal, None)).finish(None),
     };
     let answer =
-        page_at(console, &visit, door).await.unwrap_or_else(|refusal| problem::page(&refusal, Some(&visit)).into());
+        page_at(console, &visit, acceptor).await.unwrap_or_else(|refusal| problem::page(&refusal, Some(&visit)).into());
     let reply = match answer {
         Answer::Other(reply) => reply,
         Answer::Page(page) => {
@@ -44,17 +44,20 @@ pub(crate) async fn answer(
             page::framed(console, &visit, &page, &names)
         }
     };
-    let reply =
-        if visit.is_known { reply } else { reply.keep(&kept_name("form", door), &visit.form_token, door.secure) };
+    let reply = if visit.is_known {
+        reply
+    } else {
+        reply.keep(&kept_name("form", acceptor), &visit.form_token, acceptor.secure)
+    };
     reply.finish(visit.codec.as_ref().and_then(Codec::origin))
 }
 
-async fn page_at(console: &Console, visit: &Visit, door: Door) -> Result<Answer, Problem> {
+async fn page_at(console: &Console, visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem> {
     let path: Vec<&str> = visit.path.iter().map(String::as_str).collect();
     let page: Page = match path.as_slice() {
         [] => return executions::first(visit).await.map(Answer::Other),
-        ["codec"] => return codec::page(visit, door),
-        ["sign-in"] => return sign_in::page(visit, door),
+        ["codec"] => return codec::page(visit, acceptor),
+        ["sign-in"] => return sign_in::page(visit, acceptor),
         ["open"] => file::page(visit).await?,
         ["cluster"] => cluster::page(visit).await?,
         ["namespaces"] => namespaces::list(visit).await?,

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::{Method, header, request::Parts};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
-use perdure_frontend::Within;
+use perdure_frontend::InProcessChannel;
 use perdure_kernel::Timestamp;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -15,7 +15,7 @@ use crate::{
     address::{decode, parameters, token},
     caller::Caller,
     codec::Codec,
-    connection::Door,
+    connection::Acceptor,
     file::SIZE_MAX,
     page::Problem,
 };
@@ -76,8 +76,8 @@ pub(crate) struct File {
 }
 
 /// The name under which a browser keeps something for the console at this port: browsers do not tell ports apart.
-pub(crate) fn kept_name(what: &str, door: Door) -> String {
-    format!("perdure-{what}-{}", door.address.port())
+pub(crate) fn kept_name(what: &str, acceptor: Acceptor) -> String {
+    format!("perdure-{what}-{}", acceptor.address.port())
 }
 
 fn kept<'a>(parts: &'a Parts, name: &str) -> Option<&'a str> {
@@ -90,19 +90,19 @@ impl Visit {
     /// Reads a request. A change that none of our forms asks for is refused.
     pub(crate) async fn read(
         console: &Console,
-        within: Within,
-        door: Door,
+        within: InProcessChannel,
+        acceptor: Acceptor,
         request: http::Request<Incoming>,
     ) -> Result<Self, Problem> {
         let (parts, body) = request.into_parts();
-        if !crate::access::is_for_us(door.address, &parts.headers) {
+        if !crate::access::is_for_us(acceptor.address, &parts.headers) {
             return Err(Problem::Stranger);
         }
         let is_post = parts.method == Method::POST;
         if !is_post && parts.method != Method::GET && parts.method != Method::HEAD {
             return Err(Problem::Wrong("Pages are read with GET, and changes made with POST.".to_owned()));
         }
-        let form_token = kept(&parts, &kept_name("form", door));
+        let form_token = kept(&parts, &kept_name("form", acceptor));
         let is_ours = |brought: &str| crate::access::is_our_form(&parts.headers, form_token, Some(brought));
         let (mut form, mut sent) = (Vec::new(), None);
         if let Some(shown) = parts.headers.get(TOKEN_HEADER).filter(|_| is_post) {
@@ -116,7 +116,7 @@ impl Visit {
                 return Err(Problem::NotOurForm);
             }
         }
-        let token = kept(&parts, &kept_name("token", door)).map(|token| decode(token, false));
+        let token = kept(&parts, &kept_name("token", acceptor)).map(|token| decode(token, false));
         let path = parts.uri.path().split('/').filter(|segment| !segment.is_empty()).take(SEGMENTS_MAX);
         Ok(Self {
             caller: Caller::new(within, &parts.headers, token.as_deref()),
@@ -127,7 +127,7 @@ impl Visit {
             form_token: form_token.map_or_else(|| format!("{:032x}", (console.secrets)()), str::to_owned),
             request_id: format!("console-{:032x}", (console.secrets)()),
             credential: token,
-            codec: kept(&parts, &kept_name("codec", door)).and_then(Codec::kept).or_else(|| console.codec.clone()),
+            codec: kept(&parts, &kept_name("codec", acceptor)).and_then(Codec::kept).or_else(|| console.codec.clone()),
             address: parts.uri.path_and_query().map(ToString::to_string).unwrap_or_default(),
             file: sent,
             parameters: parameters(parts.uri.query().unwrap_or_default(), FIELDS_MAX),

@@ -217,7 +217,7 @@ impl Shared {
             Err(CheckError::Invalid(error)) => return Err(measure.refuse(error)),
             Err(CheckError::Status(status)) => return Err(measure.fail(*status, "ClientVersionNotSupported")),
         }
-        let Some(permit) = self.permits.try_acquire() else { return Err(measure.refuse(no_room())) };
+        let Some(permit) = self.permits.try_acquire() else { return Err(measure.refuse(too_many_requests())) };
         let caller = Caller {
             namespace: namespace.unwrap_or_else(|| Arc::clone(&self.no_namespace)),
             deadline: time_left(headers).map(|left| now + left),
@@ -361,7 +361,7 @@ fn name_not_set() -> ServiceError {
     ServiceError::invalid_argument("Namespace not set on request.")
 }
 
-pub(crate) fn no_room() -> ServiceError {
+pub(crate) fn too_many_requests() -> ServiceError {
     ServiceError::exhausted(
         ResourceExhaustedCause::ConcurrentLimit,
         ResourceExhaustedScope::System,
@@ -647,7 +647,7 @@ mod tests {
         let both = ServiceError::multi_operation(vec![Some(refusal), Some(ServiceError::operation_aborted())]);
         let expected = ServiceError::multi_operation(vec![Some(told), Some(ServiceError::operation_aborted())]);
         assert_eq!(without_repeats(both), expected);
-        let full = no_room();
+        let full = too_many_requests();
         assert_eq!(without_repeats(full.clone()), full);
     }
 

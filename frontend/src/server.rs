@@ -32,7 +32,7 @@ use crate::{
     admission::{Gates, TokenBucket},
     call::{Ids, Shared, no_namespace},
     client_version::ClientNames,
-    connections::{self, Guest, Leaving, Served},
+    connections::{self, ConnectionGuard, Leaving, Served},
     health::Health,
     http::HttpApi,
     operator::Operator,
@@ -147,8 +147,8 @@ impl Frontend {
             None => routes,
         };
         let routes = routes.prepare();
-        let room = Permits::new("frontend request bytes", settings().request_bytes_max);
-        let served = Served { routes, room, leaving, access };
+        let memory_budget = Permits::new("frontend request bytes", settings().request_bytes_max);
+        let served = Served { routes, memory_budget, leaving, access };
         Self { served, health, settings, connections: Arc::default() }
     }
 
@@ -176,7 +176,7 @@ impl Frontend {
 
     /// Serves one connection until it ends: a client's, however it got here.
     pub async fn connection(&self, io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
-        self.serve(io, None, Peer::default(), self.leaving().guest()).await;
+        self.serve(io, None, Peer::default(), self.leaving().connection_guard()).await;
     }
 
     /// Serves a connection of gRPC, or of the HTTP API.
@@ -185,15 +185,15 @@ impl Frontend {
         io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         api: Option<HttpApi>,
         peer: Peer,
-        guest: Guest,
+        connection_guard: ConnectionGuard,
     ) {
         let settings = (self.settings)();
-        self.served.room.set_limit(settings.request_bytes_max);
+        self.served.memory_budget.set_limit(settings.request_bytes_max);
         let number = self.connections.fetch_add(1, Ordering::Relaxed);
         let (served, settings) = (self.served.clone(), settings.connections.clone());
         match api {
-            None => connections::serve(io, served, settings, number, (peer, guest)).await,
-            Some(api) => connections::serve_http(io, (api, served), settings, number, (peer, guest)).await,
+            None => connections::serve(io, served, settings, number, (peer, connection_guard)).await,
+            Some(api) => connections::serve_http(io, (api, served), settings, number, (peer, connection_guard)).await,
         }
     }
 
@@ -217,7 +217,7 @@ impl Frontend {
         self.leaving().begin();
         match tokio::time::timeout(limit, self.leaving().ended()).await {
             Ok(()) => 0,
-            Err(_elapsed) => self.leaving().guests(),
+            Err(_elapsed) => self.leaving().connection_guards(),
         }
     }
 }

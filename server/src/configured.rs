@@ -164,11 +164,11 @@ impl ConfiguredNode {
         let peers = neighbours::listen(&config, (services, frontends), listener.as_ref())?;
         let entry = match listener {
             Some(listener) => Entry::Socket(listener),
-            None if internal.is_some() => Entry::Within,
+            None if internal.is_some() => Entry::InProcess,
             None if services == Services::from_iter([Service::Frontend]) => {
                 return Err(StartError::Usage(format!("{INTERNAL_PORT} is missing, so there is nothing to serve")));
             }
-            None if services.contains(Service::Frontend) => Entry::Within,
+            None if services.contains(Service::Frontend) => Entry::InProcess,
             None => Entry::None,
         };
         let probes = Probe::listen(&config, services)?;

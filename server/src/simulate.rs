@@ -12,7 +12,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use futures::future::LocalBoxFuture;
-use perdure_chaos::simulate::{NAMESPACE, Options, Outcome, Profile, Program, Report, Running, Seat, Seeds};
+use perdure_chaos::simulate::{NAMESPACE, NodeSlot, Options, Outcome, Profile, Program, Report, Running, Seeds};
 use perdure_execution::archetype::Registry;
 use perdure_membership::Services;
 use perdure_runtime::Placement;
@@ -186,7 +186,7 @@ struct ThisProgram;
 struct Started(Node);
 
 impl Program for ThisProgram {
-    fn start(&self, seat: Seat) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
+    fn start(&self, seat: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
         Box::pin(async move {
             let node = start(seat).await.map_err(|error| error.to_string())?;
             Ok(Box::new(Started(node)) as _)
@@ -200,12 +200,12 @@ impl Running for Started {
     }
 }
 
-async fn start(seat: Seat) -> Result<Node, StartError> {
-    let Seat { system, store, internal, peers, public, clients, shards, seed } = seat;
+async fn start(seat: NodeSlot) -> Result<Node, StartError> {
+    let NodeSlot { system, store, internal, peers, public, clients, shards, seed } = seat;
     let mut incoming = clients.listen().map_err(|error| StartError::Failed(error.to_string()))?;
     let node = Node::assemble(Parts {
         stores: Stores { main: store, lists: None },
-        entry: Entry::Within,
+        entry: Entry::InProcess,
         internal: None,
         security: Security::default(),
         peers: Some(PeerParts {
@@ -257,7 +257,7 @@ mod tests {
     struct Watched(Mutex<Vec<Weak<dyn Clock>>>);
 
     impl Program for Watched {
-        fn start(&self, seat: Seat) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
+        fn start(&self, seat: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
             self.0.lock().unwrap().push(Arc::downgrade(seat.system.clock()));
             ThisProgram.start(seat)
         }

@@ -14,7 +14,7 @@ use super::{
     plan::{Fault, From, Plan, Shift, Target, ToDatabase, ToNetwork, ToNode, What},
     process::{Words, run},
     story::Story,
-    wires::{Fate, Way},
+    wires::{LinkFault, Way},
 };
 use crate::workload::{Workload, failovers::Phase};
 
@@ -46,8 +46,9 @@ pub(super) async fn rage(
     let (began, mut random) = (Instant::now(), SplitMix::new(seed));
     let until = began + plan.lasts;
     let faults = plan.faults.iter().map(|fault| {
-        let rager = Rager { story, own, workload, random: std::cell::RefCell::new(SplitMix::new(random.next_u64())) };
-        async move { rager.again_and_again(fault, began, until).await }
+        let fault_runner =
+            FaultRunner { story, own, workload, random: std::cell::RefCell::new(SplitMix::new(random.next_u64())) };
+        async move { fault_runner.again_and_again(fault, began, until).await }
     });
     try_join_all(faults).await?;
     sleep_until(until).await;
@@ -55,14 +56,14 @@ pub(super) async fn rage(
 }
 
 /// One fault at its work.
-struct Rager<'a> {
+struct FaultRunner<'a> {
     story: &'a Story,
     own: Option<&'a Own>,
     workload: &'a Workload,
     random: std::cell::RefCell<SplitMix>,
 }
 
-impl Rager<'_> {
+impl FaultRunner<'_> {
     async fn again_and_again(&self, fault: &Fault, began: Instant, until: Instant) -> Result<(), String> {
         let mut next = began + fault.at;
         while next < until {
@@ -171,16 +172,16 @@ impl Rager<'_> {
                     From::Others | From::Database if group.len() == own.nodes.len() => "all nodes".to_owned(),
                     From::Others | From::Database => format!("{names} and the others"),
                 };
-                let (text, fate) = match how {
-                    ToNetwork::Part => (format!("{ends} do not reach each other"), Fate::Lost),
-                    ToNetwork::Mute => (format!("{ends}: what the first sends gets lost"), Fate::Lost),
-                    ToNetwork::Delay(by) => (format!("{ends} are {by:?} apart"), Fate::Late(by)),
+                let (text, link_fault) = match how {
+                    ToNetwork::Part => (format!("{ends} do not reach each other"), LinkFault::Lost),
+                    ToNetwork::Mute => (format!("{ends}: what the first sends gets lost"), LinkFault::Lost),
+                    ToNetwork::Delay(by) => (format!("{ends} are {by:?} apart"), LinkFault::Late(by)),
                     ToNetwork::Lose(percent) => {
-                        (format!("{ends}: {percent} % of the packets get lost"), Fate::LostAtTimes(percent))
+                        (format!("{ends}: {percent} % of the packets get lost"), LinkFault::LostAtTimes(percent))
                     }
                 };
                 let _lasting = self.story.begin(NETWORK, text);
-                let _fated = own.hosts.wires().map(|wires| wires.befall(ways(own, &group, how, from), fate));
+                let _link_fault = own.hosts.wires().map(|wires| wires.befall(ways(own, &group, how, from), link_fault));
                 sleep(lasts).await;
             }
             self.story.mark(NETWORK, format!("{names}: well again"));

@@ -32,7 +32,7 @@ use super::{
 use crate::{
     operators::{agree, check_database},
     page::{Call, Page},
-    workload::{Load, Workload, calls::Counts, timers::Punctuality},
+    workload::{Load, Workload, calls::Counts, timers::TimerTolerance},
 };
 
 /// How long everything may take to end once it is whole.
@@ -286,7 +286,7 @@ impl<'a> Course<'a> {
         // Of a user's cluster neither the clocks are known, nor how long a command takes effect.
         if self.own.is_some() {
             let skew = if plan.needs_clocks() { 2 * plan::SHIFT_MAX } else { Duration::ZERO };
-            self.workload.hold_timers_to(Punctuality::after_faults(SystemClock::new().time_of_day(), skew));
+            self.workload.hold_timers_to(TimerTolerance::after_faults(SystemClock::new().time_of_day(), skew));
         }
         self.story.mark(CLIENTS, "begin nothing new; everything has to end");
         match timeout(ENDS_WITHIN, working).await {

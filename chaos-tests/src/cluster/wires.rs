@@ -33,7 +33,7 @@ const LOOKS_UP: Duration = Duration::from_millis(100);
 
 /// What befalls packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum LinkFault {
     /// None arrives.
     Lost,
     /// So many of a hundred do not.
@@ -46,18 +46,18 @@ pub(super) enum Fate {
 pub(super) type Way = (u8, u8);
 
 /// Fates in force, by the order in which they came.
-type Fates = Arc<Mutex<BTreeMap<u64, (Vec<Way>, Fate)>>>;
+type LinkFaults = Arc<Mutex<BTreeMap<u64, (Vec<Way>, LinkFault)>>>;
 
 /// All wires.
 pub(super) struct Wires {
-    fates: Fates,
+    link_faults: LinkFaults,
     next: std::cell::Cell<u64>,
     needed: Arc<AtomicBool>,
 }
 
 /// Holds until it is dropped.
-pub(super) struct Fated {
-    fates: Fates,
+pub(super) struct LinkFaultGuard {
+    link_faults: LinkFaults,
     id: u64,
 }
 
@@ -66,25 +66,25 @@ impl Wires {
     pub(super) fn new(home: SocketAddrV4, hosts: BTreeMap<u8, SocketAddrV4>, seed: u64) -> io::Result<Self> {
         let socket = UdpSocket::bind(home)?;
         socket.set_read_timeout(Some(LOOKS_UP))?;
-        let (fates, needed) = (Fates::default(), Arc::new(AtomicBool::new(true)));
+        let (link_faults, needed) = (LinkFaults::default(), Arc::new(AtomicBool::new(true)));
         let carrier = Carrier {
             socket,
             hosts,
-            fates: Arc::clone(&fates),
+            link_faults: Arc::clone(&link_faults),
             random: SplitMix::new(seed),
             late: BinaryHeap::new(),
             count: 0,
         };
         let goes_on = Arc::clone(&needed);
         thread::Builder::new().name("wires".to_owned()).spawn(move || carrier.carry(&goes_on))?;
-        Ok(Self { fates, next: std::cell::Cell::new(0), needed })
+        Ok(Self { link_faults, next: std::cell::Cell::new(0), needed })
     }
 
     /// Has packets on these ways meet a fate.
-    pub(super) fn befall(&self, ways: Vec<Way>, fate: Fate) -> Fated {
+    pub(super) fn befall(&self, ways: Vec<Way>, link_fault: LinkFault) -> LinkFaultGuard {
         let id = self.next.replace(self.next.get() + 1);
-        lock(&self.fates).insert(id, (ways, fate));
-        Fated { fates: Arc::clone(&self.fates), id }
+        lock(&self.link_faults).insert(id, (ways, link_fault));
+        LinkFaultGuard { link_faults: Arc::clone(&self.link_faults), id }
     }
 }
 
@@ -94,9 +94,9 @@ impl Drop for Wires {
     }
 }
 
-impl Drop for Fated {
+impl Drop for LinkFaultGuard {
     fn drop(&mut self) {
-        lock(&self.fates).remove(&self.id);
+        lock(&self.link_faults).remove(&self.id);
     }
 }
 
@@ -113,7 +113,7 @@ struct Carrier {
     socket: UdpSocket,
     /// Addresses by the numbers of hosts.
     hosts: BTreeMap<u8, SocketAddrV4>,
-    fates: Fates,
+    link_faults: LinkFaults,
     random: SplitMix,
     late: BinaryHeap<Late>,
     count: u64,
@@ -156,7 +156,7 @@ impl Carrier {
         let others: Vec<u8> =
             self.hosts.keys().copied().filter(|to| *to != from && (everybody || *to == number)).collect();
         for to in others {
-            match self.fate((from, to)) {
+            match self.link_fault((from, to)) {
                 None => {}
                 Some(Duration::ZERO) => self.send(to, packet),
                 Some(_) if self.late.len() >= IN_FLIGHT_MAX => {}
@@ -169,14 +169,14 @@ impl Carrier {
     }
 
     /// How late a packet arrives, if it does.
-    fn fate(&mut self, way: Way) -> Option<Duration> {
+    fn link_fault(&mut self, way: Way) -> Option<Duration> {
         let mut late = Duration::ZERO;
-        for (_, fate) in lock(&self.fates).values().filter(|(ways, _)| ways.contains(&way)) {
-            match fate {
-                Fate::Lost => return None,
-                Fate::LostAtTimes(percent) if self.random.below(100) < u64::from(*percent) => return None,
-                Fate::LostAtTimes(_) => {}
-                Fate::Late(by) => late += *by,
+        for (_, link_fault) in lock(&self.link_faults).values().filter(|(ways, _)| ways.contains(&way)) {
+            match link_fault {
+                LinkFault::Lost => return None,
+                LinkFault::LostAtTimes(percent) if self.random.below(100) < u64::from(*percent) => return None,
+                LinkFault::LostAtTimes(_) => {}
+                LinkFault::Late(by) => late += *by,
             }
         }
         Some(late)
@@ -257,12 +257,12 @@ mod tests {
     #[test]
     fn packets_arrive_late_or_never_as_they_are_fated() {
         let (wires, one, two) = wired();
-        let lost = wires.befall(vec![(1, 2)], Fate::Lost);
+        let lost = wires.befall(vec![(1, 2)], LinkFault::Lost);
         one.send(&packet(2, b"lost")).unwrap();
         two.send(&packet(1, b"the other way")).unwrap();
         assert_eq!(received(&one), b"the other way");
         drop(lost);
-        let late = wires.befall(vec![(1, 2)], Fate::Late(Duration::from_millis(50)));
+        let late = wires.befall(vec![(1, 2)], LinkFault::Late(Duration::from_millis(50)));
         let began = Instant::now();
         one.send(&packet(2, b"late")).unwrap();
         one.send(&packet(2, b"later")).unwrap();

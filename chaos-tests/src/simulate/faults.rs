@@ -8,7 +8,7 @@ use perdure_kernel::{Random, random::SplitMix};
 use perdure_runtime::lock;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{World, host::Host, store::Weather};
+use super::{World, host::Host, store::StoreCondition};
 use crate::workload::reached::{Reached, unreached};
 
 /// Pause between the beginnings of two faults, in milliseconds: at least, and at most so much more.
@@ -231,27 +231,27 @@ async fn between(world: &World, fault: Fault, (one, other): (&Host, &Host), rand
 }
 
 async fn to_store(world: &World, fault: Fault, random: &mut SplitMix, until: Instant) {
-    let fair = Weather::FAIR;
-    let (text, weather) = match fault {
+    let fair = StoreCondition::FAIR;
+    let (text, store_condition) = match fault {
         Fault::StoreSlow => {
             let delay = Duration::from_millis(random.below(800));
-            (format!("takes up to {delay:?} each way"), Weather { delay, ..fair })
+            (format!("takes up to {delay:?} each way"), StoreCondition { delay, ..fair })
         }
-        Fault::StoreAway => ("is away".to_owned(), Weather { away: true, ..fair }),
+        Fault::StoreAway => ("is away".to_owned(), StoreCondition { away: true, ..fair }),
         Fault::StoreFull => {
             let full = 500 + random.below(501);
-            (format!("has no room for {full} of 1000 writes"), Weather { full, ..fair })
+            (format!("has no room for {full} of 1000 writes"), StoreCondition { full, ..fair })
         }
         _ => {
             let failing = 1 + random.below(200);
-            (format!("fails {failing} of 1000 times"), Weather { failing, ..fair })
+            (format!("fails {failing} of 1000 times"), StoreCondition { failing, ..fair })
         }
     };
     let unwell = world.trace.begin("store", text);
-    *lock(&world.weather) = weather;
+    *lock(&world.store_condition) = store_condition;
     // Nobody could work if it lasted.
     sleep_until(until.min(Instant::now() + Duration::from_secs(5))).await;
-    *lock(&world.weather) = fair;
+    *lock(&world.store_condition) = fair;
     sleep(Duration::ZERO).await;
     world.trace.end(unwell, "store", "is well");
 }

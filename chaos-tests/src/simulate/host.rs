@@ -24,9 +24,9 @@ use tokio::{
 };
 
 use super::{
-    Seat, World,
+    NodeSlot, World,
     clock::{ProcessClock, Wall},
-    process::{Breath, Process, Spins},
+    process::{Liveness, Process, Spins},
     store::Way,
     trace::Began,
 };
@@ -45,7 +45,7 @@ pub(super) struct Host {
     /// Where clients reach it.
     pub(super) public: String,
     pub(super) wall: Arc<Wall>,
-    breath: Breath,
+    liveness: Liveness,
     random: RefCell<SplitMix>,
     /// Whether a process should be there.
     wanted: Cell<bool>,
@@ -81,7 +81,7 @@ impl Host {
             internal: format!("10.0.0.{number}:6933"),
             public: format!("10.0.0.{number}:7233"),
             wall: Arc::new(wall),
-            breath: Breath::default(),
+            liveness: Liveness::default(),
             random: RefCell::new(SplitMix::new(seed)),
             wanted: Cell::new(true),
             wants_changed: Notify::new(),
@@ -142,7 +142,7 @@ impl Host {
             let (internal, public) = (self.internal.clone(), self.public.clone());
             let (peers, clients) = (network.node(&internal), network.node(&public));
             let shards = world.shards;
-            move || Seat {
+            move || NodeSlot {
                 system: ActorSystem::simulated(clock, turns),
                 store: Arc::new(Decorated::with(store, way)),
                 internal,
@@ -170,7 +170,7 @@ impl Host {
             let _ = done.send(end);
         });
         let span = tracing::info_span!("node", name = self.name);
-        let mut process = Process::new(tasks, &self.breath, span);
+        let mut process = Process::new(tasks, &self.liveness, span);
         loop {
             tokio::select! {
                 biased;
@@ -240,7 +240,7 @@ impl Host {
 
     /// Has the process stand still, as under SIGSTOP, or go on.
     pub(super) fn hold(&self, held: bool) {
-        self.breath.hold(held);
+        self.liveness.hold(held);
     }
 
     /// Has the actor panic that gets the message after so many others.

@@ -43,11 +43,11 @@ pub use trace::{Event, elapsed};
 use crate::{
     operators::{agree, check_database},
     page::Message,
-    workload::{Load, Workload, reached::Reached, timers::Punctuality},
+    workload::{Load, Workload, reached::Reached, timers::TimerTolerance},
 };
 use host::Host;
 use leases::Leases;
-use store::Weather;
+use store::StoreCondition;
 use trace::{Trace, fingerprint};
 use traffic::Traffic;
 
@@ -81,7 +81,7 @@ pub const NAMESPACE: &str = "default";
 /// The server that is simulated.
 pub trait Program: Send + Sync {
     /// Starts a node. Everything that it runs is in the actor system of its seat, or in tasks of the same thread.
-    fn start(&self, seat: Seat) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>>;
+    fn start(&self, seat: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>>;
 }
 
 /// A node that was started.
@@ -91,7 +91,7 @@ pub trait Running {
 }
 
 /// A node's place in a simulation.
-pub struct Seat {
+pub struct NodeSlot {
     /// Where its actors live.
     pub system: ActorSystem,
     /// The store that all nodes share.
@@ -174,7 +174,7 @@ struct World {
     program: Arc<dyn Program>,
     network: Network,
     store: SharedStore,
-    weather: Arc<Mutex<Weather>>,
+    store_condition: Arc<Mutex<StoreCondition>>,
     leases: Arc<Mutex<Leases>>,
     hosts: Vec<Rc<Host>>,
     shards: u32,
@@ -225,9 +225,9 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
     let mut reached = faults::rage(&world, options.profile, SplitMix::new(random.next_u64()), until).await;
     world.trace.say("all", "is whole again");
     workload.hold_timers_to(if load.calm {
-        Punctuality { since: BEGINS, within: CALM_TIMERS_WITHIN }
+        TimerTolerance { since: BEGINS, within: CALM_TIMERS_WITHIN }
     } else {
-        Punctuality::after_faults(BEGINS + began.elapsed(), world.hosts.iter().map(|host| host.wall.moved()).sum())
+        TimerTolerance::after_faults(BEGINS + began.elapsed(), world.hosts.iter().map(|host| host.wall.moved()).sum())
     });
     if timeout(ENDS_WITHIN, working).await.is_err() {
         broken.extend(workload.unfinished());
@@ -266,7 +266,7 @@ impl World {
             program,
             network,
             store: Arc::new(MemoryStore::new()),
-            weather: Arc::new(Mutex::new(Weather::FAIR)),
+            store_condition: Arc::new(Mutex::new(StoreCondition::FAIR)),
             leases: Arc::default(),
             hosts,
             shards: options.shards,

@@ -16,12 +16,12 @@ const ROUNDS_AN_INSTANT_MAX: u32 = 10_000;
 
 /// Whether a process goes on.
 #[derive(Default)]
-pub(super) struct Breath {
+pub(super) struct Liveness {
     held: Cell<bool>,
     waker: RefCell<Option<Waker>>,
 }
 
-impl Breath {
+impl Liveness {
     pub(super) fn hold(&self, held: bool) {
         self.held.set(held);
         if let Some(waker) = self.waker.take() {
@@ -37,7 +37,7 @@ pub(super) struct Spins;
 /// Everything of a process, as long as it may go on. Ends with its last task.
 pub(super) struct Process<'a> {
     tasks: LocalSet,
-    breath: &'a Breath,
+    liveness: &'a Liveness,
     /// Says in whatever is logged which node it was.
     span: Span,
     instant: Instant,
@@ -46,8 +46,8 @@ pub(super) struct Process<'a> {
 }
 
 impl<'a> Process<'a> {
-    pub(super) fn new(tasks: LocalSet, breath: &'a Breath, span: Span) -> Self {
-        Self { tasks, breath, span, instant: Instant::now(), rounds: 0 }
+    pub(super) fn new(tasks: LocalSet, liveness: &'a Liveness, span: Span) -> Self {
+        Self { tasks, liveness, span, instant: Instant::now(), rounds: 0 }
     }
 }
 
@@ -55,9 +55,9 @@ impl Future for Process<'_> {
     type Output = Result<(), Spins>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Self { tasks, breath, span, instant, rounds } = &mut *self;
-        if breath.held.get() {
-            breath.waker.replace(Some(cx.waker().clone()));
+        let Self { tasks, liveness, span, instant, rounds } = &mut *self;
+        if liveness.held.get() {
+            liveness.waker.replace(Some(cx.waker().clone()));
             return Poll::Pending;
         }
         let now = Instant::now();
@@ -87,7 +87,7 @@ mod tests {
                     if waits { sleep(Duration::from_millis(1)).await } else { yield_now().await }
                 }
             });
-            assert_eq!(Process::new(tasks, &Breath::default(), Span::none()).await, expected);
+            assert_eq!(Process::new(tasks, &Liveness::default(), Span::none()).await, expected);
         }
     }
 }

@@ -21,7 +21,7 @@ use super::{
 
 /// How the store treats everybody at the moment.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Weather {
+pub(super) struct StoreCondition {
     /// A call takes up to so long in each direction.
     pub(super) delay: Duration,
     /// Of a thousand calls so many fail, half of them after they took effect.
@@ -32,7 +32,7 @@ pub(super) struct Weather {
     pub(super) full: u64,
 }
 
-impl Weather {
+impl StoreCondition {
     /// Nothing is wrong.
     pub(super) const FAIR: Self = Self { delay: Duration::from_millis(2), failing: 0, away: false, full: 0 };
 }
@@ -40,7 +40,7 @@ impl Weather {
 /// One process's way to the store.
 #[derive(Debug)]
 pub(super) struct Way {
-    weather: Arc<Mutex<Weather>>,
+    store_condition: Arc<Mutex<StoreCondition>>,
     leases: Arc<Mutex<Leases>>,
     process: u64,
     random: Mutex<SplitMix>,
@@ -50,7 +50,7 @@ pub(super) struct Way {
 impl Way {
     pub(super) fn new(world: &World, seed: u64, alive: &Arc<AtomicBool>) -> Self {
         Self {
-            weather: Arc::clone(&world.weather),
+            store_condition: Arc::clone(&world.store_condition),
             leases: Arc::clone(&world.leases),
             process: seed,
             random: Mutex::new(SplitMix::new(seed)),
@@ -59,7 +59,7 @@ impl Way {
     }
 
     async fn travel(&self) {
-        let most = lock(&self.weather).delay.as_micros();
+        let most = lock(&self.store_condition).delay.as_micros();
         let takes = lock(&self.random).below(u64::try_from(most).unwrap_or(0) + 1);
         sleep(Duration::from_micros(takes)).await;
         if !self.alive.load(Ordering::Relaxed) {
@@ -77,19 +77,19 @@ impl Interceptor for Way {
     ) -> StoreResult<T> {
         let fails = |kind| Err(StoreError::new(kind, operation.name(), "made to fail"));
         self.travel().await;
-        let (weather, point) = (*lock(&self.weather), lock(&self.random).below(2000));
-        if weather.away || point < weather.failing / 2 {
+        let (store_condition, point) = (*lock(&self.store_condition), lock(&self.random).below(2000));
+        if store_condition.away || point < store_condition.failing / 2 {
             return fails(StoreErrorKind::Unavailable);
         }
-        if weather.full > 0 && operation.writes() && lock(&self.random).below(1000) < weather.full {
+        if store_condition.full > 0 && operation.writes() && lock(&self.random).below(1000) < store_condition.full {
             return fails(StoreErrorKind::ReadOnly);
         }
-        if point < weather.failing {
+        if point < store_condition.failing {
             return fails(StoreErrorKind::OutcomeUnknown);
         }
         let result = call.await;
         self.travel().await;
-        if point < weather.failing * 2 && result.is_ok() {
+        if point < store_condition.failing * 2 && result.is_ok() {
             return fails(StoreErrorKind::OutcomeUnknown);
         }
         result

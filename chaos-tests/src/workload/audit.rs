@@ -180,7 +180,7 @@ fn judge_run(workload: &Workload, run_id: &str, run: &Run) {
     for (begun, times) in ends.into_iter().filter(|(_, times)| *times > 1) {
         broken(Invariant::ResultsCountOnce, format!("what began with event {begun} ended {times} times"));
     }
-    let timers = timers::flaws(&run.events, workload.0.punctuality.get());
+    let timers = timers::flaws(&run.events, workload.0.timer_tolerance.get());
     histories::flaws(&run.events).into_iter().chain(timers).for_each(|(invariant, found)| broken(invariant, found));
 }
 
@@ -349,7 +349,7 @@ async fn judge_activity(workload: &Workload, activity_id: &str, activity: &Stand
     };
     let call = |mut rpc: Rpc, request| async move { rpc.describe_activity_execution(request).await };
     let found = match workload.repeat((0, PATIENCE, SHORT_CALL), &request, call).await.result {
-        Ok(found) if activity.is_begun_anew_as(&found.run_id) => return,
+        Ok(found) if activity.is_restarted_as(&found.run_id) => return,
         Ok(found) if activity.deleted => {
             return workload.broken(Invariant::DeletedIsGone, activity_id, format!("run {} is there", found.run_id));
         }

@@ -90,7 +90,7 @@ pub struct Standalone {
 
 impl Standalone {
     /// A request id is forgotten with its run: a copy of the start that arrives after the deletion begins another one.
-    pub(super) fn is_begun_anew_as(&self, run_id: &str) -> bool {
+    pub(super) fn is_restarted_as(&self, run_id: &str) -> bool {
         self.deleted && self.run_id.as_deref() != Some(run_id)
     }
 }
@@ -135,7 +135,7 @@ impl Ledger {
     }
 
     /// An activity is about to begin anew with its first try.
-    pub fn begins_anew(&mut self, run_id: &str, activity_id: &str) {
+    pub fn restarts_attempts(&mut self, run_id: &str, activity_id: &str) {
         self.anew.insert((run_id.to_owned(), activity_id.to_owned()));
     }
 
@@ -145,7 +145,7 @@ impl Ledger {
         let once = once && !self.anew.contains(&(run_id.to_owned(), activity_id.to_owned()));
         if !self.given.insert((run_id.to_owned(), activity_id.to_owned(), attempt)) && once {
             let found = format!("activity {activity_id} of run {run_id}: try {attempt} was given out twice");
-            self.break_promise(Invariant::TasksAreGivenOnce, activity_id, found);
+            self.record_violation(Invariant::TasksAreGivenOnce, activity_id, found);
         }
     }
 
@@ -157,12 +157,12 @@ impl Ledger {
         let scheduled = task.scheduled_time.as_ref().map_or(Timestamp::EPOCH, Timestamp::from_proto);
         if !given.insert((run.run_id.clone(), task.started_event_id, task.attempt, scheduled)) {
             let found = format!("run {}: workflow task {} was given out twice", run.run_id, task.started_event_id);
-            self.break_promise(Invariant::TasksAreGivenOnce, &run.workflow_id, found);
+            self.record_violation(Invariant::TasksAreGivenOnce, &run.workflow_id, found);
         }
     }
 
     /// Writes a broken promise down.
-    pub fn break_promise(&mut self, invariant: Invariant, about: &str, found: impl Into<String>) {
+    pub fn record_violation(&mut self, invariant: Invariant, about: &str, found: impl Into<String>) {
         let broken = InvariantViolation { invariant, about: about.to_owned(), found: found.into() };
         tracing::info!(%broken, "a promise was broken");
         if self.broken.len() < BROKEN_MAX {

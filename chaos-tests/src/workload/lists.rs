@@ -233,7 +233,7 @@ pub(super) async fn judge_activities(workload: &Workload, activities: &BTreeMap<
         request.next_page_token = page.next_page_token;
     }
     for (activity_id, activity) in activities {
-        let info = shown.get(activity_id).filter(|info| !activity.is_begun_anew_as(&info.run_id));
+        let info = shown.get(activity_id).filter(|info| !activity.is_restarted_as(&info.run_id));
         let status = info.map(|info| info.status());
         let fits = match &activity.outcome {
             Some(_) if activity.deleted => status.is_none(),

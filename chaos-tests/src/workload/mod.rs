@@ -66,7 +66,7 @@ use failovers::Failovers;
 use latencies::Latencies;
 use ledger::Ledger;
 use reached::{Reached, refusal};
-use timers::Punctuality;
+use timers::TimerTolerance;
 
 /// How long a client goes on with one call: longer than any fault.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -108,7 +108,7 @@ struct Shared {
     namespace: String,
     queue: String,
     load: Load,
-    punctuality: Cell<Option<Punctuality>>,
+    timer_tolerance: Cell<Option<TimerTolerance>>,
     failovers: Failovers,
     random: RefCell<SplitMix>,
     ledger: RefCell<Ledger>,
@@ -140,7 +140,7 @@ impl Workload {
             namespace: namespace.to_owned(),
             queue: format!("chaos-{seed}"),
             load,
-            punctuality: Cell::new(None),
+            timer_tolerance: Cell::new(None),
             failovers: Failovers::default(),
             random: RefCell::new(SplitMix::new(seed)),
             ledger: RefCell::default(),
@@ -201,8 +201,8 @@ impl Workload {
     }
 
     /// Has the audit look for timers that were late. It is for whoever knows when the faults ended.
-    pub fn hold_timers_to(&self, punctuality: Punctuality) {
-        self.0.punctuality.set(Some(punctuality));
+    pub fn hold_timers_to(&self, timer_tolerance: TimerTolerance) {
+        self.0.timer_tolerance.set(Some(timer_tolerance));
     }
 
     /// Reads everything back, and says which promises were broken.
@@ -271,7 +271,7 @@ impl Workload {
     }
 
     fn broken(&self, invariant: Invariant, about: &str, found: impl Into<String>) {
-        self.0.ledger.borrow_mut().break_promise(invariant, about, found);
+        self.0.ledger.borrow_mut().record_violation(invariant, about, found);
     }
 
     /// A call was refused that should not have been.

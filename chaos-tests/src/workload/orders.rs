@@ -20,7 +20,7 @@ use perdure_proto::api::{
 use super::{
     messages,
     progress::{Progress, cancel_of, signal_of},
-    script::{Fate, Script, Step, Task},
+    script::{PlannedEnd, Script, Step, Task},
 };
 
 /// The type of every workflow and activity.
@@ -63,7 +63,7 @@ impl Progress {
                 return all;
             }
         }
-        all.push(if self.script.fate == Fate::Fails {
+        all.push(if self.script.planned_end == PlannedEnd::Fails {
             let order = FailWorkflowExecutionCommandAttributes { failure: Some(messages::failure()) };
             let order = Order::FailWorkflowExecutionCommandAttributes(order);
             messages::command(CommandType::FailWorkflowExecution, order)
@@ -104,15 +104,16 @@ impl Progress {
                     task_queue: Some(messages::normal_queue(queue)),
                     input: Some(input(script)),
                     workflow_task_timeout: Some(messages::duration(TASK_TIMEOUT)),
-                    workflow_run_timeout: (script.fate == Fate::TimesOut).then(|| messages::duration(CHILD_TIMEOUT)),
+                    workflow_run_timeout: (script.planned_end == PlannedEnd::TimesOut)
+                        .then(|| messages::duration(CHILD_TIMEOUT)),
                     ..Default::default()
                 };
                 let order = Order::StartChildWorkflowExecutionCommandAttributes(order);
                 let runs = self.started.contains(&id) && !self.ended.contains(&id);
                 let (mut commands, waits) = self.once(id.clone(), CommandType::StartChildWorkflowExecution, order);
-                match script.fate {
-                    Fate::IsCancelled if runs => commands.extend(self.cancel(&id, true).0),
-                    Fate::IsSignaled if runs => commands.extend(self.signal(&id, true).0),
+                match script.planned_end {
+                    PlannedEnd::IsCancelled if runs => commands.extend(self.cancel(&id, true).0),
+                    PlannedEnd::IsSignaled if runs => commands.extend(self.signal(&id, true).0),
                     _ => {}
                 }
                 (commands, waits)

@@ -9,7 +9,7 @@ use perdure_proto::api::{
 
 use super::{
     messages,
-    script::{Fate, Script},
+    script::{PlannedEnd, Script},
 };
 
 /// How far a run is.
@@ -105,7 +105,7 @@ impl Progress {
 
     /// Whether whoever works on the run ends it instead.
     pub(super) fn is_to_be_terminated(&self) -> bool {
-        self.script.fate == Fate::IsTerminated
+        self.script.planned_end == PlannedEnd::IsTerminated
     }
 
     /// How many signals the chain has had.

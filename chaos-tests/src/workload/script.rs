@@ -22,12 +22,12 @@ pub struct Script {
     pub chapter: u32,
     /// How it ends.
     #[serde(default)]
-    pub fate: Fate,
+    pub planned_end: PlannedEnd,
 }
 
 /// How a workflow ends that another one began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Fate {
+pub enum PlannedEnd {
     /// It does all that it has to.
     #[default]
     Completes,
@@ -110,14 +110,22 @@ impl Script {
     }
 
     fn child(random: &mut impl Random) -> Self {
-        let fates = [Fate::Fails, Fate::TimesOut, Fate::IsTerminated, Fate::IsCancelled, Fate::IsSignaled];
-        let fate = usize::try_from(random.below(10)).ok().and_then(|index| fates.get(index)).copied();
-        let fate = fate.unwrap_or_default();
-        let steps = match fate {
-            Fate::Completes | Fate::Fails => Self::some_steps(random, false),
-            Fate::TimesOut | Fate::IsTerminated | Fate::IsCancelled | Fate::IsSignaled => vec![Step::Signals(1)],
+        let fates = [
+            PlannedEnd::Fails,
+            PlannedEnd::TimesOut,
+            PlannedEnd::IsTerminated,
+            PlannedEnd::IsCancelled,
+            PlannedEnd::IsSignaled,
+        ];
+        let planned_end = usize::try_from(random.below(10)).ok().and_then(|index| fates.get(index)).copied();
+        let planned_end = planned_end.unwrap_or_default();
+        let steps = match planned_end {
+            PlannedEnd::Completes | PlannedEnd::Fails => Self::some_steps(random, false),
+            PlannedEnd::TimesOut | PlannedEnd::IsTerminated | PlannedEnd::IsCancelled | PlannedEnd::IsSignaled => {
+                vec![Step::Signals(1)]
+            }
         };
-        Self { steps, fate, ..Self::default() }
+        Self { steps, planned_end, ..Self::default() }
     }
 
     /// Leaves out what a run cannot begin again that takes the place of one with a part of its history: a child of that
@@ -125,7 +133,7 @@ impl Script {
     pub fn make_repeatable(&mut self) {
         self.steps.retain(|step| match step {
             Step::ContinueAsNew => false,
-            Step::Child(child) => !matches!(child.fate, Fate::IsCancelled | Fate::IsSignaled),
+            Step::Child(child) => !matches!(child.planned_end, PlannedEnd::IsCancelled | PlannedEnd::IsSignaled),
             _ => true,
         });
     }
@@ -137,7 +145,12 @@ impl Script {
 
     /// What the next run of the chain does, which has had these `signals`.
     pub fn rest(&self, from: usize, signals: BTreeSet<String>) -> Self {
-        Self { steps: self.steps[from..].to_vec(), signals_before: signals, chapter: self.chapter + 1, fate: self.fate }
+        Self {
+            steps: self.steps[from..].to_vec(),
+            signals_before: signals,
+            chapter: self.chapter + 1,
+            planned_end: self.planned_end,
+        }
     }
 }
 

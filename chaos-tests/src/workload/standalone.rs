@@ -23,7 +23,7 @@ const LEFT_ALONE: Duration = Duration::from_millis(700);
 
 /// What befalls an activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
+enum PlannedEnd {
     /// Nothing.
     Completes,
     /// It is sent where no worker is, until an operator notices.
@@ -36,7 +36,7 @@ enum Fate {
     IsDeleted,
 }
 
-impl Fate {
+impl PlannedEnd {
     const ALL: [Self; 5] = [Self::Completes, Self::GoesAstray, Self::IsCancelled, Self::IsTerminated, Self::IsDeleted];
 
     /// Whether it comes to a result, whatever happens.
@@ -59,43 +59,45 @@ pub(super) struct Solo {
 
 /// Begins an activity and waits for its outcome.
 pub(super) async fn session(workload: Workload, number: u32) {
-    let fate = match Fate::ALL[number as usize % Fate::ALL.len()] {
-        Fate::GoesAstray if !workload.0.load.operators => Fate::Completes,
-        fate => fate,
+    let planned_end = match PlannedEnd::ALL[number as usize % PlannedEnd::ALL.len()] {
+        PlannedEnd::GoesAstray if !workload.0.load.operators => PlannedEnd::Completes,
+        planned_end => planned_end,
     };
-    let Some(solo) = start(workload, number, fate).await else { return };
-    match fate {
-        Fate::Completes | Fate::IsDeleted => {}
-        Fate::GoesAstray => solo.put_right().await,
-        Fate::IsCancelled => {
+    let Some(solo) = start(workload, number, planned_end).await else { return };
+    match planned_end {
+        PlannedEnd::Completes | PlannedEnd::IsDeleted => {}
+        PlannedEnd::GoesAstray => solo.put_right().await,
+        PlannedEnd::IsCancelled => {
             sleep(LEFT_ALONE).await;
             solo.cancel().await;
         }
-        Fate::IsTerminated => {
+        PlannedEnd::IsTerminated => {
             sleep(LEFT_ALONE).await;
             solo.terminate().await;
         }
     }
-    solo.wait(fate).await;
-    if fate == Fate::IsDeleted {
+    solo.wait(planned_end).await;
+    if planned_end == PlannedEnd::IsDeleted {
         solo.delete().await;
     }
 }
 
 /// Begins an activity that nobody interferes with.
 pub(super) async fn start_plain(workload: Workload, number: u32) -> Option<Solo> {
-    start(workload, number, Fate::Completes).await
+    start(workload, number, PlannedEnd::Completes).await
 }
 
-async fn start(workload: Workload, number: u32, fate: Fate) -> Option<Solo> {
+async fn start(workload: Workload, number: u32, planned_end: PlannedEnd) -> Option<Solo> {
     let activity_id = format!("{}-activity-{number}", workload.0.queue);
     workload.0.ledger.borrow_mut().activities.entry(activity_id.clone()).or_default();
-    let queue = match fate {
-        Fate::GoesAstray => format!("{}-nobody", workload.0.queue),
-        Fate::Completes | Fate::IsCancelled | Fate::IsTerminated | Fate::IsDeleted => workload.0.queue.clone(),
+    let queue = match planned_end {
+        PlannedEnd::GoesAstray => format!("{}-nobody", workload.0.queue),
+        PlannedEnd::Completes | PlannedEnd::IsCancelled | PlannedEnd::IsTerminated | PlannedEnd::IsDeleted => {
+            workload.0.queue.clone()
+        }
     };
     // There has to be something left to stop.
-    let task = Task { beats: if fate.has_result() { 0 } else { 8 }, ..Task::default() };
+    let task = Task { beats: if planned_end.has_result() { 0 } else { 8 }, ..Task::default() };
     let request = StartActivityExecutionRequest {
         namespace: workload.0.namespace.clone(),
         identity: TYPE.to_owned(),
@@ -121,7 +123,7 @@ impl Solo {
         change(self.workload.0.ledger.borrow_mut().activities.entry(self.activity_id.clone()).or_default());
     }
 
-    async fn wait(&self, fate: Fate) {
+    async fn wait(&self, planned_end: PlannedEnd) {
         let request = PollActivityExecutionRequest {
             namespace: self.workload.0.namespace.clone(),
             activity_id: self.activity_id.clone(),
@@ -134,7 +136,7 @@ impl Solo {
             let Some(value) = response.outcome.and_then(|outcome| outcome.value) else { continue };
             let outcome = outcome(value);
             if let Err(failure) = &outcome
-                && fate.has_result()
+                && planned_end.has_result()
             {
                 self.workload.refused(&self.activity_id, "wait", &tonic::Status::internal(failure.clone()));
             }

@@ -281,7 +281,7 @@ impl Tended {
         let options = self.expected("change an activity", answer, &TOO_LATE).map(|response| response.activity_options);
         self.has_more_time(activity_id, options);
 
-        self.workload.0.ledger.borrow_mut().begins_anew(run_id, activity_id);
+        self.workload.0.ledger.borrow_mut().restarts_attempts(run_id, activity_id);
         let (namespace, execution, id) = named();
         let request =
             ResetActivityRequest { namespace, execution, activity: Some(Reset::Id(id)), ..Default::default() };
@@ -325,7 +325,7 @@ impl Tended {
         self.has_more_time(&request.activity_id, options);
 
         let (namespace, workflow_id, run_id, activity_id) = named();
-        self.workload.0.ledger.borrow_mut().begins_anew(&run_id, &activity_id);
+        self.workload.0.ledger.borrow_mut().restarts_attempts(&run_id, &activity_id);
         let request =
             ResetActivityExecutionRequest { namespace, workflow_id, run_id, activity_id, ..Default::default() };
         let answer = self.workload.repeat(self.patiently(), &request, rpc!(reset_activity_execution)).await;

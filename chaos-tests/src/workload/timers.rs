@@ -12,14 +12,14 @@ const RECOVERS_WITHIN: Duration = Duration::from_secs(30);
 
 /// How late timers may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Punctuality {
+pub struct TimerTolerance {
     /// Nothing has failed since. A timer that was due earlier counts as due then.
     pub since: Timestamp,
     /// A timer fires so long after it is due, at the latest.
     pub within: Duration,
 }
 
-impl Punctuality {
+impl TimerTolerance {
     /// Of a cluster that was made whole at `healed`, and whose clocks are wrong by up to `skew`.
     pub fn after_faults(healed: Timestamp, skew: Duration) -> Self {
         Self { since: healed, within: RECOVERS_WITHIN + skew }
@@ -27,7 +27,7 @@ impl Punctuality {
 }
 
 /// Timers of a run that fired too early or, if that is promised, too late.
-pub(super) fn flaws(events: &[HistoryEvent], promised: Option<Punctuality>) -> Vec<(Invariant, String)> {
+pub(super) fn flaws(events: &[HistoryEvent], promised: Option<TimerTolerance>) -> Vec<(Invariant, String)> {
     let (mut due_at, mut flaws) = (BTreeMap::new(), Vec::new());
     // A run that a reset has made takes over timers whose time has passed.
     let mut made = Timestamp::default();
@@ -46,7 +46,9 @@ pub(super) fn flaws(events: &[HistoryEvent], promised: Option<Punctuality>) -> V
                 let found = || format!("due at {due}, fired at {at}");
                 if at < due {
                     flaws.push((Invariant::TimersAreNotEarly, found()));
-                } else if promised.is_some_and(|Punctuality { since, within }| at > due.max(made).max(since) + within) {
+                } else if promised
+                    .is_some_and(|TimerTolerance { since, within }| at > due.max(made).max(since) + within)
+                {
                     flaws.push((Invariant::TimersAreNotLate, found()));
                 }
             }
@@ -84,7 +86,7 @@ mod tests {
                 event(10, Attributes::TimerStartedEventAttributes(TimerStartedEventAttributes::default())),
                 event(fired, Attributes::TimerFiredEventAttributes(TimerFiredEventAttributes::default())),
             ];
-            let promised = healed.map(|at| Punctuality { since: second(at), within: Duration::from_secs(5) });
+            let promised = healed.map(|at| TimerTolerance { since: second(at), within: Duration::from_secs(5) });
             let found = flaws(&events, promised).pop().map(|(invariant, _)| invariant);
             assert_eq!(found, expected, "fired at {fired}, healed at {healed:?}");
         }

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     caller::{Caller, ask},
-    failures::{Culprit, Tally},
+    failures::{FailureSource, Tally},
     history,
     visit::Visit,
     words,
@@ -67,12 +67,12 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Page, Problem
                     Number("Attempts in vain"),
                 ]))
                 tbody {
-                    @for (culprit, failures) in &failures {
+                    @for (failure_source, failures) in &failures {
                         tr {
                             td.main {
-                                @match culprit {
-                                    Culprit::Activity(name) => { (name) " " span.quiet { "activity" } }
-                                    Culprit::Code(name) => { (name) " " span.quiet { "workflow code" } }
+                                @match failure_source {
+                                    FailureSource::Activity(name) => { (name) " " span.quiet { "activity" } }
+                                    FailureSource::Code(name) => { (name) " " span.quiet { "workflow code" } }
                                 }
                             }
                             td data-name="For example" { (words::beginning(&failures.text, 200)) }

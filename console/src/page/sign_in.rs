@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::{Answer, Page, Problem, Section, parts};
 use crate::{
-    connection::Door,
+    connection::Acceptor,
     reply::Reply,
     visit::{Visit, kept_name},
 };
@@ -13,7 +13,7 @@ use crate::{
 const TOKEN_MAX: usize = 4000;
 
 /// Takes a token, or gives it back.
-pub(crate) fn page(visit: &Visit, door: Door) -> Result<Answer, Problem> {
+pub(crate) fn page(visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem> {
     if !visit.is_post {
         let body = html! {
             section.problem {
@@ -43,7 +43,7 @@ pub(crate) fn page(visit: &Visit, door: Door) -> Result<Answer, Problem> {
     // Only to pages of this console: `//elsewhere` is another server.
     let then = Some(visit.field("then"))
         .filter(|then| then.starts_with('/') && !then.starts_with("//") && !then.contains('\\'));
-    Ok(Reply::see(then.unwrap_or("/")).keep(&kept_name("token", door), token, door.secure).into())
+    Ok(Reply::see(then.unwrap_or("/")).keep(&kept_name("token", acceptor), token, acceptor.secure).into())
 }
 
 /// The field for a token. The way leads to `then` afterwards.

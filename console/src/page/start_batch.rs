@@ -20,7 +20,7 @@ use crate::{
 
 /// What a batch can do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Does {
+enum BatchAction {
     Signal,
     Cancel,
     Terminate,
@@ -28,19 +28,19 @@ enum Does {
 }
 
 /// All of it: the name in addresses, the name, and what happens to each execution.
-const ALL: [(Does, &str, &str, &str); 4] = [
+const ALL: [(BatchAction, &str, &str, &str); 4] = [
     (
-        Does::Undo,
+        BatchAction::Undo,
         "undo",
         "Undo a deployment",
         "Each begins a new run at the point before this build first ran its code, and the present run is terminated if it \
          is open. Signals and updates that came since are handed to the new run. What activities have done since stays \
          done, and may be done again.",
     ),
-    (Does::Signal, "signal", "Signal", "Each is sent the signal. It cannot be taken back."),
-    (Does::Cancel, "cancel", "Cancel", "Each is told that it should end, and its code may clean up."),
+    (BatchAction::Signal, "signal", "Signal", "Each is sent the signal. It cannot be taken back."),
+    (BatchAction::Cancel, "cancel", "Cancel", "Each is told that it should end, and its code may clean up."),
     (
-        Does::Terminate,
+        BatchAction::Terminate,
         "terminate",
         "Terminate",
         "Each ends at once. Its code cannot clean up, and this cannot be undone.",
@@ -86,7 +86,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Answer, Probl
                 input type="hidden" name=(name) value=(value);
             }
         };
-        @if does == Does::Undo && build.is_empty() {
+        @if does == BatchAction::Undo && build.is_empty() {
             form.stacked action=(own) {
                 (kept)
                 (text("Build", "build", ""))
@@ -101,7 +101,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Answer, Probl
                 (parts::token(visit))
                 (kept)
                 input type="hidden" name="build" value=(build);
-                @if does == Does::Signal {
+                @if does == BatchAction::Signal {
                     (text("Name of the signal", "name", visit.field("name")))
                     (parts::input_field(visit))
                 }
@@ -115,7 +115,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Answer, Probl
                     }
                 }
                 div.buttons {
-                    button.danger[does == Does::Terminate].primary[does != Does::Terminate] {
+                    button.danger[does == BatchAction::Terminate].primary[does != BatchAction::Terminate] {
                         (name) ": " (words::many(count, "execution", "executions"))
                     }
                     a.button href=(filter.address(namespace, filter.status)) { "Back" }
@@ -127,15 +127,17 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Answer, Probl
 }
 
 /// What has to hold of those that are dealt with: who has ended cannot be told anything.
-fn condition(filter: &Filter<'_>, does: Does, build: &str) -> String {
+fn condition(filter: &Filter<'_>, does: BatchAction, build: &str) -> String {
     match does {
-        Does::Undo if build.is_empty() => filter.condition(None),
+        BatchAction::Undo if build.is_empty() => filter.condition(None),
         // As workers without a deployment are told apart; quoted like JSON.
-        Does::Undo => {
+        BatchAction::Undo => {
             let build = serde_json::Value::from(format!("unversioned:{build}"));
             filter.condition(Some(&format!("BuildIds = {build}")))
         }
-        Does::Signal | Does::Cancel | Does::Terminate => filter.condition(Some("ExecutionStatus = \"Running\"")),
+        BatchAction::Signal | BatchAction::Cancel | BatchAction::Terminate => {
+            filter.condition(Some("ExecutionStatus = \"Running\""))
+        }
     }
 }
 
@@ -148,25 +150,25 @@ fn text(label: &str, name: &str, value: &str) -> Markup {
     }
 }
 
-async fn start(visit: &Visit, namespace: &str, does: Does, filter: &Filter<'_>) -> Result<String, Problem> {
+async fn start(visit: &Visit, namespace: &str, does: BatchAction, filter: &Filter<'_>) -> Result<String, Problem> {
     let identity = IDENTITY.to_owned();
     let operation = match does {
-        Does::Undo if visit.field("build").is_empty() => {
+        BatchAction::Undo if visit.field("build").is_empty() => {
             return Err(Problem::Wrong("Name the build that is to be undone.".to_owned()));
         }
-        Does::Undo => {
+        BatchAction::Undo => {
             let target = Some(Target::BuildId(visit.field("build").to_owned()));
             let options = Some(ResetOptions { target, ..Default::default() });
             Operation::ResetOperation(BatchOperationReset { identity, options, ..Default::default() })
         }
-        Does::Signal => Operation::SignalOperation(BatchOperationSignal {
+        BatchAction::Signal => Operation::SignalOperation(BatchOperationSignal {
             signal: visit.field("name").to_owned(),
             input: parts::input(visit)?,
             identity,
             ..Default::default()
         }),
-        Does::Cancel => Operation::CancellationOperation(BatchOperationCancellation { identity }),
-        Does::Terminate => {
+        BatchAction::Cancel => Operation::CancellationOperation(BatchOperationCancellation { identity }),
+        BatchAction::Terminate => {
             Operation::TerminationOperation(BatchOperationTermination { identity, ..Default::default() })
         }
     };

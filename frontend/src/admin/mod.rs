@@ -18,7 +18,7 @@ use perdure_runtime::Permit;
 use tonic::{Request, Response, Status};
 
 use crate::{
-    call::{Shared, no_room},
+    call::{Shared, too_many_requests},
     status,
 };
 
@@ -61,7 +61,7 @@ pub(crate) struct Admin {
 
 impl Admin {
     fn permit(&self) -> Result<Permit, Status> {
-        self.shared.permits.try_acquire().ok_or_else(|| self.refuse(no_room()))
+        self.shared.permits.try_acquire().ok_or_else(|| self.refuse(too_many_requests()))
     }
 
     fn refuse(&self, error: perdure_kernel::ServiceError) -> Status {

@@ -24,8 +24,8 @@ use tower::Service;
 use super::{
     flushes::{Flushes, Unflushed},
     last_calls::LastCalls,
-    leaving::{Guest, Leaving},
-    room::{Held, Metered},
+    leaving::{ConnectionGuard, Leaving},
+    memory_budget::{Held, Metered},
     sent::Sent,
 };
 use crate::{
@@ -56,7 +56,7 @@ const FIRST_CALL_WAIT: Duration = Duration::from_millis(250);
 pub(crate) struct Served {
     pub(crate) routes: Routes,
     /// Bytes of requests that may be in memory at a time.
-    pub(crate) room: Permits,
+    pub(crate) memory_budget: Permits,
     pub(crate) leaving: Leaving,
     pub(crate) access: Arc<Access>,
 }
@@ -68,12 +68,12 @@ pub(crate) async fn serve<I>(
     served: Served,
     settings: ConnectionSettings,
     number: u64,
-    (peer, guest): (Peer, Guest),
+    (peer, connection_guard): (Peer, ConnectionGuard),
 ) where
     I: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let _guest = guest;
-    let Served { routes, room, leaving, access } = served;
+    let _connection_guard = connection_guard;
+    let Served { routes, memory_budget, leaving, access } = served;
     let peer = Arc::new(peer);
     let (calls, unflushed) = (Arc::new(Calls::new()), Unflushed::default());
     let service = {
@@ -83,7 +83,7 @@ pub(crate) async fn serve<I>(
                 request.extensions_mut().insert(Arc::clone(&peer));
             }
             let guarded = (Arc::clone(&access), Arc::clone(&peer));
-            answer(routes.clone(), room.clone(), guarded, InFlight::begin(&calls), unflushed.clone(), request)
+            answer(routes.clone(), memory_budget.clone(), guarded, InFlight::begin(&calls), unflushed.clone(), request)
         })
     };
     let parting = Arc::<AtomicBool>::default();
@@ -134,14 +134,14 @@ fn spread(time: Duration, number: u64) -> Duration {
 /// Answers one call, within the time that its client gives it.
 async fn answer(
     mut routes: Routes,
-    room: Permits,
+    memory_budget: Permits,
     (access, peer): (Arc<Access>, Arc<Peer>),
     in_flight: InFlight,
     unflushed: Unflushed,
     request: Request<Incoming>,
 ) -> Result<Response<Sent>, Infallible> {
     let time = request.headers().get(&call::TIMEOUT).and_then(|value| call::timeout(value.to_str().ok()?));
-    let held = Held::new(room);
+    let held = Held::new(memory_budget);
     let request = request.map(|body| Metered::new(body, Arc::clone(&held)));
     let answering = async {
         match access.of_path(request.uri().path(), request.headers(), &peer).await {

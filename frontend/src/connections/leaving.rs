@@ -10,16 +10,16 @@ use tokio::sync::watch;
 pub(crate) struct Leaving {
     begun: Arc<StopSignal>,
     /// Every guest holds a receiver.
-    guests: Arc<watch::Sender<()>>,
+    connection_guards: Arc<watch::Sender<()>>,
 }
 
 /// Something that [`Leaving::ended`] waits for, until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Guest(#[expect(dead_code, reason = "counted, not read")] watch::Receiver<()>);
+pub(crate) struct ConnectionGuard(#[expect(dead_code, reason = "counted, not read")] watch::Receiver<()>);
 
 impl Leaving {
     pub(crate) fn new() -> Self {
-        Self { begun: Arc::default(), guests: Arc::new(watch::Sender::new(())) }
+        Self { begun: Arc::default(), connection_guards: Arc::new(watch::Sender::new(())) }
     }
 
     /// Tells everybody.
@@ -36,16 +36,16 @@ impl Leaving {
         self.begun.raised().await;
     }
 
-    pub(crate) fn guest(&self) -> Guest {
-        Guest(self.guests.subscribe())
+    pub(crate) fn connection_guard(&self) -> ConnectionGuard {
+        ConnectionGuard(self.connection_guards.subscribe())
     }
 
     /// Resolves when there is no guest.
     pub(crate) async fn ended(&self) {
-        self.guests.closed().await;
+        self.connection_guards.closed().await;
     }
 
-    pub(crate) fn guests(&self) -> usize {
-        self.guests.receiver_count()
+    pub(crate) fn connection_guards(&self) -> usize {
+        self.connection_guards.receiver_count()
     }
 }

@@ -14,7 +14,7 @@ use perdure_runtime::{Actor, ActorSystem, Ctx, Placement, Supervision};
 use perdure_tls::{Refusal, ServerSide, Speaks, Stream};
 use tokio::time::{Instant, sleep};
 
-use super::Guest;
+use super::ConnectionGuard;
 use crate::{Frontend, access::Peer, http::HttpApi};
 
 /// Wait after the operating system refused a connection before the next is accepted.
@@ -31,7 +31,7 @@ const STAGE: u32 = 40;
 
 /// Who comes in by a listener, and how.
 #[derive(Clone, Debug, Default)]
-pub struct Entrance {
+pub struct ListenerOptions {
     /// TLS; `None` for plain text.
     pub tls: Option<Arc<ServerSide>>,
     /// Only the cluster's own reach it: nobody is asked who he is, and everybody may do everything.
@@ -45,8 +45,13 @@ impl Frontend {
     /// # Errors
     ///
     /// The socket cannot be used.
-    pub fn listen(&self, system: &ActorSystem, listener: TcpListener, entrance: Entrance) -> io::Result<()> {
-        self.open(system, listener, entrance, None)
+    pub fn listen(
+        &self,
+        system: &ActorSystem,
+        listener: TcpListener,
+        listener_options: ListenerOptions,
+    ) -> io::Result<()> {
+        self.open(system, listener, listener_options, None)
     }
 
     /// Does the same for clients of the HTTP API. Services also see the headers that `forwarded` names: names, or
@@ -59,29 +64,29 @@ impl Frontend {
         &self,
         system: &ActorSystem,
         listener: TcpListener,
-        entrance: Entrance,
+        listener_options: ListenerOptions,
         forwarded: &[String],
     ) -> io::Result<()> {
-        self.open(system, listener, entrance, Some(HttpApi::new(forwarded, self.settings())))
+        self.open(system, listener, listener_options, Some(HttpApi::new(forwarded, self.settings())))
     }
 
     fn open(
         &self,
         system: &ActorSystem,
         listener: TcpListener,
-        entrance: Entrance,
+        listener_options: ListenerOptions,
         api: Option<HttpApi>,
     ) -> io::Result<()> {
         listener.set_nonblocking(true)?;
         let name = format!("listener {}", listener.local_addr()?);
         let (frontend, system_of_connections) = (self.clone(), system.clone());
-        let socket = Arc::new(Socket { listener, _guest: self.leaving().guest() });
-        system.spawn(Placement::Thread(0), Supervision::new(name, STAGE), move || Door {
+        let socket = Arc::new(Socket { listener, _connection_guard: self.leaving().connection_guard() });
+        system.spawn(Placement::Thread(0), Supervision::new(name, STAGE), move || Acceptor {
             frontend: frontend.clone(),
             system: system_of_connections.clone(),
             socket: Arc::clone(&socket),
             listener: None,
-            entrance: entrance.clone(),
+            listener_options: listener_options.clone(),
             api: api.clone(),
             turn: 0,
             out_of_files: OutOfFiles::new(),
@@ -101,24 +106,24 @@ enum Msg {
 struct Socket {
     listener: TcpListener,
     /// What connects before the last word is served: the listener counts as a guest itself, until it is closed.
-    _guest: Guest,
+    _connection_guard: ConnectionGuard,
 }
 
 /// Takes connections until the frontend leaves.
-struct Door {
+struct Acceptor {
     frontend: Frontend,
     system: ActorSystem,
     socket: Arc<Socket>,
     /// Its listener, as this thread's runtime knows it.
     listener: Option<Rc<tokio::net::TcpListener>>,
-    entrance: Entrance,
+    listener_options: ListenerOptions,
     /// What clients speak to; `None` for gRPC.
     api: Option<HttpApi>,
     turn: usize,
     out_of_files: OutOfFiles,
 }
 
-impl Actor for Door {
+impl Actor for Acceptor {
     type Msg = Msg;
     const KIND: &'static str = "frontend";
 
@@ -160,7 +165,7 @@ impl Actor for Door {
     }
 }
 
-impl Door {
+impl Acceptor {
     /// Waits for the next client, after a moment.
     fn wait(&self, moment: Duration, ctx: &mut Ctx<Self>) {
         let Some(listener) = self.listener.clone() else { return };
@@ -181,16 +186,17 @@ impl Door {
     fn let_in(&mut self, stream: TcpStream) {
         // A connection without it works, only slower.
         let _ = stream.set_nodelay(true);
-        let (frontend, entrance, api) = (self.frontend.clone(), self.entrance.clone(), self.api.clone());
+        let (frontend, listener_options, api) =
+            (self.frontend.clone(), self.listener_options.clone(), self.api.clone());
         // Made here: nobody may find the house empty before the connection is served.
-        let guest = frontend.leaving().guest();
+        let connection_guard = frontend.leaving().connection_guard();
         self.turn = self.turn.wrapping_add(1);
         self.system.spawn_task(Placement::Thread(self.turn), "connection", move || async move {
             let address = stream.peer_addr().ok().map(|address| address.ip());
             // Its thread hears of what it sends.
             let stream = stream.set_nonblocking(true).and_then(|()| tokio::net::TcpStream::from_std(stream));
             match stream {
-                Ok(stream) => welcome(frontend, (entrance, api), stream, address, guest).await,
+                Ok(stream) => welcome(frontend, (listener_options, api), stream, address, connection_guard).await,
                 Err(error) => tracing::warn!(%error, "connection not accepted"),
             }
         });
@@ -200,14 +206,14 @@ impl Door {
 /// Makes the handshake, if there is one to make, and serves the connection.
 async fn welcome(
     frontend: Frontend,
-    (entrance, api): (Entrance, Option<HttpApi>),
+    (listener_options, api): (ListenerOptions, Option<HttpApi>),
     stream: tokio::net::TcpStream,
     address: Option<IpAddr>,
-    guest: Guest,
+    connection_guard: ConnectionGuard,
 ) {
-    let visitor = |certificate| if entrance.trusted { Visitor::trusted() } else { Visitor::new(certificate) };
-    let Some(tls) = &entrance.tls else {
-        return frontend.serve(stream, api, Peer { visitor: visitor(None), address }, guest).await;
+    let visitor = |certificate| if listener_options.trusted { Visitor::trusted() } else { Visitor::new(certificate) };
+    let Some(tls) = &listener_options.tls else {
+        return frontend.serve(stream, api, Peer { visitor: visitor(None), address }, connection_guard).await;
     };
     let speaks = if api.is_some() { Speaks::Http } else { Speaks::Grpc };
     let last_call = async {
@@ -223,8 +229,8 @@ async fn welcome(
         Ok(secured) => {
             let peer = Peer { visitor: visitor(secured.certificate), address };
             match secured.io {
-                Stream::Plain(io) => frontend.serve(io, api, peer, guest).await,
-                Stream::Tls(io) => frontend.serve(io, api, peer, guest).await,
+                Stream::Plain(io) => frontend.serve(io, api, peer, connection_guard).await,
+                Stream::Tls(io) => frontend.serve(io, api, peer, connection_guard).await,
             }
         }
         Err(refusal) => frontend.tell_of(&refusal, address),

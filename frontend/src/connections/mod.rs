@@ -5,13 +5,13 @@ mod flushes;
 mod last_calls;
 mod leaving;
 mod listener;
-mod room;
+mod memory_budget;
 mod sent;
 mod web;
 
 pub(crate) use connection::{Served, serve};
-pub(crate) use leaving::{Guest, Leaving};
-pub use listener::Entrance;
-pub(crate) use room::Held;
+pub(crate) use leaving::{ConnectionGuard, Leaving};
+pub use listener::ListenerOptions;
+pub(crate) use memory_budget::Held;
 pub(crate) use sent::{arrived, hand_over};
 pub(crate) use web::serve as serve_http;

@@ -12,7 +12,7 @@ use hyper::body::{Body, Frame, SizeHint};
 use perdure_runtime::{Delivery, lock};
 use tonic::Status;
 
-use super::{connection::InFlight, flushes::Unflushed, room::Held};
+use super::{connection::InFlight, flushes::Unflushed, memory_budget::Held};
 
 /// The body of an answer. While it lives, its call is under way.
 pub(crate) struct Sent {
@@ -28,19 +28,19 @@ pub(crate) struct Sent {
 
 /// Care for an answer, as an extension of the response.
 #[derive(Clone)]
-struct Care(Arc<Mutex<Option<Delivery>>>);
+struct DeliveryTracker(Arc<Mutex<Option<Delivery>>>);
 
 /// Has `delivery` hear of it when the response cannot be sent.
 pub(crate) fn hand_over<R>(response: &mut tonic::Response<R>, delivery: Delivery) {
     if delivery.matters() {
-        response.extensions_mut().insert(Care(Arc::new(Mutex::new(Some(delivery)))));
+        response.extensions_mut().insert(DeliveryTracker(Arc::new(Mutex::new(Some(delivery)))));
     }
 }
 
 /// Has whoever cares for an answer hear that it is sent. For answers that go another way than their gRPC response.
 pub(crate) fn arrived(extensions: &mut Extensions) {
-    let care = extensions.remove::<Care>();
-    if let Some(delivery) = care.and_then(|care| lock(&care.0).take()) {
+    let tracker = extensions.remove::<DeliveryTracker>();
+    if let Some(delivery) = tracker.and_then(|tracker| lock(&tracker.0).take()) {
         delivery.arrived();
     }
 }
@@ -52,8 +52,8 @@ impl Sent {
         held: Arc<Held>,
         unflushed: Unflushed,
     ) -> Response<Self> {
-        let care = response.extensions_mut().remove::<Care>();
-        let delivery = care.and_then(|care| lock(&care.0).take());
+        let tracker = response.extensions_mut().remove::<DeliveryTracker>();
+        let delivery = tracker.and_then(|tracker| lock(&tracker.0).take());
         response.map(|body| Self { body, delivery, trailers: None, unflushed, _in_flight: in_flight, _held: held })
     }
 }

@@ -16,14 +16,14 @@ use tokio::{
 use super::{
     connection::{Calls, HEADERS_SIZE_MAX, InFlight, Served},
     flushes::Unflushed,
-    leaving::Guest,
-    room::Held,
+    leaving::ConnectionGuard,
+    memory_budget::Held,
     sent::Sent,
 };
 use crate::{
     ConnectionSettings,
     access::Peer,
-    http::{HttpApi, Within},
+    http::{HttpApi, RequestContext},
 };
 
 /// Requests that one connection may have under way. Programs that need more open another one.
@@ -35,18 +35,18 @@ pub(crate) async fn serve<I>(
     (api, served): (HttpApi, Served),
     settings: ConnectionSettings,
     number: u64,
-    (peer, guest): (Peer, Guest),
+    (peer, connection_guard): (Peer, ConnectionGuard),
 ) where
     I: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let _guest = guest;
-    let Served { routes, room, leaving, access: _ } = served;
+    let _connection_guard = connection_guard;
+    let Served { routes, memory_budget, leaving, access: _ } = served;
     let (peer, calls) = (Arc::new(peer), Arc::new(Calls::new()));
     let service = {
         let calls = Arc::clone(&calls);
         service_fn(move |request: Request<Incoming>| {
-            let (api, in_flight, held) = (api.clone(), InFlight::begin(&calls), Held::new(room.clone()));
-            let within = Within { services: routes.clone(), held: Arc::clone(&held), peer: Arc::clone(&peer) };
+            let (api, in_flight, held) = (api.clone(), InFlight::begin(&calls), Held::new(memory_budget.clone()));
+            let within = RequestContext { services: routes.clone(), held: Arc::clone(&held), peer: Arc::clone(&peer) };
             async move {
                 let response = api.answer(request, within).await;
                 Ok::<_, Infallible>(Sent::new(response, in_flight, held, Unflushed::default()))

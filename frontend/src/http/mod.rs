@@ -62,7 +62,7 @@ struct Tables {
 }
 
 /// Whom a request is from, and what answers it.
-pub(crate) struct Within {
+pub(crate) struct RequestContext {
     pub(crate) services: Services,
     pub(crate) held: Arc<Held>,
     pub(crate) peer: Arc<Peer>,
@@ -76,7 +76,7 @@ impl HttpApi {
     }
 
     /// Answers a request.
-    pub(crate) async fn answer(&self, request: Request<Incoming>, within: Within) -> Response<Body> {
+    pub(crate) async fn answer(&self, request: Request<Incoming>, within: RequestContext) -> Response<Body> {
         let Some(tables) = self.0.tables.get_or_init(Tables::build) else {
             return respond(StatusCode::INTERNAL_SERVER_ERROR, Form::PLAIN, Vec::new());
         };
@@ -120,7 +120,7 @@ impl Tables {
     async fn call(
         &self,
         request: Request<Incoming>,
-        within: Within,
+        within: RequestContext,
         forwarded: &Forwarded,
     ) -> Result<(MessageId, Bytes), Status> {
         let (head, body) = request.into_parts();
@@ -136,7 +136,7 @@ impl Tables {
             None => None,
             Some(text) => Some(call::timeout(text).ok_or_else(|| invalid(format!("invalid grpc-timeout: {text}")))?),
         };
-        let Within { mut services, held, peer } = within;
+        let RequestContext { mut services, held, peer } = within;
         let json = body::read(body, &held).await?;
         let query = head.uri.query().unwrap_or_default();
         let message = self.request(route, &fields, query, (&head.headers, &json)).map_err(invalid)?;

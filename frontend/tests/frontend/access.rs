@@ -6,7 +6,7 @@ use crate::support::{Parts, TestServer, answer_history, answer_matching};
 use async_trait::async_trait;
 use perdure_auth::{Access, AuthError, AuthInfo, ClaimMapper, Claims, Fetch, Guard, Own, Role, needed};
 use perdure_config::static_config::{Authorization, AuthorizationProvider};
-use perdure_frontend::Entrance;
+use perdure_frontend::ListenerOptions;
 use perdure_kernel::{Clock, Timestamp, clock::ManualClock};
 use perdure_proto::{FILE_DESCRIPTOR_SET, RPCS, api::workflowservice as ws};
 use perdure_runtime::{ActorSystem, SystemClock};
@@ -194,7 +194,7 @@ async fn who_comes_in_by_an_internal_frontend_is_asked_nothing() {
     for (trusted, expected) in [(false, Code::PermissionDenied), (true, Code::Ok)] {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
-        parts.frontend.listen(&system, listener, Entrance { tls: None, trusted }).unwrap();
+        parts.frontend.listen(&system, listener, ListenerOptions { tls: None, trusted }).unwrap();
         let channel = Endpoint::from_shared(address).unwrap().connect().await.unwrap();
         let path = "/perdure.admin.v1.AdminService/DescribeNode";
         assert_eq!(call(&channel, path, Bytes::new(), None).await, expected);

@@ -5,7 +5,7 @@ use std::{net::TcpListener, sync::Arc, time::Duration};
 use crate::support::{Log, Parts, TestServer, answer_history, answer_matching};
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use perdure_frontend::{ConnectionSettings, Entrance, FrontendSettings};
+use perdure_frontend::{ConnectionSettings, FrontendSettings, ListenerOptions};
 use perdure_proto::{
     api::{common::WorkflowExecution, taskqueue::TaskQueue, workflowservice as ws},
     temporal::api::workflowservice::v1::workflow_service_client::WorkflowServiceClient,
@@ -269,7 +269,7 @@ async fn who_has_connected_is_served_and_then_nobody_is() {
     let system = ActorSystem::threads(2, Arc::new(SystemClock::new())).unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
-    parts.frontend.listen(&system, listener, Entrance::default()).unwrap();
+    parts.frontend.listen(&system, listener, ListenerOptions::default()).unwrap();
     let stream = tokio::net::TcpStream::connect(address).await.unwrap();
     let frontend = parts.frontend.clone();
     let leaving = tokio::spawn(async move { frontend.leave(Duration::from_secs(10)).await });

@@ -84,11 +84,11 @@ async fn requests_together_may_take_so_much_memory() {
             call.abort();
             assert!(call.await.unwrap_err().is_cancelled());
         }
-        let room = async {
+        let memory_budget = async {
             while send(&server, MIB / 2, packed).await.is_err() {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(Duration::from_secs(30), room).await.unwrap();
+        tokio::time::timeout(Duration::from_secs(30), memory_budget).await.unwrap();
     }
 }

@@ -10,10 +10,10 @@ use super::{
     Input, Output, Refusal,
     alarms::Alarms,
     clocks::Clocks,
-    packet::{Body, Errand, Form, Packet, Step},
+    packet::{Body, Form, Packet, ProbeStep, Step},
     peer::Peer,
     questions::{ANYONE, Question, Questions, Reason},
-    swim::{Dice, HELPERS, News, Swim, config},
+    swim::{FocaRandom, HELPERS, News, Swim, config},
 };
 use crate::Member;
 
@@ -90,10 +90,10 @@ impl Gossip {
         let stopped = !me.fits();
         let me = Arc::new(me);
         let mut random = SplitMix::new(seed);
-        let dice = Dice(SplitMix::new(random.next_u64()));
+        let foca_random = FocaRandom(SplitMix::new(random.next_u64()));
         Self {
             cluster,
-            foca: Swim::new(Peer::new(Arc::clone(&me)), config(HELPERS), dice, Form::default()),
+            foca: Swim::new(Peer::new(Arc::clone(&me)), config(HELPERS), foca_random, Form::default()),
             random,
             alarms: Alarms::new(),
             questions: Questions::default(),
@@ -182,7 +182,7 @@ impl Gossip {
         } else {
             self.clocks.saw(&packet.from, packet.sent, self.clock);
             match packet.body {
-                Body::Errand(errand) => self.errand(&packet.from, errand, news, out),
+                Body::ProbeStep(probe_step) => self.probe_step(&packet.from, probe_step, news, out),
                 Body::Swim(body) => self.swim(now, packet.from, body, news, out),
             }
         }
@@ -271,16 +271,16 @@ impl Gossip {
     fn ask_around(&mut self, now: Timestamp, number: u32, out: &mut Vec<Output>) {
         let Some(question) = self.questions.get(number) else { return };
         let target = Arc::clone(&question.target);
-        let errand = |step| {
+        let probe_step = |step| {
             let (origin, target) = (Arc::clone(&self.me.address), Arc::clone(&target));
-            Body::Errand(Errand { step, origin, target, generation: question.generation, number })
+            Body::ProbeStep(ProbeStep { step, origin, target, generation: question.generation, number })
         };
         let mut helpers: Vec<Arc<str>> = Vec::new();
         if matches!(question.reason, Reason::InvariantViolation(_)) {
             helpers.extend(self.foca.iter_members().map(|member| Arc::clone(&member.id().member.address)));
             helpers.retain(|address| *address != target);
         }
-        let (look, ask) = (errand(Step::Look), errand(Step::Ask));
+        let (look, ask) = (probe_step(Step::Look), probe_step(Step::Ask));
         self.send(target, look, out);
         for _ in 0..HELPERS.min(helpers.len()) {
             let chosen = usize::try_from(self.random.below(helpers.len() as u64)).unwrap_or(0);
@@ -290,32 +290,36 @@ impl Gossip {
     }
 
     /// Nothing is passed on to an address that is no member's, whatever a packet asks for.
-    fn errand(&mut self, from: &Arc<str>, errand: Errand, news: &mut News, out: &mut Vec<Output>) {
+    fn probe_step(&mut self, from: &Arc<str>, probe_step: ProbeStep, news: &mut News, out: &mut Vec<Output>) {
         let me = &self.me;
-        match errand.step {
-            Step::Ask | Step::Look if errand.target == me.address => {
-                if errand.generation == ANYONE || errand.generation == me.generation {
-                    self.send(Arc::clone(from), Body::Errand(Errand { step: Step::Here, ..errand }), out);
+        match probe_step.step {
+            Step::Ask | Step::Look if probe_step.target == me.address => {
+                if probe_step.generation == ANYONE || probe_step.generation == me.generation {
+                    self.send(Arc::clone(from), Body::ProbeStep(ProbeStep { step: Step::Here, ..probe_step }), out);
                 }
             }
-            Step::Here if errand.origin == me.address => self.answered(&errand, news, out),
-            Step::Ask => self.pass_on(Arc::clone(&errand.target), Errand { step: Step::Look, ..errand }, out),
-            Step::Here => self.pass_on(Arc::clone(&errand.origin), errand, out),
+            Step::Here if probe_step.origin == me.address => self.answered(&probe_step, news, out),
+            Step::Ask => {
+                self.pass_on(Arc::clone(&probe_step.target), ProbeStep { step: Step::Look, ..probe_step }, out)
+            }
+            Step::Here => self.pass_on(Arc::clone(&probe_step.origin), probe_step, out),
             Step::Look => {}
         }
     }
 
-    fn pass_on(&self, to: Arc<str>, errand: Errand, out: &mut Vec<Output>) {
+    fn pass_on(&self, to: Arc<str>, probe_step: ProbeStep, out: &mut Vec<Output>) {
         if self.active(&to).is_some() {
-            self.send(to, Body::Errand(errand), out);
+            self.send(to, Body::ProbeStep(probe_step), out);
         }
     }
 
-    fn answered(&mut self, errand: &Errand, news: &mut News, out: &mut Vec<Output>) {
-        if self.questions.get(errand.number).is_none_or(|question| question.target != errand.target) {
+    fn answered(&mut self, probe_step: &ProbeStep, news: &mut News, out: &mut Vec<Output>) {
+        if self.questions.get(probe_step.number).is_none_or(|question| question.target != probe_step.target) {
             return;
         }
-        if let Some(Question { reason: Reason::Stranger(knocks), target, .. }) = self.questions.remove(errand.number) {
+        if let Some(Question { reason: Reason::Stranger(knocks), target, .. }) =
+            self.questions.remove(probe_step.number)
+        {
             self.told.remove(&target);
             for knock in knocks {
                 self.hear(&knock, news, out);

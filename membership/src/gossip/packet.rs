@@ -39,12 +39,12 @@ pub(super) enum Body {
     /// For `foca`.
     Swim(Bytes),
     /// Whether somebody is there.
-    Errand(Errand),
+    ProbeStep(ProbeStep),
 }
 
 /// One of the three steps by which a node finds out whether another is there.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Errand {
+pub(super) struct ProbeStep {
     pub(super) step: Step,
     /// Address of the member that wants to know.
     pub(super) origin: Arc<str>,
@@ -95,7 +95,7 @@ impl Packet {
             HERE => Step::Here,
             _ => return Err(Malformed),
         };
-        let body = Body::Errand(Errand {
+        let body = Body::ProbeStep(ProbeStep {
             step,
             origin: text(&mut packet)?,
             target: text(&mut packet)?,
@@ -116,16 +116,16 @@ impl Packet {
                 packet.put_u8(SWIM);
                 packet.extend_from_slice(body);
             }
-            Body::Errand(errand) => {
-                packet.put_u8(match errand.step {
+            Body::ProbeStep(probe_step) => {
+                packet.put_u8(match probe_step.step {
                     Step::Ask => ASK,
                     Step::Look => LOOK,
                     Step::Here => HERE,
                 });
-                put_text(&mut packet, &errand.origin);
-                put_text(&mut packet, &errand.target);
-                packet.put_u64(errand.generation);
-                packet.put_u32(errand.number);
+                put_text(&mut packet, &probe_step.origin);
+                put_text(&mut packet, &probe_step.target);
+                packet.put_u64(probe_step.generation);
+                packet.put_u32(probe_step.number);
             }
         }
         packet.into()
@@ -140,7 +140,7 @@ pub fn parties(cluster: &str, packet: &Bytes) -> Option<(Arc<Member>, Arc<Member
             let header = foca::Codec::decode_header(&mut Form::default(), body).ok()?;
             Some((header.src.member, header.dst.member))
         }
-        Body::Errand(_) => None,
+        Body::ProbeStep(_) => None,
     }
 }
 
@@ -359,9 +359,10 @@ mod tests {
             assert_eq!(Form::default().decode_header(&written[..]), Ok(header));
         }
         for step in [Step::Ask, Step::Look, Step::Here] {
-            let errand = Errand { step, origin: "a:1".into(), target: "b:1".into(), generation: 1 << 40, number: 7 };
+            let probe_step =
+                ProbeStep { step, origin: "a:1".into(), target: "b:1".into(), generation: 1 << 40, number: 7 };
             let sent = Timestamp::from_nanos(-7);
-            let packet = Packet { cluster: "c".into(), from: "a:1".into(), sent, body: Body::Errand(errand) };
+            let packet = Packet { cluster: "c".into(), from: "a:1".into(), sent, body: Body::ProbeStep(probe_step) };
             assert_eq!(Packet::read(packet.write()), Ok(packet));
         }
     }

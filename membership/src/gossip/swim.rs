@@ -40,7 +40,7 @@ const COMPARE_EVERY: Duration = Duration::from_secs(30);
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 
 /// The protocol, with everything that it leaves open.
-pub(super) type Swim = Foca<Peer, Form, Dice, NoCustomBroadcast>;
+pub(super) type Swim = Foca<Peer, Form, FocaRandom, NoCustomBroadcast>;
 
 /// `told` is how many members hear at once what is said outside of the usual rounds.
 pub(super) fn config(told: usize) -> Config {
@@ -93,9 +93,9 @@ impl foca::Runtime<Peer> for News {
 }
 
 /// Our randomness, as `foca` wants it.
-pub(super) struct Dice(pub(super) SplitMix);
+pub(super) struct FocaRandom(pub(super) SplitMix);
 
-impl rand::TryRng for Dice {
+impl rand::TryRng for FocaRandom {
     type Error = Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Infallible> {

@@ -4,7 +4,7 @@ use crate::{ArchiveError, ArchiveErrorKind};
 
 /// Who keeps an archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Keeper {
+pub(crate) enum Backend {
     /// The file system.
     Files,
     /// Amazon's S3, or what is like it.
@@ -16,7 +16,7 @@ pub(crate) enum Keeper {
 /// An archive's place.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Address {
-    pub(crate) keeper: Keeper,
+    pub(crate) backend: Backend,
     /// Empty for files.
     pub(crate) bucket: String,
     /// For files the path; else the folder in the bucket, without slashes around it.
@@ -33,16 +33,16 @@ impl Address {
         let wrong = |why: &str| ArchiveError::new(ArchiveErrorKind::Address, format!("URI is invalid: {uri:?} {why}"));
         let (scheme, rest) = uri.split_once("://").ok_or_else(|| wrong("has no scheme; write file:///folder"))?;
         let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let keeper = match scheme {
-            "file" => Keeper::Files,
-            "s3" => Keeper::S3,
-            "gs" => Keeper::Google,
+        let backend = match scheme {
+            "file" => Backend::Files,
+            "s3" => Backend::S3,
+            "gs" => Backend::Google,
             _ => return Err(ArchiveError::new(ArchiveErrorKind::Address, "unknown archiver scheme")),
         };
-        if keeper == Keeper::Files {
+        if backend == Backend::Files {
             let usable = host.is_empty() && !path.is_empty() && !path.contains('\0');
             return if usable {
-                Ok(Self { keeper, bucket: String::new(), folder: path.to_owned() })
+                Ok(Self { backend, bucket: String::new(), folder: path.to_owned() })
             } else {
                 Err(wrong("names no folder; write three slashes, as in file:///folder"))
             };
@@ -55,18 +55,18 @@ impl Address {
         if !folder.is_empty() && parts().any(|part| matches!(part, "" | "." | "..") || part.contains(['?', '#', '%'])) {
             return Err(wrong("names no folder; write it without a slash at its end, and without escapes"));
         }
-        if keeper == Keeper::Google && folder.is_empty() {
+        if backend == Backend::Google && folder.is_empty() {
             return Err(wrong("needs a folder behind the bucket"));
         }
-        Ok(Self { keeper, bucket: host.to_owned(), folder: folder.to_owned() })
+        Ok(Self { backend, bucket: host.to_owned(), folder: folder.to_owned() })
     }
 
     /// The name of something in this archive. In a bucket it begins with the folder.
     pub(crate) fn name(&self, inner: &str) -> String {
-        match self.keeper {
-            Keeper::Files => inner.to_owned(),
-            Keeper::S3 | Keeper::Google if self.folder.is_empty() => inner.to_owned(),
-            Keeper::S3 | Keeper::Google => format!("{}/{inner}", self.folder),
+        match self.backend {
+            Backend::Files => inner.to_owned(),
+            Backend::S3 | Backend::Google if self.folder.is_empty() => inner.to_owned(),
+            Backend::S3 | Backend::Google => format!("{}/{inner}", self.folder),
         }
     }
 }
@@ -78,15 +78,15 @@ mod tests {
 
     #[test]
     fn addresses_are_read() {
-        for (uri, keeper, bucket, folder) in [
-            ("file:///var/lib/archive", Keeper::Files, "", "/var/lib/archive"),
-            ("s3://bucket", Keeper::S3, "bucket", ""),
-            ("s3://bucket/", Keeper::S3, "bucket", ""),
-            ("s3://bucket/a/b", Keeper::S3, "bucket", "a/b"),
-            ("gs://bucket/a", Keeper::Google, "bucket", "a"),
+        for (uri, backend, bucket, folder) in [
+            ("file:///var/lib/archive", Backend::Files, "", "/var/lib/archive"),
+            ("s3://bucket", Backend::S3, "bucket", ""),
+            ("s3://bucket/", Backend::S3, "bucket", ""),
+            ("s3://bucket/a/b", Backend::S3, "bucket", "a/b"),
+            ("gs://bucket/a", Backend::Google, "bucket", "a"),
         ] {
             let address = Address::parse(uri).unwrap();
-            assert_eq!((address.keeper, &*address.bucket, &*address.folder), (keeper, bucket, folder), "{uri}");
+            assert_eq!((address.backend, &*address.bucket, &*address.folder), (backend, bucket, folder), "{uri}");
         }
         assert_eq!(Address::parse("s3://b/a").unwrap().name("x"), "a/x");
         assert_eq!(Address::parse("s3://b").unwrap().name("x"), "x");

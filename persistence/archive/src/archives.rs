@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 
 use crate::{
     ArchiveError, ArchiveErrorKind, ArchivedRun, HistoryPage, HistoryPlace, HistoryWriter, RecordPage, RecordQuery,
-    address::{Address, Keeper},
+    address::{Address, Backend},
     history, lists,
     objects::{Cloud, Files, Objects},
 };
@@ -57,7 +57,7 @@ pub struct Archives {
     former_ids: BTreeMap<String, String>,
     settings: SettingsSource,
     environment: EnvironmentSource,
-    buckets: Mutex<BTreeMap<(Subject, Keeper, String), Cloud>>,
+    buckets: Mutex<BTreeMap<(Subject, Backend, String), Cloud>>,
     reads: Semaphore,
 }
 
@@ -226,8 +226,8 @@ impl Archives {
         let provider = self.configured(subject).archive.provider.as_ref();
         let missing =
             || ArchiveError::new(ArchiveErrorKind::Address, "unable to find archiver config for the given scheme");
-        let objects = match address.keeper {
-            Keeper::Files => {
+        let objects = match address.backend {
+            Backend::Files => {
                 let files = provider.and_then(|provider| provider.filestore.as_ref()).ok_or_else(missing)?;
                 let mode = |text: &str, usual| u32::from_str_radix(text, 8).unwrap_or(usual);
                 Objects::Files(Files {
@@ -236,11 +236,11 @@ impl Archives {
                     dir_mode: mode(&files.dir_mode, 0o766),
                 })
             }
-            Keeper::S3 => {
+            Backend::S3 => {
                 let s3 = provider.and_then(|provider| provider.s3store.as_ref()).ok_or_else(missing)?;
                 self.bucket(subject, &address, |name| Cloud::s3(name, s3, &*self.environment))?
             }
-            Keeper::Google => {
+            Backend::Google => {
                 let google = provider.and_then(|provider| provider.gstorage.as_ref()).ok_or_else(missing)?;
                 self.bucket(subject, &address, |name| Cloud::google(name, google, &*self.environment))?
             }
@@ -256,7 +256,7 @@ impl Archives {
         open: impl FnOnce(&str) -> Result<Cloud, ArchiveError>,
     ) -> Result<Objects, ArchiveError> {
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = (subject, address.keeper, address.bucket.clone());
+        let key = (subject, address.backend, address.bucket.clone());
         if let Some(known) = buckets.get(&key) {
             return Ok(Objects::Cloud(known.clone()));
         }

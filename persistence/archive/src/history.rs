@@ -9,7 +9,7 @@ use prost::Message;
 
 use crate::{
     ArchiveError, ArchiveErrorKind, ArchivedRun,
-    address::{Address, Keeper},
+    address::{Address, Backend},
     json::{self, Kind},
     names::{HistoryNames, Part},
     objects::{Cloud, Objects},
@@ -95,20 +95,20 @@ impl HistoryWriter {
     async fn flush(&mut self, last: bool) -> Result<(), ArchiveError> {
         let batches = std::mem::take(&mut self.batches);
         self.bytes = 0;
-        let content = match self.address.keeper {
-            Keeper::Files => {
+        let content = match self.address.backend {
+            Backend::Files => {
                 list(&mut self.text, &batches)?;
                 if !last {
                     return Ok(());
                 }
                 std::mem::take(&mut self.text)
             }
-            Keeper::Google => {
+            Backend::Google => {
                 let mut text = Vec::new();
                 list(&mut text, &batches)?;
                 text
             }
-            Keeper::S3 => {
+            Backend::S3 => {
                 let header = Some(self.header_of(&batches, last));
                 json::write(Kind::Part, &HistoryBlob { header, body: batches })?
             }
@@ -164,7 +164,7 @@ pub(crate) async fn page(
         found = true;
         let name = names.of(*part);
         let content = objects.get(&name).await?;
-        let batches = Batches::new(address.keeper, &name, &content)?;
+        let batches = Batches::new(address.backend, &name, &content)?;
         if batches.has_sequel() && parts.last() == Some(part) {
             return Err(missing(&names, (part.0, part.1 + 1)));
         }
@@ -225,10 +225,10 @@ enum Batches<'j> {
 }
 
 impl<'j> Batches<'j> {
-    fn new(keeper: Keeper, name: &str, content: &'j Bytes) -> Result<Self, ArchiveError> {
-        match keeper {
-            Keeper::Files | Keeper::Google => json::elements(name, content).map(Self::Text),
-            Keeper::S3 => json::read::<HistoryBlob>(Kind::Part, name, content).map(|part| Self::Read(Box::new(part))),
+    fn new(backend: Backend, name: &str, content: &'j Bytes) -> Result<Self, ArchiveError> {
+        match backend {
+            Backend::Files | Backend::Google => json::elements(name, content).map(Self::Text),
+            Backend::S3 => json::read::<HistoryBlob>(Kind::Part, name, content).map(|part| Self::Read(Box::new(part))),
         }
     }
 

@@ -3,7 +3,7 @@
 use perdure_kernel::Timestamp;
 
 use crate::{
-    address::{Address, Keeper},
+    address::{Address, Backend},
     fingerprint::fingerprint,
 };
 
@@ -35,10 +35,10 @@ impl HistoryNames {
     pub(crate) fn new(address: &Address, run: &ArchivedRun) -> Self {
         let ArchivedRun { namespace_id, workflow_id, run_id } = run;
         let hashes = || [namespace_id, workflow_id, run_id].map(|id| fingerprint(id).to_string()).concat();
-        let (inner, separator, suffix) = match address.keeper {
-            Keeper::Files => (format!("{}_", hashes()), None, ".history"),
-            Keeper::Google => (format!("{}_", hashes()), Some('_'), ".history"),
-            Keeper::S3 => (format!("{namespace_id}/history/{workflow_id}/{run_id}/"), Some('/'), ""),
+        let (inner, separator, suffix) = match address.backend {
+            Backend::Files => (format!("{}_", hashes()), None, ".history"),
+            Backend::Google => (format!("{}_", hashes()), Some('_'), ".history"),
+            Backend::S3 => (format!("{namespace_id}/history/{workflow_id}/{run_id}/"), Some('/'), ""),
         };
         Self { prefix: address.name(&inner), separator, suffix }
     }
@@ -136,16 +136,16 @@ pub(crate) fn record_names(address: &Address, listed: &Listed<'_>) -> Vec<String
         Time::Close => second(close_time),
         Time::Start => second(start_time),
     };
-    match address.keeper {
-        Keeper::Files => {
+    match address.backend {
+        Backend::Files => {
             vec![format!("{namespace_id}/{}_{}.visibility", close_time.as_nanos(), fingerprint(run_id))]
         }
-        Keeper::S3 => {
+        Backend::S3 => {
             let indexes = [Index::Type(workflow_type), Index::Id(workflow_id)];
             let names = indexes.into_iter().flat_map(|index| Time::ALL.map(|time| (index, time)));
             names.map(|(index, time)| s3_index(address, namespace_id, index, time) + &at(time) + "/" + run_id).collect()
         }
-        Keeper::Google => {
+        Backend::Google => {
             let hashes = [workflow_type, workflow_id, run_id].map(|id| fingerprint(id).to_string()).join("_");
             let name = |time| format!("{}{}_{hashes}.visibility", google_index(address, namespace_id, time), at(time));
             Time::ALL.map(name).into()

@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 
-use perdure_frontend::Entrance;
+use perdure_frontend::ListenerOptions;
 
 use super::{Node, failed};
 use crate::StartError;
@@ -28,8 +28,8 @@ impl Node {
     ) -> Result<(), StartError> {
         let Some(frontend) = &self.frontend else { return Ok(()) };
         let tls = if trusted { &self.node_tls } else { &self.client_tls };
-        let entrance = Entrance { tls: tls.clone(), trusted };
-        let served = frontend.listen_http(&self.system, listener, entrance, forwarded);
+        let listener_options = ListenerOptions { tls: tls.clone(), trusted };
+        let served = frontend.listen_http(&self.system, listener, listener_options, forwarded);
         served.map_err(|error| failed("the HTTP socket is unusable", &error))
     }
 }

@@ -9,9 +9,9 @@
 
 mod census;
 mod facts;
-mod ground;
 mod http;
 mod links;
+mod node_context;
 mod parts;
 mod repeated;
 mod security;
@@ -30,7 +30,7 @@ use std::{
 use perdure_config::{At, DynamicConfig};
 use perdure_console::{Codec, Console};
 use perdure_execution::archetype::{Actor, Registry};
-use perdure_frontend::{Entrance, Frontend};
+use perdure_frontend::{Frontend, ListenerOptions};
 use perdure_history::History;
 use perdure_kernel::ServiceResult;
 use perdure_kernel::settings::ClusterFrontendSettings;
@@ -49,9 +49,9 @@ use crate::{
     probes::{Answering, Probe},
     report, time_zones,
 };
-use ground::Ground;
 use links::Links;
 pub(crate) use links::{Between, PeerParts};
+use node_context::NodeContext;
 pub(crate) use parts::{ClusterParts, Entry, Machine, Parts, Stores};
 pub(crate) use security::{Security, Sources};
 
@@ -134,13 +134,13 @@ impl Node {
         let unusable = |error| failed("the gRPC socket is unusable", &error);
         time_zones::load();
         let address = parts.address().map_err(unusable)?;
-        let ground = Ground::lay(address, parts.peers.take(), &parts).await?;
-        parts.security.follow(&ground.system);
-        let (history, matching) = services::history_and_matching(&ground);
-        let jobs = services::jobs(&ground, history.client());
+        let node_context = NodeContext::lay(address, parts.peers.take(), &parts).await?;
+        parts.security.follow(&node_context.system);
+        let (history, matching) = services::history_and_matching(&node_context);
+        let jobs = services::jobs(&node_context, history.client());
         let rejection = Rejection::default();
-        let owners = services::owners(&ground, &history, &matching, rejection.clone());
-        if let Some(links) = &ground.links {
+        let owners = services::owners(&node_context, &history, &matching, rejection.clone());
+        if let Some(links) = &node_context.links {
             links.join(owners).await?;
         }
         let node_tls = parts.security.nodes.server.clone();
@@ -150,24 +150,24 @@ impl Node {
             entry => {
                 let Security { clients, nodes, guard, .. } = parts.security;
                 let frontend =
-                    services::frontend(&ground, history.client(), matching, jobs, guard, rejection.clone()).await;
+                    services::frontend(&node_context, history.client(), matching, jobs, guard, rejection.clone()).await;
                 if let Entry::Socket(listener) = entry {
                     frontend
-                        .listen(&ground.system, listener, Entrance { tls: clients, trusted: false })
+                        .listen(&node_context.system, listener, ListenerOptions { tls: clients, trusted: false })
                         .map_err(unusable)?;
                 }
                 if let Some(internal) = parts.internal {
-                    let entrance = Entrance { tls: nodes.server, trusted: true };
-                    frontend.listen(&ground.system, internal, entrance).map_err(unusable)?;
+                    let listener_options = ListenerOptions { tls: nodes.server, trusted: true };
+                    frontend.listen(&node_context.system, internal, listener_options).map_err(unusable)?;
                 }
                 frontend.set_serving().await;
-                if let Some(links) = &ground.links {
-                    services::show_health(&ground.system, frontend.clone(), links.views());
+                if let Some(links) = &node_context.links {
+                    services::show_health(&node_context.system, frontend.clone(), links.views());
                 }
                 Some(frontend)
             }
         };
-        let Ground { system, stores, namespaces, links, config, .. } = ground;
+        let NodeContext { system, stores, namespaces, links, config, .. } = node_context;
         Ok(Self {
             system,
             store: stores.main,

@@ -54,15 +54,15 @@ pub(crate) struct Parts {
 impl Parts {
     /// Where the node is reached: by clients, else by other nodes.
     pub(super) fn address(&self) -> io::Result<SocketAddr> {
-        if let (Entry::Within, Some(internal)) = (&self.entry, &self.internal) {
+        if let (Entry::InProcess, Some(internal)) = (&self.entry, &self.internal) {
             return internal.local_addr();
         }
         match (&self.entry, &self.peers) {
             (Entry::Socket(listener), _) => listener.local_addr(),
-            (Entry::None | Entry::Within, Some(peers)) => {
+            (Entry::None | Entry::InProcess, Some(peers)) => {
                 peers.address.parse().map_err(|_| io::ErrorKind::AddrNotAvailable.into())
             }
-            (Entry::None | Entry::Within, None) => Err(io::ErrorKind::AddrNotAvailable.into()),
+            (Entry::None | Entry::InProcess, None) => Err(io::ErrorKind::AddrNotAvailable.into()),
         }
     }
 }
@@ -74,7 +74,7 @@ pub(crate) enum Entry {
     /// A listening socket.
     Socket(TcpListener),
     /// Their connections are made within the process, and handed to the frontend.
-    Within,
+    InProcess,
 }
 
 /// What a node runs on.

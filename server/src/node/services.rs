@@ -15,8 +15,8 @@ use perdure_worker::{Jobs, JobsParts};
 
 use super::{
     facts,
-    ground::{Ground, TEST_RETENTION},
     links::Links,
+    node_context::{NodeContext, TEST_RETENTION},
     settings,
 };
 use crate::dynamic::Rejection;
@@ -34,40 +34,40 @@ const MATCHING_STAGE: u32 = 20;
 const JOBS_STAGE: u32 = 30;
 
 /// Shards and task queues: the two call each other.
-pub(super) fn history_and_matching(ground: &Ground) -> (Arc<History>, Matching) {
-    let peer_client = ground.links.as_ref().map(|links| links.peer_client.clone());
-    let history = History::new(ground.cluster.shard_map.clone());
+pub(super) fn history_and_matching(node_context: &NodeContext) -> (Arc<History>, Matching) {
+    let peer_client = node_context.links.as_ref().map(|links| links.peer_client.clone());
+    let history = History::new(node_context.cluster.shard_map.clone());
     let matching = Matching::new(MatchingParts {
-        system: ground.system.clone(),
+        system: node_context.system.clone(),
         history: history.client(),
         peer_client: peer_client.clone(),
-        store: Arc::clone(&ground.stores.main) as _,
-        settings: Arc::new(settings::Matching(ground.config.clone())),
+        store: Arc::clone(&node_context.stores.main) as _,
+        settings: Arc::new(settings::Matching(node_context.config.clone())),
         queues_max: QUEUES_MAX,
         stage: MATCHING_STAGE,
-        seed: ground.seed.rotate_left(17),
+        seed: node_context.seed.rotate_left(17),
     });
     let parts = HistoryParts {
-        store: Arc::clone(&ground.stores.main),
-        shard_map: ground.cluster.shard_map.clone(),
-        namespaces: ground.namespaces.clone(),
-        archetypes: Arc::clone(&ground.archetypes),
+        store: Arc::clone(&node_context.stores.main),
+        shard_map: node_context.cluster.shard_map.clone(),
+        namespaces: node_context.namespaces.clone(),
+        archetypes: Arc::clone(&node_context.archetypes),
         callbacks: Arc::new(HttpSender::new(Proxies::from_environment(&|name| std::env::var(name).ok()))),
-        archives: Arc::clone(&ground.archives),
-        lists: ground.stores.listing(),
-        visibility: ground.stores.lists.clone().map(|lists| lists as _),
+        archives: Arc::clone(&node_context.archives),
+        lists: node_context.stores.listing(),
+        visibility: node_context.stores.lists.clone().map(|lists| lists as _),
         peer_client,
         settings: HistorySettings {
-            owner: ground.address.to_string(),
-            cache_bytes: cache_bytes(&ground.config.settings()),
+            owner: node_context.address.to_string(),
+            cache_bytes: cache_bytes(&node_context.config.settings()),
             ..HistorySettings::default()
         },
-        time: ground.time.clone(),
-        seed: ground.seed,
+        time: node_context.time.clone(),
+        seed: node_context.seed,
     };
-    history.start(&ground.system, &parts, &matching.client());
+    history.start(&node_context.system, &parts, &matching.client());
     let cached = Arc::downgrade(&history);
-    ground.config.on_change(move |settings| {
+    node_context.config.on_change(move |settings| {
         cached.upgrade().map(|history| history.set_cache_bytes(cache_bytes(settings))).is_some()
     });
     (history, matching)
@@ -78,75 +78,80 @@ fn cache_bytes(settings: &Settings) -> usize {
 }
 
 /// Whom calls of other nodes are handed to.
-pub(super) fn owners(ground: &Ground, history: &Arc<History>, matching: &Matching, rejection: Rejection) -> Owners {
-    let (system, told) = (ground.system.clone(), matching.clone());
+pub(super) fn owners(
+    node_context: &NodeContext,
+    history: &Arc<History>,
+    matching: &Matching,
+    rejection: Rejection,
+) -> Owners {
+    let (system, told) = (node_context.system.clone(), matching.clone());
     Owners {
         history: Some(Arc::clone(history) as _),
         matching: Some(Arc::new(matching.clone())),
-        namespaces: ground.namespaces.clone(),
-        changes: Some(ground.namespaces.owners()),
-        archetypes: Arc::clone(&ground.archetypes),
+        namespaces: node_context.namespaces.clone(),
+        changes: Some(node_context.namespaces.owners()),
+        archetypes: Arc::clone(&node_context.archetypes),
         facts: Arc::new(move || facts::for_peers(&system, &told, &rejection)),
     }
 }
 
 /// The server's own jobs.
-pub(super) fn jobs(ground: &Ground, history: HistoryClient) -> Arc<dyn JobService> {
+pub(super) fn jobs(node_context: &NodeContext, history: HistoryClient) -> Arc<dyn JobService> {
     Arc::new(Jobs::start(
-        &ground.system,
+        &node_context.system,
         JobsParts {
-            store: Arc::clone(&ground.jobs_store),
-            lists: ground.stores.lists.is_none(),
+            store: Arc::clone(&node_context.jobs_store),
+            lists: node_context.stores.lists.is_none(),
             history,
-            namespaces: ground.namespaces.clone(),
-            archetypes: Arc::clone(&ground.archetypes),
-            views: ground.links.as_deref().map(Links::views),
-            settings: settings::source(&ground.config),
+            namespaces: node_context.namespaces.clone(),
+            archetypes: Arc::clone(&node_context.archetypes),
+            views: node_context.links.as_deref().map(Links::views),
+            settings: settings::source(&node_context.config),
             stage: JOBS_STAGE,
-            seed: ground.seed.rotate_left(7),
+            seed: node_context.seed.rotate_left(7),
         },
     ))
 }
 
 /// The public services. WorkflowService is reported as not serving yet.
 pub(super) async fn frontend(
-    ground: &Ground,
+    node_context: &NodeContext,
     history: HistoryClient,
     matching: Matching,
     jobs: Arc<dyn JobService>,
     guard: Option<Arc<Guard>>,
     rejection: Rejection,
 ) -> Frontend {
-    let (cluster, told) = (&ground.cluster, &ground.told);
+    let (cluster, told) = (&node_context.cluster, &node_context.told);
     Frontend::new(FrontendParts {
         history,
         matching: matching.client(),
-        namespaces: ground.namespaces.clone(),
-        archives: Arc::clone(&ground.archives),
-        visibility: ground.stores.listing(),
+        namespaces: node_context.namespaces.clone(),
+        archives: Arc::clone(&node_context.archives),
+        visibility: node_context.stores.listing(),
         cluster: ClusterInfo {
             cluster_id: cluster.id.clone(),
             cluster_name: cluster.name.clone(),
-            rpc_address: told.address.clone().unwrap_or_else(|| ground.address.to_string()),
+            rpc_address: told.address.clone().unwrap_or_else(|| node_context.address.to_string()),
             history_shard_count: u32::try_from(cluster.shard_map.shards().count()).unwrap_or(u32::MAX),
-            persistence_store: ground.stores.main.backend().to_owned(),
-            visibility_store: ground.stores.listing_backend().to_owned(),
+            persistence_store: node_context.stores.main.backend().to_owned(),
+            visibility_store: node_context.stores.listing_backend().to_owned(),
             initial_failover_version: told.failover_version,
             failover_version_increment: told.failover_increment,
         },
-        clock: Arc::clone(&ground.clock),
-        settings: settings::frontend(&ground.config, &ground.census),
+        clock: Arc::clone(&node_context.clock),
+        settings: settings::frontend(&node_context.config, &node_context.census),
         permits: Permits::new("frontend requests", REQUESTS_MAX),
         jobs,
-        node: facts::source(&ground.system, matching),
-        others: facts::cluster(ground.links.clone(), rejection),
+        node: facts::source(&node_context.system, matching),
+        others: facts::cluster(node_context.links.clone(), rejection),
         guard,
-        test: ground
+        test: node_context
             .time
             .clone()
-            .map(|time| TestTime { time, any_namespace: ground.any_namespace.then_some(TEST_RETENTION) }),
-        unread: ground.links.as_ref().map(|_| Unread::start(&ground.system)),
-        seed: ground.seed.rotate_left(33),
+            .map(|time| TestTime { time, any_namespace: node_context.any_namespace.then_some(TEST_RETENTION) }),
+        unread: node_context.links.as_ref().map(|_| Unread::start(&node_context.system)),
+        seed: node_context.seed.rotate_left(33),
     })
     .await
 }

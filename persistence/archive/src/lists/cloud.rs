@@ -5,7 +5,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::{RecordPage, RecordQuery, query::Wanted, read};
 use crate::{
     ArchiveError,
-    address::{Address, Keeper},
+    address::{Address, Backend},
     fingerprint::fingerprint,
     names::{Index, Time, google_index, s3_index, s3_records},
     objects::{Cloud, Objects},
@@ -38,7 +38,7 @@ pub(super) async fn list(
         let more = names.len() == NAMES;
         let room = asked.size - page.records.len();
         let fits: Vec<&String> =
-            names.iter().filter(|name| is_wanted(address.keeper, name, wanted)).take(room).collect();
+            names.iter().filter(|name| is_wanted(address.backend, name, wanted)).take(room).collect();
         let full = fits.len() == room;
         // What is not wanted behind the last one is passed over next time.
         let last = if full { fits.last().copied() } else { names.last() }.cloned();
@@ -66,23 +66,23 @@ fn prefix(address: &Address, namespace_id: &str, wanted: &Wanted) -> String {
         (None, Some(name)) => Some(Index::Type(name)),
         (None, None) => None,
     };
-    match (address.keeper, index) {
-        (Keeper::S3, Some(index)) => s3_index(address, namespace_id, index, time) + at,
-        (Keeper::S3, None) => s3_records(address, namespace_id),
+    match (address.backend, index) {
+        (Backend::S3, Some(index)) => s3_index(address, namespace_id, index, time) + at,
+        (Backend::S3, None) => s3_records(address, namespace_id),
         // Files are not listed here.
-        (Keeper::Google | Keeper::Files, _) => google_index(address, namespace_id, time) + at,
+        (Backend::Google | Backend::Files, _) => google_index(address, namespace_id, time) + at,
     }
 }
 
 /// Whether a name may be that of a wanted record.
-fn is_wanted(keeper: Keeper, name: &str, wanted: &Wanted) -> bool {
-    match keeper {
+fn is_wanted(backend: Backend, name: &str, wanted: &Wanted) -> bool {
+    match backend {
         // `.../closeTimeout/2026-12-22T21:30:58Z/run`: each record is there once by each of its times.
-        Keeper::S3 => {
+        Backend::S3 => {
             let time = wanted.at.as_ref().map_or(Time::Close, |(time, _)| *time);
             name.rsplit('/').nth(2) == Some(time.name())
         }
-        Keeper::Google | Keeper::Files => {
+        Backend::Google | Backend::Files => {
             let hashes = name.strip_suffix(".visibility").unwrap_or(name).rsplit('_');
             let values = [&wanted.run_id, &wanted.workflow_id, &wanted.workflow_type];
             hashes

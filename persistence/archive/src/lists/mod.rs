@@ -68,7 +68,7 @@ pub(crate) async fn list(
     objects: &Objects,
     asked: &RecordQuery<'_>,
 ) -> Result<RecordPage, ArchiveError> {
-    let wanted = Wanted::read(address.keeper, asked.query)?;
+    let wanted = Wanted::read(address.backend, asked.query)?;
     if wanted.nothing || asked.size == 0 {
         return Ok(RecordPage::default());
     }

@@ -9,7 +9,7 @@ use perdure_visibility::{
 
 use crate::{
     ArchiveError,
-    address::Keeper,
+    address::Backend,
     names::{Time, second},
 };
 
@@ -39,14 +39,14 @@ struct Gathered {
 
 impl Wanted {
     /// Reads a query. An empty one wants everything.
-    pub(super) fn read(keeper: Keeper, query: &str) -> Result<Self, ArchiveError> {
+    pub(super) fn read(backend: Backend, query: &str) -> Result<Self, ArchiveError> {
         if query.trim().is_empty() {
             return Ok(Self::default());
         }
         let mut gathered = Gathered::default();
         let conditions = conditions(query).map_err(ArchiveError::request)?;
-        conditions.iter().try_for_each(|one| gathered.take(keeper, one)).map_err(ArchiveError::request)?;
-        gathered.whole(keeper).map_err(ArchiveError::request)
+        conditions.iter().try_for_each(|one| gathered.take(backend, one)).map_err(ArchiveError::request)?;
+        gathered.whole(backend).map_err(ArchiveError::request)
     }
 
     /// Whether a record is one of those.
@@ -66,27 +66,27 @@ impl Wanted {
 }
 
 impl Gathered {
-    fn take(&mut self, keeper: Keeper, condition: &Condition) -> Result<(), String> {
+    fn take(&mut self, backend: Backend, condition: &Condition) -> Result<(), String> {
         let Condition { name, .. } = condition;
         let Self { wanted, .. } = self;
         let nothing = &mut wanted.nothing;
-        match (name.as_str(), keeper) {
-            ("WorkflowId", _) => put(&mut wanted.workflow_id, nothing, keeper, condition),
-            ("RunId", Keeper::Files | Keeper::Google) => put(&mut wanted.run_id, nothing, keeper, condition),
-            ("WorkflowType", _) | ("WorkflowTypeName", Keeper::S3) => {
-                put(&mut wanted.workflow_type, nothing, keeper, condition)
+        match (name.as_str(), backend) {
+            ("WorkflowId", _) => put(&mut wanted.workflow_id, nothing, backend, condition),
+            ("RunId", Backend::Files | Backend::Google) => put(&mut wanted.run_id, nothing, backend, condition),
+            ("WorkflowType", _) | ("WorkflowTypeName", Backend::S3) => {
+                put(&mut wanted.workflow_type, nothing, backend, condition)
             }
-            ("ExecutionStatus", Keeper::Files) => {
+            ("ExecutionStatus", Backend::Files) => {
                 equal(condition)?;
                 let (Written::Text(value) | Written::Number(value)) = &condition.value;
                 let status = status(value).ok_or_else(|| format!("unknown workflow close status: {value}"))?;
                 *nothing |= wanted.status.replace(status).is_some_and(|other| other != status);
                 Ok(())
             }
-            ("CloseTime", Keeper::Files) => self.close_within(condition),
-            ("CloseTime", Keeper::S3 | Keeper::Google) => self.time(Time::Close, condition),
-            ("StartTime", Keeper::S3 | Keeper::Google) => self.time(Time::Start, condition),
-            ("SearchPrecision", Keeper::S3 | Keeper::Google) => self.precision(condition),
+            ("CloseTime", Backend::Files) => self.close_within(condition),
+            ("CloseTime", Backend::S3 | Backend::Google) => self.time(Time::Close, condition),
+            ("StartTime", Backend::S3 | Backend::Google) => self.time(Time::Start, condition),
+            ("SearchPrecision", Backend::S3 | Backend::Google) => self.precision(condition),
             _ => Err(format!("unknown filter name: {name}")),
         }
     }
@@ -132,23 +132,23 @@ impl Gathered {
         Ok(())
     }
 
-    fn whole(self, keeper: Keeper) -> Result<Wanted, String> {
+    fn whole(self, backend: Backend) -> Result<Wanted, String> {
         let Self { mut wanted, times, precision } = self;
-        let refused = match (keeper, times.as_slice(), precision) {
-            (Keeper::Files, ..) => None,
-            (Keeper::S3, ..) if wanted.workflow_id.is_none() && wanted.workflow_type.is_none() => {
+        let refused = match (backend, times.as_slice(), precision) {
+            (Backend::Files, ..) => None,
+            (Backend::S3, ..) if wanted.workflow_id.is_none() && wanted.workflow_type.is_none() => {
                 Some("WorkflowId or WorkflowType is required in query")
             }
-            (Keeper::S3, ..) if wanted.workflow_id.is_some() && wanted.workflow_type.is_some() => {
+            (Backend::S3, ..) if wanted.workflow_id.is_some() && wanted.workflow_type.is_some() => {
                 Some("only one of WorkflowId or WorkflowType can be specified in a query")
             }
-            (Keeper::S3, [_, _], _) => Some("only one of StartTime or CloseTime can be specified in a query"),
-            (Keeper::S3, [], Some(_)) => Some("SearchPrecision requires a StartTime or CloseTime"),
-            (Keeper::Google, [] | [_, _], _) => Some("requires a StartTime or CloseTime"),
-            (Keeper::S3 | Keeper::Google, [_], None) => {
+            (Backend::S3, [_, _], _) => Some("only one of StartTime or CloseTime can be specified in a query"),
+            (Backend::S3, [], Some(_)) => Some("SearchPrecision requires a StartTime or CloseTime"),
+            (Backend::Google, [] | [_, _], _) => Some("requires a StartTime or CloseTime"),
+            (Backend::S3 | Backend::Google, [_], None) => {
                 Some("SearchPrecision is required when searching for a StartTime or CloseTime")
             }
-            (Keeper::S3 | Keeper::Google, ..) => None,
+            (Backend::S3 | Backend::Google, ..) => None,
         };
         if let Some(refused) = refused {
             return Err(refused.to_owned());
@@ -161,11 +161,11 @@ impl Gathered {
 }
 
 /// Takes the value that something must have. A second one excludes everything; S3 refuses it.
-fn put(field: &mut Option<String>, nothing: &mut bool, keeper: Keeper, condition: &Condition) -> Result<(), String> {
+fn put(field: &mut Option<String>, nothing: &mut bool, backend: Backend, condition: &Condition) -> Result<(), String> {
     let value = text(condition)?;
     equal(condition)?;
     match field {
-        Some(_) if keeper == Keeper::S3 => return Err(format!("can not query {} multiple times", condition.name)),
+        Some(_) if backend == Backend::S3 => return Err(format!("can not query {} multiple times", condition.name)),
         Some(other) => *nothing |= *other != value,
         None => *field = Some(value.to_owned()),
     }
@@ -221,28 +221,28 @@ mod tests {
 
     #[test]
     fn each_keeper_has_its_language() {
-        let read = |keeper, query| Wanted::read(keeper, query).map_err(|error| error.text);
-        let wanted = read(Keeper::Files, "CloseTime > 5 and CloseTime < 9 and ExecutionStatus = 'timed_out'").unwrap();
+        let read = |backend, query| Wanted::read(backend, query).map_err(|error| error.text);
+        let wanted = read(Backend::Files, "CloseTime > 5 and CloseTime < 9 and ExecutionStatus = 'timed_out'").unwrap();
         assert_eq!((wanted.earliest, wanted.latest), (Some(Timestamp::from_nanos(6)), Some(Timestamp::from_nanos(8))));
         assert_eq!(wanted.status, Some(Status::TimedOut));
-        assert!(read(Keeper::Files, "RunId = 'a' and RunId = 'b'").unwrap().nothing);
+        assert!(read(Backend::Files, "RunId = 'a' and RunId = 'b'").unwrap().nothing);
         let at = "WorkflowId = 'a' and CloseTime = '2026-12-22T21:30:58+01:00' and SearchPrecision = 'Hour'";
-        assert_eq!(read(Keeper::S3, at).unwrap().at, Some((Time::Close, "2026-12-22T20".to_owned())));
-        for keeper in [Keeper::Files, Keeper::S3, Keeper::Google] {
-            assert_eq!(read(keeper, " ").unwrap(), Wanted::default());
+        assert_eq!(read(Backend::S3, at).unwrap().at, Some((Time::Close, "2026-12-22T20".to_owned())));
+        for backend in [Backend::Files, Backend::S3, Backend::Google] {
+            assert_eq!(read(backend, " ").unwrap(), Wanted::default());
         }
-        for (keeper, query, expected) in [
-            (Keeper::Files, "StartTime = 5", "unknown filter name: StartTime"),
-            (Keeper::Files, "WorkflowId != 'a'", "only operation = is support for WorkflowId"),
-            (Keeper::Files, "WorkflowId = 5", "value 5 is not a string value"),
-            (Keeper::Files, "ExecutionStatus = 'Running'", "unknown workflow close status: Running"),
-            (Keeper::Files, "CloseTime = 'soon'", "\"soon\" is no time such as '2026-12-22T21:30:58Z'"),
-            (Keeper::S3, "RunId = 'a'", "unknown filter name: RunId"),
-            (Keeper::S3, "WorkflowId = 'a' and WorkflowId = 'a'", "can not query WorkflowId multiple times"),
-            (Keeper::S3, "CloseTime = 5", "WorkflowId or WorkflowType is required in query"),
-            (Keeper::Google, "WorkflowId = 'a'", "requires a StartTime or CloseTime"),
+        for (backend, query, expected) in [
+            (Backend::Files, "StartTime = 5", "unknown filter name: StartTime"),
+            (Backend::Files, "WorkflowId != 'a'", "only operation = is support for WorkflowId"),
+            (Backend::Files, "WorkflowId = 5", "value 5 is not a string value"),
+            (Backend::Files, "ExecutionStatus = 'Running'", "unknown workflow close status: Running"),
+            (Backend::Files, "CloseTime = 'soon'", "\"soon\" is no time such as '2026-12-22T21:30:58Z'"),
+            (Backend::S3, "RunId = 'a'", "unknown filter name: RunId"),
+            (Backend::S3, "WorkflowId = 'a' and WorkflowId = 'a'", "can not query WorkflowId multiple times"),
+            (Backend::S3, "CloseTime = 5", "WorkflowId or WorkflowType is required in query"),
+            (Backend::Google, "WorkflowId = 'a'", "requires a StartTime or CloseTime"),
         ] {
-            assert_eq!(read(keeper, query).unwrap_err(), expected, "{query}");
+            assert_eq!(read(backend, query).unwrap_err(), expected, "{query}");
         }
     }
 }

@@ -65,12 +65,12 @@ pub(super) fn kind_without_effect(error: &sqlx::Error) -> StoreErrorKind {
 }
 
 /// What a full disk is called.
-pub(super) const NO_ROOM: &str = "no room is left on its disk";
+pub(super) const DISK_FULL: &str = "no room is left on its disk";
 
 /// Why the database takes no writes at all, if a failed one says so. Reads are served all the same.
 pub(super) fn takes_no_writes(error: &sqlx::Error) -> Option<&'static str> {
     match (primary_code(error)?, extended_code(error)?) {
-        (code::FULL, _) | (_, IOERR_SHMSIZE) => Some(NO_ROOM),
+        (code::FULL, _) | (_, IOERR_SHMSIZE) => Some(DISK_FULL),
         (code::READONLY, _) => Some("its file can only be read"),
         _ => None,
     }

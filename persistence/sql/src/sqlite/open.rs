@@ -10,7 +10,7 @@ use sqlx::{
 
 use super::{
     SqliteLocation, SqliteOptions, SqliteSynchronous,
-    error::{NO_ROOM, code, primary_code, takes_no_writes},
+    error::{DISK_FULL, code, primary_code, takes_no_writes},
     statement::STATEMENT_CACHE,
 };
 
@@ -263,8 +263,8 @@ impl Connector {
     fn refuse(&self, error: &sqlx::Error) -> SqliteOpenError {
         let path = self.path.clone();
         let reason = words(error);
-        if takes_no_writes(error) == Some(NO_ROOM) {
-            return SqliteOpenError::Failed { path, reason: format!("{NO_ROOM}; make some, then start again") };
+        if takes_no_writes(error) == Some(DISK_FULL) {
+            return SqliteOpenError::Failed { path, reason: format!("{DISK_FULL}; make some, then start again") };
         }
         match primary_code(error) {
             Some(code::NOTADB) => SqliteOpenError::NotADatabase { path },

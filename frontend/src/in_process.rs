@@ -22,13 +22,13 @@ use crate::{
 /// The services, as one visitor may use them: a gRPC client's transport without a connection. Cheap to clone; clones
 /// share what is known of the visitor.
 #[derive(Clone)]
-pub struct Within {
+pub struct InProcessChannel {
     routes: Routes,
     access: Arc<Access>,
     peer: Arc<Peer>,
 }
 
-impl fmt::Debug for Within {
+impl fmt::Debug for InProcessChannel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Within").field("peer", &self.peer).finish_non_exhaustive()
     }
@@ -37,12 +37,16 @@ impl fmt::Debug for Within {
 impl Frontend {
     /// The services for `visitor`, who has come from `address`. He is asked who he is like any client: by his
     /// certificate, and by the headers of each call.
-    pub fn within(&self, visitor: Visitor, address: Option<IpAddr>) -> Within {
-        Within { routes: self.routes(), access: Arc::clone(self.access()), peer: Arc::new(Peer { visitor, address }) }
+    pub fn within(&self, visitor: Visitor, address: Option<IpAddr>) -> InProcessChannel {
+        InProcessChannel {
+            routes: self.routes(),
+            access: Arc::clone(self.access()),
+            peer: Arc::new(Peer { visitor, address }),
+        }
     }
 }
 
-impl Service<Request<Body>> for Within {
+impl Service<Request<Body>> for InProcessChannel {
     type Response = Response<Body>;
     type Error = Infallible;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Infallible>> + Send>>;

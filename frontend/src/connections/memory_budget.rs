@@ -24,13 +24,13 @@ const PREFIX: usize = 5;
 /// What a call holds of the room for requests, until its answer is sent.
 #[derive(Debug)]
 pub(crate) struct Held {
-    room: Permits,
+    memory_budget: Permits,
     permits: Mutex<Vec<PermitMany>>,
 }
 
 impl Held {
-    pub(super) fn new(room: Permits) -> Arc<Self> {
-        Arc::new(Self { room, permits: Mutex::default() })
+    pub(super) fn new(memory_budget: Permits) -> Arc<Self> {
+        Arc::new(Self { memory_budget, permits: Mutex::default() })
     }
 
     pub(crate) fn take(&self, bytes: usize) -> Result<(), Status> {
@@ -38,13 +38,13 @@ impl Held {
         if bytes <= SMALL || bytes > REQUEST_SIZE_MAX {
             return Ok(());
         }
-        let permit = self.room.try_acquire_many(bytes).ok_or_else(no_room)?;
+        let permit = self.memory_budget.try_acquire_many(bytes).ok_or_else(too_many_requests)?;
         lock(&self.permits).push(permit);
         Ok(())
     }
 }
 
-fn no_room() -> Status {
+fn too_many_requests() -> Status {
     let error = ServiceError::exhausted(
         ResourceExhaustedCause::SystemOverloaded,
         ResourceExhaustedScope::System,
@@ -149,13 +149,13 @@ mod tests {
 
     #[test]
     fn small_messages_take_no_room() {
-        let room = Permits::new("test", SMALL + 1);
-        let held = Held::new(room.clone());
+        let memory_budget = Permits::new("test", SMALL + 1);
+        let held = Held::new(memory_budget.clone());
         held.take(SMALL).unwrap_or_else(|_| panic!("refused"));
-        assert_eq!(room.in_use(), 0);
+        assert_eq!(memory_budget.in_use(), 0);
         held.take(SMALL + 1).unwrap_or_else(|_| panic!("refused"));
         assert_eq!(held.take(SMALL + 1).map_err(|status| status.code()), Err(tonic::Code::ResourceExhausted));
         drop(held);
-        assert_eq!(room.in_use(), 0);
+        assert_eq!(memory_budget.in_use(), 0);
     }
 }

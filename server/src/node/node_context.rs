@@ -36,7 +36,7 @@ pub(super) const TEST_RETENTION: Duration = Duration::from_secs(100 * 365 * 24 *
 const NAMESPACE_STAGE: u32 = 0;
 
 /// What all services of a node stand on.
-pub(super) struct Ground {
+pub(super) struct NodeContext {
     /// Where actors live.
     pub(super) system: ActorSystem,
     pub(super) clock: Arc<dyn Clock>,
@@ -64,7 +64,7 @@ pub(super) struct Ground {
     pub(super) seed: u64,
 }
 
-impl Ground {
+impl NodeContext {
     /// Starts threads, reads the cluster or founds it, and makes the first namespaces.
     pub(super) async fn lay(address: SocketAddr, peers: Option<PeerParts>, parts: &Parts) -> Result<Self, StartError> {
         let mut time = None;
