@@ -1,10 +1,10 @@
-//! Lists beside a main database that keeps none: any store that writes lists with its commits can hold them.
+//! A separate visibility store built on any store that writes visibility records in its commits.
 //!
-//! What the visibility queues of shards bring is committed there as runs without anything but a version and their row. So
-//! the store's own preconditions decide which of two changes is the newer, and no store needs tables for this.
+//! Changes from the shards' visibility queues are committed as runs that hold only a version and a visibility record.
+//! The store's version preconditions then decide which of two changes is newer, so no store needs extra tables.
 //!
-//! Runs are spread over shards as they are in the main database: as long as each of those has one owner, no two nodes
-//! contend for a lease here. Where they do, the one that loses takes it again.
+//! Runs map to shards as in the main database. While each main shard has one owner, no two nodes contend for a lease
+//! here. If they do, the loser reacquires it.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -29,29 +29,29 @@ use crate::{
     visibility::{Page, Position},
 };
 
-/// Version of a run that was removed: nothing is newer.
+/// Version of a removed run's tombstone. No version is higher.
 const REMOVED: i64 = i64::MAX;
 
-/// How long a removal is remembered. A write that was given up may come so late.
+/// How long a tombstone is kept. An abandoned write may arrive this late.
 const REMOVED_KEPT: Duration = Duration::from_secs(3600);
 
-/// Removals that one write forgets.
+/// Maximum tombstones that one write purges.
 const FORGOTTEN_MAX: usize = 256;
 
-/// Rows of a shard whose versions are known. Beyond it all are forgotten.
+/// Maximum cached row versions per shard. The cache is cleared when it exceeds this.
 const KNOWN_MAX: usize = 4096;
 
-/// Writes begin at multiples of this, so that the store can put those of all shards into one transaction. What changes
-/// meanwhile waits in the shards' queues, and is one row for each run.
+/// Writes start at multiples of this interval, so the store can group those of all shards into one transaction.
+/// Meanwhile changes wait in the shards' queues and coalesce to one row per run.
 const BEAT: Duration = Duration::from_millis(100);
 
-/// A write of so many rows waits for no company: a queue that is behind, or lists that are made anew.
+/// A write of this many rows does not wait for the interval. That happens when a queue lags or during a rebuild.
 const ENOUGH: usize = 128;
 
-/// How often a write begins anew, because another node took the lease or changed a run.
+/// Maximum attempts of a write when another node takes the lease or changes a run.
 const TRIES: usize = 10;
 
-/// Lists in a store beside the main one.
+/// A visibility store kept in a database other than the main one.
 pub struct ListsBeside {
     store: SharedStore,
     map: ShardMap,
@@ -60,31 +60,31 @@ pub struct ListsBeside {
     shards: Mutex<HashMap<ShardId, Arc<Turn<Held>>>>,
 }
 
-/// What a write does with the rows that are there.
+/// How a write treats existing rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
-    /// Replaces older ones.
+    /// Replaces older rows.
     Write,
-    /// Replaces those of the same version too.
+    /// Also replaces rows of the same version.
     Rewrite,
-    /// Deletes them, with their versions.
+    /// Deletes the rows and their versions.
     Forget,
 }
 
-/// A shard of lists as this node knows it.
+/// This node's state for one visibility shard.
 #[derive(Debug, Default)]
 struct Held {
-    /// The lease; `None` without one, or when nobody has heard how the last write ended.
+    /// The lease. `None` if it is not held, or if the outcome of the last write is unknown.
     range_id: Option<i64>,
-    /// When removals are forgotten next.
+    /// When tombstones are next purged.
     forgets_at: Timestamp,
     known: Known,
 }
 
-/// What a node knows of the rows that it has written under its lease.
+/// Cached versions of the rows that this node wrote under its lease.
 #[derive(Debug, Default)]
 struct Known {
-    /// Of runs that started since then every row is known.
+    /// The cache is complete for runs that started after this time.
     since: Timestamp,
     versions: HashMap<ExecutionKey, i64>,
 }
@@ -94,7 +94,7 @@ impl Known {
         Self { since, versions: HashMap::new() }
     }
 
-    /// The version of a run's row, if any; `None` where only the store knows.
+    /// The cached version of a run's row: `Some(None)` if there is no row, `None` on a cache miss.
     fn version(&self, key: &ExecutionKey, newest: Newest<'_>) -> Option<Option<i64>> {
         let is_new = || newest.record().is_some_and(|record| record.start_time > self.since);
         self.versions.get(key).map(|version| Some(*version)).or_else(|| is_new().then_some(None))
@@ -118,7 +118,7 @@ impl fmt::Debug for ListsBeside {
 }
 
 impl ListsBeside {
-    /// Lists in `store`, for a main database of so many shards. The store is closed by whoever has opened it; see
+    /// Keeps visibility in `store` for a main database with `shards` shards. The caller closes `store`; see
     /// [`ClosesToo`].
     pub fn new(store: SharedStore, shards: u32, owner: impl Into<String>, clock: Arc<dyn Clock>) -> Self {
         Self { store, map: ShardMap::uniform(shards), owner: owner.into(), clock, shards: Mutex::default() }
@@ -148,7 +148,7 @@ impl ListsBeside {
         let mut held = held.lock().await;
         let mut last = None;
         for _ in 0..TRIES {
-            // Given up meanwhile, the write under way is fenced off by the next lease.
+            // If this call is cancelled, the next lease fences the write in flight.
             let range_id = match held.range_id.take() {
                 Some(range_id) => range_id,
                 None => {
@@ -177,7 +177,7 @@ impl ListsBeside {
                     return self.remove_rows(changes).await;
                 }
                 Err(error) if matches!(error.kind, StoreErrorKind::LeaseLost | StoreErrorKind::Conflict) => {
-                    // Nothing was written, and a conflict says that the lease is still held.
+                    // Nothing was written. A conflict implies that the lease is still held.
                     held.range_id = (error.kind == StoreErrorKind::Conflict).then_some(range_id);
                     last = Some(error);
                 }
@@ -188,7 +188,7 @@ impl ListsBeside {
         Err(StoreError::new(StoreErrorKind::Unavailable, Operation::WriteVisibility.name(), why))
     }
 
-    /// Everything that is newer than what is there.
+    /// Commits the changes that are newer than the stored rows.
     async fn commit(
         &self,
         mut commit: ShardCommit,
@@ -215,7 +215,7 @@ impl ListsBeside {
                 .map(|record| VisibilityWrite { record: Box::new(record.clone()), attributes_changed: true });
             if visibility.is_none() {
                 let task = Bytes::from(RunKey::new(commit.shard, key).into_run());
-                // Two runs that have the same one at the same instant are forgotten as one: the other's trace stays.
+                // If two runs collide on id and time, only one tombstone is purged and the other stays.
                 let id = i64::from_be_bytes(key::digest(&task).to_be_bytes()[..8].try_into().unwrap_or_default());
                 commit.timers.push(TimerRow { fire_at: now + REMOVED_KEPT, id, task });
             }
@@ -233,7 +233,7 @@ impl ListsBeside {
         Ok(commit)
     }
 
-    /// Adds the end of removals that nobody needs to remember any more.
+    /// Adds the deletion of expired tombstones to the commit.
     async fn forget(
         &self,
         commit: &mut ShardCommit,
@@ -243,7 +243,7 @@ impl ListsBeside {
         let from = (Timestamp::EPOCH, 0);
         let old = self.store.read_timers(commit.shard, from, now, FORGOTTEN_MAX).await?;
         let Some(last) = old.last() else { return Ok(()) };
-        // There may be more of the last instant.
+        // A full page may have left more timers at its last instant.
         let behind = if old.len() < FORGOTTEN_MAX { Duration::from_nanos(1) } else { Duration::ZERO };
         commit.timer_ack = Some(last.fire_at + behind);
         let runs = old.iter().filter_map(|row| key::decode_run(&row.task));
@@ -255,7 +255,7 @@ impl ListsBeside {
         Ok(())
     }
 
-    /// Removes the rows of runs that were removed: from here on nothing writes them again.
+    /// Deletes the visibility rows of removed runs. Their tombstones prevent further writes.
     async fn remove_rows(&self, changes: &BTreeMap<&ExecutionKey, Newest<'_>>) -> StoreResult<()> {
         let removed = changes.iter().filter(|(_, newest)| newest.record().is_none());
         let removed: Vec<ExecutionKey> = removed.map(|(key, _)| (*key).clone()).collect();
@@ -263,7 +263,7 @@ impl ListsBeside {
     }
 }
 
-/// The last word of several changes of a run.
+/// The latest of several changes to one run.
 #[derive(Clone, Copy)]
 enum Newest<'a> {
     Put(&'a VisibilityRecord, i64),
@@ -353,7 +353,7 @@ impl VisibilityStore for ListsBeside {
     }
 }
 
-/// Closes another store behind the one that it decorates.
+/// An interceptor that closes a second store after the decorated one.
 pub struct ClosesToo(pub SharedStore);
 
 impl Interceptor for ClosesToo {

@@ -1,4 +1,4 @@
-//! Small records about the cluster as a whole: its id, the shard map.
+//! Small cluster-wide records, such as the cluster id and the shard map.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -8,38 +8,38 @@ use crate::{Operation, StoreError, StoreErrorKind, StoreResult};
 /// A named record of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterRecord {
-    /// Its name.
+    /// The record's name.
     pub name: String,
-    /// Grows by one with every write; a record that was deleted and is written again begins at 1.
+    /// Incremented by every write. Restarts at 1 after the record is deleted.
     pub version: i64,
-    /// What it says.
+    /// The encoded value.
     pub record: Bytes,
 }
 
 /// Named, versioned cluster records.
 #[async_trait]
 pub trait ClusterStore: Send + Sync + 'static {
-    /// Record and its version, or `None`.
+    /// Returns the version and value of a record, or `None`.
     async fn cluster_record(&self, name: &str) -> StoreResult<Option<(i64, Bytes)>>;
 
     /// Writes a record. `Conflict` unless the stored version is `expected` (`None`: absent). Returns the new version.
     async fn put_cluster_record(&self, name: &str, expected: Option<i64>, record: Bytes) -> StoreResult<i64>;
 
-    /// Every record whose name begins with `prefix`, ordered by the bytes of their names. Meant for few: the members
-    /// of the cluster, the leases of its jobs. Only clusters of several nodes call this.
+    /// Returns every record whose name starts with `prefix`, in byte order of the names. Meant for small sets, such as
+    /// cluster members and job leases. Only multi-node clusters call this.
     async fn cluster_records(&self, _prefix: &str) -> StoreResult<Vec<ClusterRecord>> {
         Err(one_node(Operation::ClusterRecords))
     }
 
-    /// Removes a record. `Conflict` unless the stored version is `expected`; removing an absent one is no error. Only
-    /// clusters of several nodes call this.
+    /// Deletes a record. `Conflict` unless the stored version is `expected`. Deleting an absent record succeeds. Only
+    /// multi-node clusters call this.
     async fn delete_cluster_record(&self, _name: &str, _expected: i64) -> StoreResult<()> {
         Err(one_node(Operation::DeleteClusterRecord))
     }
 
-    /// Names the database server. It differs after whatever may have lost acknowledged writes: a failover, a restore. A store
-    /// that gives one revokes all leases when it changes, and takes no write under a lease before it has. `None` where the
-    /// store cannot tell.
+    /// Identifies the database server. The identity changes after any event that may have lost acknowledged writes,
+    /// such as a failover or a restore. When it changes, the store revokes all leases and rejects leased writes until
+    /// it has done so. `None` if the store cannot detect such events.
     async fn server_identity(&self) -> StoreResult<Option<String>> {
         Ok(None)
     }
@@ -47,10 +47,10 @@ pub trait ClusterStore: Send + Sync + 'static {
     /// Name of the back end, as `GetClusterInfo` reports it: `sqlite`, `memory`.
     fn backend(&self) -> &'static str;
 
-    /// Waits for writes under way, then lets go of the database. Calls after this fail with `Unavailable`.
+    /// Waits for writes in flight, then disconnects. Later calls fail with `Unavailable`.
     async fn close(&self);
 }
 
 fn one_node(operation: Operation) -> StoreError {
-    StoreError::new(StoreErrorKind::Unavailable, operation.name(), "this store serves one node alone")
+    StoreError::new(StoreErrorKind::Unavailable, operation.name(), "this store supports only single-node clusters")
 }

@@ -1,19 +1,18 @@
-//! How a store fails.
+//! Store errors.
 
 use std::fmt;
 
 /// A result of a store call.
 pub type StoreResult<T> = Result<T, StoreError>;
 
-/// A failed store call. Its kind says whether the call may be tried again and whether it may have
-/// been applied.
+/// A failed store call. Its kind says whether the call can be retried and whether it may have been applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreError {
     /// What the caller can conclude.
     pub kind: StoreErrorKind,
     /// The operation that failed, as in metrics: `commit`, `read_history`.
     pub operation: &'static str,
-    /// The driver's words.
+    /// The driver's error message.
     pub message: String,
 }
 
@@ -24,23 +23,23 @@ pub enum StoreErrorKind {
     LeaseLost,
     /// A precondition on a record did not hold. Not applied; drop the cached record and reload it.
     Conflict,
-    /// The thing to create exists already. Not applied.
+    /// The entity to create already exists. Not applied.
     AlreadyExists,
-    /// The thing to change does not exist. Not applied.
+    /// The entity to change does not exist. Not applied.
     NotFound,
     /// Not applied; the same call may succeed later (busy, not connected).
     Unavailable,
-    /// Not applied; the database takes no writes until somebody sees to it (its disk is full, it was told to take
-    /// none), and gives what it has. The message says why, for clients too.
+    /// Not applied. The database serves reads but rejects writes until an operator intervenes: its disk is full, or it
+    /// is set to read-only. The message gives the reason and is shown to clients.
     ReadOnly,
-    /// The connection or the time ran out after the call was sent: it may or may not have been applied.
+    /// The connection broke or timed out after the call was sent. It may or may not have been applied.
     OutcomeUnknown,
-    /// Stored bytes cannot be read, or the schema is not ours. Trying again will not help.
+    /// Stored bytes cannot be decoded, or the schema is not Perdure's. Not retryable.
     Corrupt,
 }
 
 impl StoreErrorKind {
-    /// Whether the same call may succeed later, with nothing applied before.
+    /// True if the error is transient: nothing was applied, and a retry may succeed.
     pub const fn may_pass(self) -> bool {
         match self {
             Self::Unavailable | Self::ReadOnly => true,

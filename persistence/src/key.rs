@@ -1,4 +1,4 @@
-//! Keys as bytes that sort as their parts do.
+//! Order-preserving binary encoding of keys.
 //!
 //! A part is either a canonical UUID (a tag and 16 bytes: most ids are) or text (a tag, the text with
 //! zero bytes escaped, a terminator), so a key is short, splits unambiguously and can be searched by prefix.
@@ -16,7 +16,7 @@ const UUID: u8 = 1;
 const END: u8 = 0;
 const ESCAPED: u8 = 0xff;
 
-/// An execution's key and, as its prefix, that of its business id.
+/// An execution's encoded key. The key of its business id is a prefix of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunKey {
     bytes: Vec<u8>,
@@ -50,7 +50,7 @@ impl RunKey {
 
 /// Key of a business id within a shard.
 pub fn business(shard: ShardId, key: &BusinessKey) -> Vec<u8> {
-    // Shard, two UUIDs with tags, archetype, and the tag and end of the business id.
+    // Capacity for the shard, two tagged UUIDs, the archetype, and the business id's tag and terminator.
     let mut bytes = Vec::with_capacity(4 + 2 * 17 + 2 + 3 + key.business_id.len());
     bytes.extend(shard.0.to_be_bytes());
     push_id(&mut bytes, key.namespace_id.as_str());
@@ -59,17 +59,17 @@ pub fn business(shard: ShardId, key: &BusinessKey) -> Vec<u8> {
     bytes
 }
 
-/// What every execution key of a shard starts with.
+/// The prefix of every execution key in a shard.
 pub fn shard_prefix(shard: ShardId) -> Vec<u8> {
     shard.0.to_be_bytes().to_vec()
 }
 
-/// The execution that [`RunKey::run`] names, or `None` when the bytes are no such key.
+/// Decodes a [`RunKey::run`]. Returns `None` if the bytes are not such a key.
 pub fn decode_run(bytes: &[u8]) -> Option<ExecutionKey> {
     split_run(bytes).filter(|(_, rest)| rest.is_empty()).map(|(key, _)| key)
 }
 
-/// The execution that bytes beginning with [`RunKey::run`] name, and what follows it.
+/// Decodes a leading [`RunKey::run`] and returns it with the remaining bytes.
 pub fn split_run(bytes: &[u8]) -> Option<(ExecutionKey, &[u8])> {
     let (_shard, mut rest) = bytes.split_first_chunk::<4>()?;
     let namespace_id = NamespaceId(take_id(&mut rest)?.into());
@@ -82,24 +82,24 @@ pub fn split_run(bytes: &[u8]) -> Option<(ExecutionKey, &[u8])> {
     Some((ExecutionKey { business, run_id }, rest))
 }
 
-/// A run id alone.
+/// Encodes a run id on its own.
 pub fn run_id(run_id: &str) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(17);
     push_id(&mut bytes, run_id);
     bytes
 }
 
-/// The text that [`run_id`] encoded.
+/// The inverse of [`run_id`].
 pub fn decode_run_id(mut bytes: &[u8]) -> Option<String> {
     take_id(&mut bytes).filter(|_| bytes.is_empty())
 }
 
-/// 16 bytes that stand for a run where its whole key would be too long: they are made of that, so who knows the run
-/// knows them. Run ids that were made one after the other begin alike, so that new rows stand together.
+/// A 16-byte key for a run, for use where the full key is too long. It is derived from the full key, so it needs no
+/// lookup. Consecutive run ids give a common prefix, which keeps new rows close together.
 pub fn short_run(key: &ExecutionKey) -> Vec<u8> {
     let business = &key.business;
     let mut whole = run_id(&key.run_id);
-    // Behind the tag.
+    // Skip the tag.
     let mut bytes: Vec<u8> = whole.iter().skip(1).copied().chain([0; 8]).take(8).collect();
     whole.extend(queue_prefix(&business.namespace_id));
     whole.extend(business.archetype.0.to_be_bytes());
@@ -108,7 +108,7 @@ pub fn short_run(key: &ExecutionKey) -> Vec<u8> {
     bytes
 }
 
-/// FNV-1a: equal on every machine and in every version.
+/// FNV-1a, which is stable across machines and releases.
 pub fn digest(bytes: &[u8]) -> u128 {
     const OFFSET: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
     const PRIME: u128 = 0x0000_0000_0100_0000_0000_0000_0000_013b;
@@ -124,7 +124,7 @@ pub fn queue(key: &QueueKey) -> Vec<u8> {
     bytes
 }
 
-/// What every queue key of a namespace starts with.
+/// The prefix of every queue key in a namespace.
 pub fn queue_prefix(namespace_id: &NamespaceId) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(64);
     push_id(&mut bytes, namespace_id.as_str());
@@ -136,7 +136,7 @@ pub fn namespace_of(mut bytes: &[u8]) -> Option<NamespaceId> {
     Some(NamespaceId(take_id(&mut bytes)?.into()))
 }
 
-/// The queue that [`queue`] encoded.
+/// The inverse of [`queue`].
 pub fn decode_queue(mut bytes: &[u8]) -> Option<QueueKey> {
     let namespace_id = NamespaceId(take_id(&mut bytes)?.into());
     let name = take_id(&mut bytes)?;
@@ -176,7 +176,7 @@ fn push_text(bytes: &mut Vec<u8>, text: &str) {
     bytes.extend([0, END]);
 }
 
-/// The UUID, if `text` is exactly how it would be written.
+/// Parses `text` as a UUID, only if it is in canonical form.
 fn canonical_uuid(text: &str) -> Option<Uuid> {
     if text.len() != uuid::fmt::Hyphenated::LENGTH {
         return None;
@@ -243,14 +243,14 @@ mod tests {
         })
     }
 
-    /// How keys sort: UUIDs after text, text by its bytes.
+    /// The expected key order: text by its bytes, then UUIDs.
     fn rank(id: &str) -> (bool, &str) {
         (canonical_uuid(id).is_some(), id)
     }
 
     proptest! {
         #[test]
-        fn keys_come_back_and_sort_by_their_parts(a in run(), b in run()) {
+        fn keys_round_trip_and_sort_by_their_parts(a in run(), b in run()) {
             let (x, y) = (RunKey::new(ShardId(3), &a), RunKey::new(ShardId(3), &b));
             prop_assert_eq!(decode_run(x.run()), Some(a.clone()));
             prop_assert_eq!(x.business(), business(ShardId(3), &a.business));
@@ -265,7 +265,7 @@ mod tests {
         }
 
         #[test]
-        fn queue_keys_come_back_and_sort(name in id(), other in id(), kind in -2..3, other_kind in -2..3) {
+        fn queue_keys_round_trip_and_sort(name in id(), other in id(), kind in -2..3, other_kind in -2..3) {
             let key = |name: &str, task_type| QueueKey {
                 namespace_id: "2f1d4d1c-6a0e-4d4f-9a52-0f3f3c1f9a11".into(),
                 name: name.to_owned(),

@@ -1,4 +1,4 @@
-//! What a shard's commit demands of the store before it is written, whichever database that is.
+//! The preconditions of a shard commit, independent of the database.
 
 use std::collections::BTreeMap;
 
@@ -18,29 +18,29 @@ pub struct Keyed<'a> {
     keys: Vec<RunKey>,
 }
 
-/// Where the pointer of a business id must point, and where it points afterwards.
+/// The precondition and the result of moving a business id's current-run pointer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PointerMove<'a> {
-    /// The run that it must name now; `None`: there must be no pointer.
+    /// The expected current run. `None` means that there must be no pointer.
     pub expected: Option<&'a str>,
-    /// The run that it names afterwards; `None`: there is no pointer any more.
+    /// The new current run. `None` removes the pointer.
     pub becomes: Option<&'a str>,
 }
 
 impl<'a> Keyed<'a> {
-    /// A commit with the keys of its executions.
+    /// Encodes the keys of the commit's executions.
     pub fn new(commit: &'a ShardCommit) -> Self {
         let keys = commit.executions.iter().map(|write| RunKey::new(commit.shard, &write.key)).collect();
         Self { commit, keys }
     }
 
-    /// Its executions by their keys.
+    /// The commit's execution writes with their keys.
     pub fn executions(&self) -> impl Iterator<Item = (&RunKey, &'a ExecutionWrite)> {
         self.keys.iter().zip(&self.commit.executions)
     }
 
-    /// The commit's moves of pointers by the key of their business id: several moves of one pointer are one. Fails
-    /// where a later move does not start where an earlier one ended.
+    /// The commit's pointer moves by business id key, with the moves of one pointer merged. Fails if a move does not
+    /// start where the previous one ended.
     pub fn moves(&self) -> StoreResult<BTreeMap<&[u8], PointerMove<'a>>> {
         let mut moves: BTreeMap<&[u8], PointerMove<'a>> = BTreeMap::new();
         for (key, write) in self.executions() {
@@ -56,24 +56,24 @@ impl<'a> Keyed<'a> {
     }
 }
 
-/// The shard is another owner's.
+/// The error for a shard that has another owner.
 pub fn lease_lost(shard: ShardId, held: i64, named: i64) -> StoreError {
     let message = format!("shard {shard} has range id {held}, the write named {named}");
     StoreError::new(StoreErrorKind::LeaseLost, Operation::Commit.name(), message)
 }
 
-/// A run is not at the version that the write expected.
+/// The error for a run that is not at the expected version.
 pub fn wrong_version(key: &ExecutionKey, held: Option<i64>, expected: Option<i64>) -> StoreError {
     conflict(format!("run {} has version {held:?}, the write expected {expected:?}", key.run_id))
 }
 
-/// A business id does not point to the run that the write expected.
+/// The error for a business id that does not point to the expected run.
 pub fn wrong_pointer(key: &ExecutionKey, held: Option<&str>, expected: Option<&str>) -> StoreError {
     let business_id = &key.business.business_id;
     conflict(format!("current run of {business_id} is {held:?}, the write expected {expected:?}"))
 }
 
-/// Something is not as the write expected.
+/// The error for a failed precondition.
 pub fn conflict(message: String) -> StoreError {
     StoreError::new(StoreErrorKind::Conflict, Operation::Commit.name(), message)
 }
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn moves_of_one_pointer_are_one() {
+    fn moves_of_one_pointer_are_merged() {
         let moves = [
             ("a", None, Some("one")),
             ("b", Some("x"), None),

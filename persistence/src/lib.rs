@@ -1,10 +1,10 @@
-//! What a store must do, and nothing about what it stores means.
+//! The store traits: the persistence contract, free of domain logic.
 //!
-//! Stores keep opaque bytes under typed keys. They know no workflow, no event and no rule of the domain:
-//! those live in `core/`. Every back end passes the one suite in `conformance` (feature `testkit`).
+//! Stores keep opaque bytes under typed keys. Workflows, events and domain rules live in `core/`. Every back end passes
+//! the suite in `conformance` (feature `testkit`).
 //!
-//! The write path has one shape: a *commit* is a batch of everything a shard decided since its last
-//! commit, written atomically under the shard's range id. See [`shard::ShardCommit`].
+//! Shards write only through commits. A *commit* batches all of a shard's changes since its last commit, and is written
+//! atomically under the shard's range id. See [`shard::ShardCommit`].
 
 pub mod beside;
 pub mod cluster;

@@ -1,35 +1,35 @@
-//! Care of what is stored: what belongs to nothing, and its removal.
+//! Store maintenance: finding and removing orphaned data.
 
 use async_trait::async_trait;
 use perdure_kernel::{ExecutionKey, VisibilityRecord};
 
 use crate::StoreResult;
 
-/// Something in a store that belongs to nothing, or that the store itself calls damaged.
+/// A finding of a store check: orphaned data, or corruption that the database reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remains {
     /// A name for metrics and scripts: `history_without_run`.
     pub problem: &'static str,
-    /// What and how much, in words.
+    /// A human-readable description, with the amount.
     pub text: String,
-    /// Whether it is removed, or put right, now.
+    /// True if the problem has been removed or repaired.
     pub removed: bool,
 }
 
-/// Care of a store. Its calls may take long; they hold up nobody else.
+/// Maintenance calls. They may be slow, but do not block other calls.
 #[async_trait]
 pub trait MaintenanceStore: Send + Sync + 'static {
-    /// Looks for what belongs to nothing and for damage; with `remove`, removes what no shard can miss. Sees the
-    /// store as it is at one moment, kind by kind.
+    /// Checks for orphaned data and corruption. With `remove`, deletes the data that no shard can depend on. Each kind
+    /// of problem is checked against one snapshot.
     async fn verify(&self, remove: bool) -> StoreResult<Vec<Remains>>;
 
-    /// Rows of lists, of every namespace, those behind the row of `after`, at most `limit`. The order is the store's
-    /// own and does not change; rows written or removed meanwhile may be missed or seen, others are seen once.
+    /// Returns up to `limit` visibility records of all namespaces that follow the record of `after`. The order is
+    /// store-specific and stable. Records written or removed during a scan may be missed; all others appear once.
     async fn scan_visibility(&self, after: Option<&ExecutionKey>, limit: usize) -> StoreResult<Vec<VisibilityRecord>>;
 
-    /// The rows of these runs, in their order; `None` for those without one.
+    /// Returns the visibility records of `runs` in the same order, with `None` for runs that have none.
     async fn load_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<VisibilityRecord>>>;
 
-    /// Removes rows of lists by their runs, which must not exist any more. Rows that are not there are no error.
+    /// Deletes the visibility records of `runs`, which must no longer exist. Absent records are ignored.
     async fn remove_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<()>;
 }

@@ -25,18 +25,17 @@ pub trait NamespaceStore: Send + Sync + 'static {
     /// Stores a new namespace with version 1. `AlreadyExists` when its id or name is taken.
     async fn create_namespace(&self, id: &NamespaceId, name: &str, record: Bytes) -> StoreResult<NamespaceRow>;
 
-    /// By id.
+    /// Looks up a namespace by id.
     async fn namespace_by_id(&self, id: &NamespaceId) -> StoreResult<Option<NamespaceRow>>;
 
-    /// By name.
+    /// Looks up a namespace by name.
     async fn namespace_by_name(&self, name: &str) -> StoreResult<Option<NamespaceRow>>;
 
-    /// Replaces name and record. `Conflict` unless the stored version is `row.version`; the stored version
-    /// is one more afterwards and is returned. `AlreadyExists` when a new name is taken, `NotFound` when the id
-    /// is unknown.
+    /// Replaces the name and the record, and returns the incremented version. `Conflict` unless the stored version is
+    /// `row.version`, `AlreadyExists` if the new name is taken, `NotFound` if the id is unknown.
     async fn update_namespace(&self, row: NamespaceRow) -> StoreResult<i64>;
 
-    /// Every namespace, ordered by id, those with an id greater than `after`, at most `limit`.
+    /// Returns up to `limit` namespaces with an id greater than `after`, ordered by id.
     async fn list_namespaces(&self, after: Option<&NamespaceId>, limit: usize) -> StoreResult<Vec<NamespaceRow>>;
 
     /// Removes a namespace. Removing an absent one is no error.

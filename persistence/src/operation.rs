@@ -1,4 +1,4 @@
-//! The calls of a store, as data: their names in errors, metrics and fault injection.
+//! The store operations and their names in errors, metrics and fault injection.
 
 /// One call of one store trait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -77,8 +77,8 @@ pub enum Operation {
 /// (operation, its name here, Temporal's data store, its method there, its `operation` label in metrics).
 type Names = (Operation, &'static str, &'static str, &'static str, &'static str);
 
-/// One line per operation, in the order of their numbers. Where Temporal makes several calls for one
-/// of ours, the line names the one that stands for it on dashboards.
+/// One entry per operation, in index order. Where Temporal has several calls for one of ours, the entry uses the one
+/// that represents it on dashboards.
 const NAMES: [Names; 34] = {
     use Operation as O;
     [
@@ -156,7 +156,7 @@ const NAMES: [Names; 34] = {
 };
 
 impl Operation {
-    /// Whether it changes what is stored, so that a store without room refuses it.
+    /// True if the operation writes, so a store that is out of disk space rejects it.
     pub fn writes(self) -> bool {
         use Operation as O;
         match self {

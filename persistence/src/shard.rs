@@ -9,15 +9,15 @@ use crate::StoreResult;
 /// A held lease on a shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardLease {
-    /// Fence: every commit names it; taking the shard again raises it by one.
+    /// Fencing token. Every commit carries it, and every acquire increments it.
     pub range_id: i64,
-    /// Below this every immediate task is finished and its row may be gone.
+    /// Every immediate task below this id is finished, and its row may be deleted.
     pub immediate_ack: i64,
-    /// Before this every timer task is finished and its row may be gone.
+    /// Every timer task before this time is finished, and its row may be deleted.
     pub timer_ack: Timestamp,
 }
 
-/// Everything a shard decided since its last commit. Applied whole or not at all.
+/// All of a shard's changes since its last commit. Applied atomically.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ShardCommit {
     /// The shard.
@@ -37,7 +37,7 @@ pub struct ShardCommit {
 }
 
 impl ShardCommit {
-    /// A commit that changes nothing: written as it is, it checks the lease.
+    /// Creates an empty commit. Committing it unchanged checks the lease.
     pub const fn new(shard: ShardId, range_id: i64) -> Self {
         Self {
             shard,
@@ -91,35 +91,34 @@ pub enum ExecutionOp {
         version: i64,
         /// The record: small, rewritten whole.
         record: Bytes,
-        /// Items written or replaced. An item is one pending thing (an activity, a timer), so that a
-        /// commit's cost does not grow with their number.
+        /// Items to write or replace. Each pending entity (an activity, a timer) is one item, so that a commit's cost
+        /// does not grow with their number.
         items_put: Vec<(ItemKey, Bytes)>,
         /// Items removed. Removing an absent item is no error.
         items_deleted: Vec<ItemKey>,
         /// History batches to append, ascending. One that starts where a stored batch starts replaces it.
         history: Vec<HistoryBatch>,
-        /// The run's row of visibility, when it changes.
+        /// The run's visibility record, if it changed.
         visibility: Option<VisibilityWrite>,
     },
-    /// Removes the record, every item, the whole history and the row of visibility. Removing an absent run is
-    /// no error.
+    /// Deletes the record, all items, the history and the visibility record. Deleting an absent run succeeds.
     Delete,
 }
 
-/// A run's row of visibility, written or replaced.
+/// An upsert of a run's visibility record.
 #[derive(Clone, Debug, PartialEq)]
 pub struct VisibilityWrite {
-    /// What it shows. Its key is the run's; key, type, task queue, parent, root and start time stay what they
-    /// were when the row was first written.
+    /// The record, whose key is the run's. Key, type, task queue, parent, root and start time never change after the
+    /// first write.
     pub record: Box<VisibilityRecord>,
-    /// Whether its search attributes may differ from those that were written before. Always for a new run.
+    /// True if the search attributes may have changed since the last write. Always true for a new run.
     pub attributes_changed: bool,
 }
 
 /// Names an item within its execution.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ItemKey {
-    /// What kind of item; the owner of the execution's archetype numbers them.
+    /// The kind of item. Each archetype numbers its own kinds.
     pub kind: u16,
     /// Name within the kind.
     pub name: String,
@@ -129,10 +128,10 @@ pub struct ItemKey {
 /// commit take effect in the order of its entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CurrentRunWrite {
-    /// Run the pointer must name now; `None`: there must be no pointer.
-    /// Otherwise [`crate::StoreErrorKind::Conflict`].
+    /// The expected current run; `None` means that there must be no pointer. A mismatch fails with
+    /// [`crate::StoreErrorKind::Conflict`].
     pub expected: Option<String>,
-    /// Run it names afterwards; `None` removes it.
+    /// The new current run. `None` removes the pointer.
     pub run_id: Option<String>,
 }
 
@@ -198,11 +197,11 @@ pub struct ExecutionPage {
     pub next: Option<ExecutionKey>,
 }
 
-/// Shards and what lives in them.
+/// Shards and their executions, histories and tasks.
 #[async_trait]
 pub trait ShardStore: Send + Sync + 'static {
-    /// Takes the shard for `owner`: raises its range id by one, which fences every earlier owner. The
-    /// shard is made when it does not exist.
+    /// Acquires the shard for `owner`, creating it if needed. Increments the range id, which fences every earlier
+    /// owner.
     async fn acquire_shard(&self, shard: ShardId, owner: &str) -> StoreResult<ShardLease>;
 
     /// Applies a batch atomically and durably. Fails with `LeaseLost` or `Conflict` without any effect
@@ -239,10 +238,9 @@ pub trait ShardStore: Send + Sync + 'static {
         limit: usize,
     ) -> StoreResult<Vec<TimerRow>>;
 
-    /// Every run of the shard, a page at a time, starting at `from` (inclusive), which need not exist. The order
-    /// is the store's own and does not change: runs of a namespace stand together, behind the key that has the
-    /// namespace and is otherwise empty or 0. Runs made or removed meanwhile may be missed or seen, others are
-    /// listed once.
+    /// Lists a page of the shard's runs, starting at `from` (inclusive), which need not exist. The order is
+    /// store-specific and stable. A namespace's runs are contiguous, and follow the key whose other fields are empty or
+    /// 0. Runs created or deleted during a listing may be missed; all others appear once.
     async fn list_executions(
         &self,
         shard: ShardId,

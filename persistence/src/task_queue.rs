@@ -22,25 +22,25 @@ pub struct QueueKey {
 /// A held lease on a queue partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueueLease {
-    /// Fence: every write names it; taking the queue again raises it by one.
+    /// Fencing token. Every write carries it, and every acquire increments it.
     pub range_id: i64,
     /// Opaque settings of the queue (rates, weights, user data). Empty for a new queue.
     pub record: Bytes,
 }
 
-/// Where a task stands in its queue: tasks are read in this order.
+/// A task's position in its queue. Tasks are read in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskPosition {
     /// Its priority level; lower ones come first. Not negative.
     pub level: i32,
-    /// Its place within the level.
+    /// The task's order within the level.
     pub pass: i64,
     /// Unique in the queue.
     pub id: i64,
 }
 
 impl TaskPosition {
-    /// The place before every task of a level.
+    /// The position before every task of a level.
     pub fn start_of(level: i32) -> Self {
         Self { level, pass: i64::MIN, id: i64::MIN }
     }
@@ -51,9 +51,9 @@ impl TaskPosition {
 pub struct BacklogTask {
     /// Position in the queue.
     pub position: TaskPosition,
-    /// Stands for what shares the level with others.
+    /// Identifies the task's fairness key. Tasks of different keys share a level.
     pub fair_key: i64,
-    /// When the task was made.
+    /// When the task was created.
     pub created_at: Timestamp,
     /// After this the task need not be delivered; [`Timestamp::EPOCH`] for never.
     pub expires_at: Timestamp,
@@ -61,47 +61,47 @@ pub struct BacklogTask {
     pub task: Bytes,
 }
 
-/// What a backlog holds, summed up.
+/// A summary of a backlog.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BacklogSummary {
     /// Levels that hold tasks, ascending.
     pub levels: Vec<LevelSummary>,
 }
 
-/// What a level of a backlog holds.
+/// A summary of one priority level of a backlog.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LevelSummary {
     /// The level.
     pub level: i32,
     /// The pass of its first task.
     pub first_pass: i64,
-    /// Its tasks by time of creation, in spans of a second or (where that is longer) a thousandth of the time
-    /// between the oldest and the youngest: creation time of each span's oldest task, and how many there are.
-    /// Ascending.
+    /// A histogram of creation times, ascending: each bucket's oldest creation time and its task count. A bucket spans
+    /// one second or a thousandth of the time between the oldest and the newest task, whichever is longer.
     pub ages: Vec<(Timestamp, u64)>,
-    /// The last pass of each `fair_key`, ascending by key; of more keys than asked for, those of the greatest.
+    /// The last pass of each `fair_key`, ascending by key. If there are more keys than requested, those with the
+    /// greatest passes are kept.
     pub last_passes: Vec<(i64, i64)>,
 }
 
-/// The shortest span of creation time that a summary tells apart, in nanoseconds.
+/// Minimum width of a summary's histogram bucket, in nanoseconds.
 pub const SUMMARY_SPAN_MIN: i64 = 1_000_000_000;
 
-/// Spans that a summary tells apart between a level's oldest task and its youngest.
+/// Number of histogram buckets between a level's oldest and newest task.
 pub const SUMMARY_SPANS: i64 = 1000;
 
-/// What a summary needs to know of a task.
+/// The fields of a task that a summary needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BacklogNote {
-    /// Its place within the level.
+    /// The task's order within the level.
     pub pass: i64,
-    /// Stands for what shares the level with others.
+    /// Identifies the task's fairness key. Tasks of different keys share a level.
     pub fair_key: i64,
-    /// When the task was made.
+    /// When the task was created.
     pub created_at: Timestamp,
 }
 
 impl LevelSummary {
-    /// Sums up the tasks of a level, of which there is at least one.
+    /// Summarizes the tasks of a level. `tasks` must not be empty.
     pub fn of(level: i32, tasks: &[BacklogNote], keys_max: usize) -> Self {
         let created = || tasks.iter().map(|task| task.created_at.as_nanos());
         let (oldest, youngest) = (created().min().unwrap_or(0), created().max().unwrap_or(0));
@@ -126,22 +126,21 @@ impl LevelSummary {
 /// Task queue partitions and their backlogs.
 #[async_trait]
 pub trait TaskQueueStore: Send + Sync + 'static {
-    /// Takes the queue: raises its range id by one, which fences every earlier owner. The queue is made
-    /// when it does not exist.
+    /// Acquires the queue, creating it if needed. Increments the range id, which fences every earlier owner.
     async fn acquire_queue(&self, key: &QueueKey) -> StoreResult<QueueLease>;
 
     /// Appends tasks atomically and durably. `LeaseLost` when the range id does not match.
     async fn append_tasks(&self, key: &QueueKey, range_id: i64, tasks: Vec<BacklogTask>) -> StoreResult<()>;
 
-    /// Tasks of the level `after.level` behind `after`, in order, at most `limit`.
+    /// Returns up to `limit` tasks of level `after.level` that follow `after`, in order.
     async fn read_tasks(&self, key: &QueueKey, after: TaskPosition, limit: usize) -> StoreResult<Vec<BacklogTask>>;
 
-    /// Sums up a backlog, with at most `keys_max` keys for each level. Reads all of it: meant for the start of an
-    /// owner.
+    /// Summarizes a backlog, with at most `keys_max` keys per level. This scans the whole backlog, so it is meant for a
+    /// new owner's startup.
     async fn summarize_backlog(&self, key: &QueueKey, keys_max: usize) -> StoreResult<BacklogSummary>;
 
-    /// Deletes, of each level named, the tasks up to and including that place. `LeaseLost` when the range id does
-    /// not match.
+    /// For each position in `through`, deletes the tasks of its level up to and including it. `LeaseLost` if the range
+    /// id does not match.
     async fn ack_tasks(&self, key: &QueueKey, range_id: i64, through: Vec<TaskPosition>) -> StoreResult<()>;
 
     /// Replaces the queue's opaque record. `LeaseLost` when the range id does not match.

@@ -1,7 +1,7 @@
 //! Visibility: lists and counts of executions.
 //!
-//! Rows are written by the commits of shards: an [`crate::shard::ExecutionOp::Put`] may bring a record, and
-//! a removed run takes its row with it. So what a commit has acknowledged, the next list shows.
+//! Shard commits write the rows: an [`crate::shard::ExecutionOp::Put`] may carry a visibility record, and deleting a
+//! run deletes its row. A query therefore sees every acknowledged commit.
 
 use std::{borrow::Borrow, cmp::Reverse, collections::HashSet, sync::Arc};
 
@@ -13,32 +13,31 @@ use perdure_visibility::{GroupBy, OrderBy, Query, SortKey};
 
 use crate::StoreResult;
 
-/// Closes of a namespace and division that a listing follows. One that has seen more of them since it began goes on
-/// without its [`Snapshot`]: what a page reads has a bound, however long its token was kept.
+/// Maximum closes in a namespace and division that a listing tracks. After more closes than this, the listing continues
+/// without its [`Snapshot`]. This bounds the cost of a page, however old its token is.
 pub const CLOSES_FOLLOWED_MAX: usize = 100_000;
 
-/// What a store knew of closes when a listing began.
+/// The store's close sequence at the time a listing began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// The number of the last close. Stores number closes in the order in which they are written, and give no
-    /// number twice.
+    /// The sequence number of the last close. Stores number closes in write order and never reuse a number.
     pub closes: u64,
-    /// No run that had closed by then closed later than this.
+    /// An upper bound on the close times of the runs closed by then.
     pub newest_close: Timestamp,
 }
 
 impl Snapshot {
-    /// Close times of runs that have closed end here.
+    /// The greatest close time that a closed run can have.
     pub const LAST_CLOSE_TIME: Timestamp = Timestamp::from_nanos(i64::MAX - 1);
 }
 
-/// A place in a listing. Who got one hands it back as it is: a store may say more in it than where a record stands.
+/// A cursor in a listing. Callers must return it unchanged, because a store may encode extra state in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// `None` in listings that began before stores told, and in those that have seen more than
-    /// [`CLOSES_FOLLOWED_MAX`] closes: they see a run that moves twice or not at all.
+    /// `None` for tokens that predate snapshots, and for listings that have seen more than [`CLOSES_FOLLOWED_MAX`]
+    /// closes. Such a listing may repeat or miss a run whose position changes.
     pub snapshot: Option<Snapshot>,
-    /// The last record's place, as the listing has it.
+    /// The last record's sort key within this listing.
     pub key: SortKey,
 }
 
@@ -78,13 +77,13 @@ pub struct Page {
 }
 
 impl Page {
-    /// A page whose records stand where they would stand in a new listing.
+    /// Builds a page whose records have the positions they would have in a new listing.
     pub fn of(records: Vec<VisibilityRecord>, limit: usize, snapshot: Option<Snapshot>) -> Self {
         let next = records.last().filter(|_| records.len() == limit);
         Self { next: next.map(|last| Position { snapshot, key: SortKey::of(last) }), records }
     }
 
-    /// A page of a listing that goes on: of records that were open when it began, then of others.
+    /// Builds a later page of a listing: first the records that were open when it began, then the closed ones.
     pub fn of_sections(
         open: Vec<VisibilityRecord>,
         closed: Vec<VisibilityRecord>,
@@ -92,7 +91,7 @@ impl Page {
         snapshot: Snapshot,
     ) -> Self {
         let last_open = closed.is_empty().then(|| open.last()).flatten();
-        // Whatever has become of it, it stands where the open ones are.
+        // The run keeps its position among the open runs, even if it has closed since.
         let key = last_open.map(|last| SortKey { close_time: Reverse(Timestamp::MAX), ..SortKey::of(last) });
         let key = key.or_else(|| closed.last().map(SortKey::of));
         let records: Vec<VisibilityRecord> = open.into_iter().chain(closed).collect();
@@ -101,12 +100,13 @@ impl Page {
     }
 }
 
-/// The open section of a page: runs that are open, and those that have closed since the listing began, as if they still
-/// were, at most `limit`. Who closed between the two questions is in both: what it is now is kept.
+/// Builds the open section of a page, with at most `limit` records. It merges the open runs with those that closed
+/// after the listing began, sorted as if still open. A run that closed between the two reads is in both inputs, and its
+/// closed record is kept.
 pub fn open_section<R: Borrow<VisibilityRecord>>(open: Vec<R>, closed_since: Vec<R>, limit: usize) -> Vec<R> {
     let place = |record: &VisibilityRecord| (Reverse(record.start_time), Arc::clone(&record.key.run_id));
     let mut records: Vec<R> = closed_since.into_iter().chain(open).collect();
-    // Stable: of one run, the closed comes first.
+    // The sort is stable, so a run's closed record comes first.
     records.sort_by_cached_key(|record| place(record.borrow()));
     let mut known = HashSet::new();
     records.into_iter().filter(|record| known.insert(record.borrow().key.clone())).take(limit).collect()
@@ -119,16 +119,16 @@ pub enum Ordered {
     Page(Vec<VisibilityRecord>, Bytes),
     /// The token does not belong to a listing in this order.
     InvalidToken,
-    /// The store has one order only.
+    /// The store does not support `ORDER BY`.
     Unsupported,
 }
 
-/// Reads of visibility. Every query is about one namespace.
+/// Visibility queries. Each is scoped to one namespace.
 #[async_trait]
 pub trait VisibilityStore: Send + Sync + 'static {
-    /// Records that pass the query's filter and come after `after`, at most `limit`: in the order of [`SortKey`] as
-    /// it was when the listing began. A run that closes meanwhile stays where it was: each run that was there when
-    /// the listing began is seen once, if it passes when its turn comes; one that came later, once at most.
+    /// Returns up to `limit` matching records after `after`, in [`SortKey`] order as of the listing's first page. A run
+    /// that closes meanwhile keeps its position. Each run that existed at the first page appears once, if it matches
+    /// when its page is read. A run created later appears at most once.
     async fn list_visibility(
         &self,
         namespace: &NamespaceId,
@@ -137,8 +137,8 @@ pub trait VisibilityStore: Send + Sync + 'static {
         limit: usize,
     ) -> StoreResult<Page>;
 
-    /// Records that pass the query's filter, in the given order and then by run id, descending. `token` is empty for the first
-    /// page. A record whose values change between pages may be seen twice or not at all.
+    /// Returns matching records in the given order, then by run id descending. `token` is empty for the first page. A
+    /// record whose values change between pages may be repeated or missed.
     async fn list_visibility_ordered(
         &self,
         _namespace: &NamespaceId,
@@ -150,11 +150,11 @@ pub trait VisibilityStore: Send + Sync + 'static {
         Ok(Ordered::Unsupported)
     }
 
-    /// How many records pass the query's filter.
+    /// Counts the matching records.
     async fn count_visibility(&self, namespace: &NamespaceId, query: &Query) -> StoreResult<u64>;
 
-    /// How many records pass the query's filter, by group: the name of a status, or a keyword, empty for
-    /// records without one. Groups are in the order of the status's numbers, or of the keywords.
+    /// Counts the matching records by group. A group is a status name or a keyword, which is empty for records without
+    /// one. Groups are ordered by status number or by keyword.
     async fn count_visibility_groups(
         &self,
         namespace: &NamespaceId,

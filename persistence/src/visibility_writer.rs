@@ -1,8 +1,8 @@
-//! Writes of a visibility store that is not the main database.
+//! Writes to a separate visibility store.
 //!
-//! Where lists live in the main database, commits write their rows (see [`crate::visibility`]). A store of its
-//! own (another database, Elasticsearch, OpenSearch) is written through this trait by the visibility queue of
-//! each shard, after the commit that changed what lists show.
+//! If visibility lives in the main database, commits write it (see [`crate::visibility`]). A separate store (another
+//! database, Elasticsearch, OpenSearch) is written through this trait by each shard's visibility queue, after the
+//! commit that changed the record.
 
 use std::time::Duration;
 
@@ -11,18 +11,18 @@ use perdure_kernel::{ExecutionKey, VisibilityRecord};
 
 use crate::{StoreResult, VisibilityStore};
 
-/// What becomes of one run's row.
+/// A change to one run's visibility row.
 #[derive(Clone, Debug, PartialEq)]
 pub enum VisibilityChange {
     /// Writes or replaces the row.
     Put {
-        /// What the row shows. Its key is the run's.
+        /// The visibility record. Its key is the run's.
         record: Box<VisibilityRecord>,
-        /// Version of the run's record in the main database that the row was made from. A row of an older or
-        /// the same version never replaces one that is there.
+        /// Version of the run's record in the main database that the row was built from. An older or equal version
+        /// never replaces an existing row.
         version: i64,
     },
-    /// Removes the row. That is the last word on a run: ids of runs are not used again.
+    /// Removes the row. This is final, because run ids are never reused.
     Remove {
         /// The run.
         key: ExecutionKey,
@@ -30,7 +30,7 @@ pub enum VisibilityChange {
 }
 
 impl VisibilityChange {
-    /// Whose row it is.
+    /// The key of the run.
     pub fn key(&self) -> &ExecutionKey {
         match self {
             Self::Put { record, .. } => &record.key,
@@ -39,25 +39,23 @@ impl VisibilityChange {
     }
 }
 
-/// Takes the rows that lists are read from.
+/// Writes visibility records to a separate store.
 ///
-/// A call may be made again after it was applied (its outcome was unknown, the shard started anew), and a
-/// call that was given up may still take effect after later ones. So changes are idempotent, and their versions
-/// decide, not the order in which they come. In detail:
+/// A call may be retried after it was applied (its outcome was unknown, or the shard restarted), and an abandoned call
+/// may take effect after later ones. Changes are therefore idempotent, and ordered by version instead of arrival:
 ///
-/// - a put that is not newer than the row that is there changes nothing, and is no error;
-/// - removing an absent row is no error;
-/// - a put of a run that was removed changes nothing, and is no error. A store need remember a removal only as
-///   long as a call that was given up may still be on its way: minutes.
+/// - A put that is not newer than the existing row succeeds and changes nothing.
+/// - Removing an absent row succeeds.
+/// - A put of a removed run succeeds and changes nothing. A store needs to keep the tombstone only while an abandoned
+///   call may still be in flight, which is minutes.
 #[async_trait]
 pub trait VisibilityWriter: Send + Sync + 'static {
-    /// Applies changes. `Ok` when all of them are durable and lists show them, or will without further help.
-    /// After an error each of them may have been applied or not: all are given again, in this or in other
-    /// company.
+    /// Applies changes. `Ok` means that all are durable and are, or will become, visible to queries. After an error any
+    /// subset may have been applied. The caller retries all of them, possibly in different batches.
     async fn write_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()>;
 
-    /// Like [`Self::write_visibility`], but a put also replaces a row of the same version. For rebuilds: an earlier release, or
-    /// the database before a restore, may have made another row of that version.
+    /// Like [`Self::write_visibility`], but a put also replaces a row of the same version. Rebuilds need this: an
+    /// earlier release, or the database before a restore, may have produced a different row for that version.
     async fn rewrite_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
         self.write_visibility(changes).await
     }
@@ -68,7 +66,8 @@ pub trait VisibilityWriter: Send + Sync + 'static {
         Ok(Duration::ZERO)
     }
 
-    /// The versions of the rows of these runs, in their order; `None` where there is no row, or the store does not tell.
+    /// Returns the row versions of `runs` in the same order. `None` if there is no row, or the store does not report
+    /// versions.
     async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {
         Ok(vec![None; runs.len()])
     }
@@ -77,7 +76,7 @@ pub trait VisibilityWriter: Send + Sync + 'static {
     fn visibility_backend(&self) -> &'static str;
 }
 
-/// A visibility store beside the main database: what a node is given that does not keep lists in the latter.
+/// A visibility store that is separate from the main database.
 pub trait SeparateVisibility: VisibilityStore + VisibilityWriter {}
 
 impl<S: VisibilityStore + VisibilityWriter> SeparateVisibility for S {}

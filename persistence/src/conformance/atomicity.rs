@@ -1,4 +1,4 @@
-//! A commit is applied whole or not at all.
+//! Commits are atomic.
 
 use bytes::Bytes;
 use perdure_kernel::Timestamp;
@@ -12,8 +12,8 @@ use crate::{
     shard::{ExecutionOp, ExecutionWrite, ImmediateBatch, ShardCommit, TimerRow},
 };
 
-/// A commit with something of everything: a new run 1 with item, history and pointer, run 2 changed from
-/// version 1, run 3 deleted, tasks, and both acks.
+/// A commit with every kind of change: it creates run 1 with an item, history and pointer, updates run 2 from version
+/// 1, deletes run 3, adds tasks and moves both ack levels.
 fn everything(range_id: i64) -> ShardCommit {
     let op = ExecutionOp::Put {
         expected_version: None,
@@ -39,7 +39,7 @@ fn everything(range_id: i64) -> ShardCommit {
     }
 }
 
-/// Runs 2 and 3 and tasks that the acks of [`everything`] would remove.
+/// Writes runs 2 and 3, and tasks that the acks of [`everything`] would delete.
 async fn prepare(store: &SharedStore) -> i64 {
     let range_id = acquire(store).await;
     let before = ShardCommit {
@@ -51,7 +51,7 @@ async fn prepare(store: &SharedStore) -> i64 {
     range_id
 }
 
-/// What is visible of [`everything`], the acks last: they take the lease.
+/// Reads all state that [`everything`] changes. Ack levels come last because reading them acquires the lease.
 async fn look(store: &SharedStore) -> (Vec<Option<i64>>, Vec<Option<String>>, usize, Vec<i64>, Vec<i64>, i64, i64) {
     let mut versions = Vec::new();
     let mut pointers = Vec::new();
@@ -73,7 +73,7 @@ async fn assert_untouched(store: &SharedStore) {
     assert_eq!(look(store).await, untouched);
 }
 
-/// The success that the failures below are measured against.
+/// A valid commit is fully applied. This is the baseline for the failure cases below.
 pub async fn everything_of_a_commit_is_applied(store: SharedStore) {
     let range_id = prepare(&store).await;
     store.commit(everything(range_id)).await.unwrap();
@@ -82,7 +82,7 @@ pub async fn everything_of_a_commit_is_applied(store: SharedStore) {
     assert_eq!(look(&store).await, applied);
 }
 
-/// Wherever in the commit it stands.
+/// A version conflict anywhere in a commit leaves the store unchanged.
 pub async fn one_wrong_version_leaves_nothing(store: SharedStore) {
     let range_id = prepare(&store).await;
     for position in [0, 1, 3] {
@@ -93,7 +93,7 @@ pub async fn one_wrong_version_leaves_nothing(store: SharedStore) {
     assert_untouched(&store).await;
 }
 
-/// Wherever in the commit it stands.
+/// A pointer conflict anywhere in a commit leaves the store unchanged.
 pub async fn one_wrong_pointer_leaves_nothing(store: SharedStore) {
     let range_id = prepare(&store).await;
     for position in [0, 1, 3] {
@@ -104,7 +104,7 @@ pub async fn one_wrong_pointer_leaves_nothing(store: SharedStore) {
     assert_untouched(&store).await;
 }
 
-/// A lost lease outweighs a conflict: the owner must stop, not reload.
+/// `LeaseLost` takes precedence over `Conflict`: the owner must stop, not reload.
 pub async fn a_lost_lease_leaves_nothing(store: SharedStore) {
     let range_id = prepare(&store).await;
     let mut conflicting = everything(range_id + 1);

@@ -1,4 +1,4 @@
-//! Cluster records, and the life of the store as a whole.
+//! Cluster records, and closing the store.
 
 use bytes::Bytes;
 use tokio::task::JoinSet;
@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 use super::sample::{OWNER, SHARD, commit, key, namespace, put, queue, refused, task};
 use crate::{SharedStore, StoreErrorKind};
 
-/// From 1 upwards; names do not meet.
+/// Versions start at 1 and are independent per name.
 pub async fn a_record_is_versioned(store: SharedStore) {
     assert_eq!(store.cluster_record("shards").await, Ok(None));
     assert_eq!(store.put_cluster_record("shards", None, Bytes::from_static(b"one")).await, Ok(1));
@@ -17,7 +17,7 @@ pub async fn a_record_is_versioned(store: SharedStore) {
     assert_eq!(store.cluster_record("identity").await, Ok(Some((1, Bytes::new()))));
 }
 
-/// Otherwise it conflicts and stays as it is.
+/// A write with the wrong version conflicts and changes nothing.
 pub async fn a_record_needs_the_expected_version(store: SharedStore) {
     refused(store.put_cluster_record("shards", Some(1), Bytes::new()).await, StoreErrorKind::Conflict);
     assert_eq!(store.cluster_record("shards").await, Ok(None));
@@ -43,7 +43,7 @@ pub async fn of_racing_record_writes_one_wins(store: SharedStore) {
     assert_eq!(store.cluster_record("identity").await, Ok(Some((1, won[0].clone()))));
 }
 
-/// Closing twice is no error; what was acknowledged stays acknowledged.
+/// A closed store rejects calls. Closing twice succeeds, and acknowledged writes stay acknowledged.
 pub async fn a_closed_store_is_unavailable(store: SharedStore) {
     let range_id = store.acquire_shard(SHARD, OWNER).await.unwrap().range_id;
     store.close().await;
@@ -60,7 +60,7 @@ pub async fn a_closed_store_is_unavailable(store: SharedStore) {
     refused(store.cluster_record("shards").await, unavailable);
 }
 
-/// As members of a cluster are: each under a name of its own, behind one prefix.
+/// Records can be read by a common name prefix, as cluster members are.
 pub async fn records_are_read_by_prefix(store: SharedStore) {
     assert_eq!(store.cluster_records("member/").await, Ok(Vec::new()));
     for name in ["member/b:1", "member", "member0", "member/a:2", "lease/check", "member/", "memb%r/a", "member/\u{ff}"]
@@ -82,7 +82,7 @@ pub async fn records_are_read_by_prefix(store: SharedStore) {
     assert_eq!((by("").await, by("memb%r/").await, by("memb_r").await), (8, 1, 0));
 }
 
-/// Whoever deletes has read what it deletes.
+/// A delete must give the stored version.
 pub async fn a_record_is_deleted_at_the_expected_version(store: SharedStore) {
     store.delete_cluster_record("lease/check", 1).await.unwrap();
     store.put_cluster_record("lease/check", None, Bytes::from_static(b"one")).await.unwrap();

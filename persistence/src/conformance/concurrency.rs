@@ -1,4 +1,4 @@
-//! Several owners and readers at once.
+//! Concurrent owners and readers.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -12,7 +12,7 @@ use crate::{
     shard::{ExecutionOp, ExecutionWrite, ShardCommit},
 };
 
-/// No two owners ever hold the same fence.
+/// No two owners ever get the same range id.
 pub async fn parallel_acquires_get_different_ranges(store: SharedStore) {
     const OWNERS: i64 = 40;
     let mut tasks = JoinSet::new();
@@ -24,7 +24,7 @@ pub async fn parallel_acquires_get_different_ranges(store: SharedStore) {
     assert_eq!(ranges, (1..=OWNERS).collect());
 }
 
-/// The others conflict; nothing is lost or applied twice.
+/// One of several racing commits wins and the others conflict. Nothing is lost or applied twice.
 pub async fn of_racing_commits_one_wins(store: SharedStore) {
     const RACERS: usize = 8;
     let range_id = acquire(&store).await;
@@ -42,7 +42,7 @@ pub async fn of_racing_commits_one_wins(store: SharedStore) {
     }
 }
 
-/// A writer that races a takeover either commits before it or is fenced off, and what it was told is true.
+/// A write that races a takeover either commits before it or is fenced, and its result says which.
 pub async fn an_earlier_owner_writes_nothing_after_a_takeover(store: SharedStore) {
     for round in 0..10_u64 {
         let range_id = acquire(&store).await;
@@ -73,7 +73,7 @@ pub async fn an_earlier_owner_writes_nothing_after_a_takeover(store: SharedStore
     }
 }
 
-/// Stores may merge the commits of several shards; each still stands or falls alone.
+/// Stores may group the commits of several shards. Each still succeeds or fails independently.
 pub async fn a_refused_commit_does_not_harm_its_neighbours(store: SharedStore) {
     const SHARDS: u32 = 6;
     const ROUNDS: i64 = 30;
@@ -104,7 +104,7 @@ pub async fn a_refused_commit_does_not_harm_its_neighbours(store: SharedStore) {
     assert_eq!(tasks.join_all().await, vec![Some(ROUNDS); SHARDS as usize]);
 }
 
-/// A load shows record and items of one commit, never of two.
+/// A load returns the record and items of one commit, never a mix of two.
 pub async fn readers_see_whole_commits(store: SharedStore) {
     const VERSIONS: i64 = 60;
     let range_id = acquire(&store).await;

@@ -7,7 +7,7 @@ async fn current(store: &SharedStore) -> Option<String> {
     store.current_run(SHARD, &business(1)).await.unwrap()
 }
 
-/// A run alone makes no pointer.
+/// Writing a run does not create a pointer.
 pub async fn an_absent_pointer_is_none(store: SharedStore) {
     assert_eq!(current(&store).await, None);
     let range_id = acquire(&store).await;
@@ -15,7 +15,7 @@ pub async fn an_absent_pointer_is_none(store: SharedStore) {
     assert_eq!(current(&store).await, None);
 }
 
-/// Each step names what it expects; runs need not be UUIDs.
+/// Each move gives the expected run. Run ids need not be UUIDs.
 pub async fn the_pointer_is_set_moved_and_cleared(store: SharedStore) {
     let range_id = acquire(&store).await;
     let uuid = run_id(1);
@@ -34,7 +34,7 @@ pub async fn the_pointer_is_set_moved_and_cleared(store: SharedStore) {
     }
 }
 
-/// And leaves pointer and run as they were.
+/// A move that expects the wrong run conflicts, and changes neither pointer nor run.
 pub async fn a_wrong_expectation_conflicts(store: SharedStore) {
     let range_id = acquire(&store).await;
     let absent_expected = pointing(put(&key(1), None, 1), Some("somebody"), Some("else"));
@@ -50,7 +50,7 @@ pub async fn a_wrong_expectation_conflicts(store: SharedStore) {
     assert_eq!(load(&store, &key(1)).await.map(|run| run.version), Some(1));
 }
 
-/// A run that continues as new and the new run's own continuation may share a commit.
+/// Two successive continue-as-new moves may share a commit.
 pub async fn moves_in_one_commit_take_effect_in_order(store: SharedStore) {
     let range_id = acquire(&store).await;
     let (a, b) = (key(1), perdure_kernel::ExecutionKey { run_id: "b".into(), ..key(1) });
@@ -65,7 +65,7 @@ pub async fn moves_in_one_commit_take_effect_in_order(store: SharedStore) {
     assert_eq!(current(&store).await.as_deref(), Some("b"));
 }
 
-/// Deleting a run says nothing about the pointer; a pointer goes with its run only when asked to.
+/// Deleting a run leaves the pointer, unless the write also clears it.
 pub async fn the_pointer_outlives_its_run_until_it_is_cleared(store: SharedStore) {
     let range_id = acquire(&store).await;
     store.commit(commit(range_id, vec![pointing(put(&key(1), None, 1), None, Some("first"))])).await.unwrap();

@@ -12,7 +12,7 @@ use crate::{
     shard::{Direction, ExecutionOp, ExecutionWrite, HistoryBatch, ShardCommit, StoredExecution},
 };
 
-/// In a shard that exists and in one that does not.
+/// An absent run loads as `None`, whether or not its shard exists.
 pub async fn an_absent_run_loads_as_none(store: SharedStore) {
     assert_eq!(load(&store, &key(1)).await, None);
     let range_id = acquire(&store).await;
@@ -20,7 +20,7 @@ pub async fn an_absent_run_loads_as_none(store: SharedStore) {
     assert_eq!(load(&store, &key(1)).await, None);
 }
 
-/// With the version and record it was written with.
+/// A new run loads with the version and record it was written with.
 pub async fn a_new_run_is_stored(store: SharedStore) {
     let range_id = acquire(&store).await;
     store.commit(commit(range_id, vec![put(&key(1), None, 7)])).await.unwrap();
@@ -36,7 +36,7 @@ pub async fn a_record_is_replaced(store: SharedStore) {
     assert_eq!(load(&store, &key(1)).await, Some(stored(9)));
 }
 
-/// Creating what is there, changing what is not, changing what moved on.
+/// Creating an existing run, updating an absent run and updating from a stale version all conflict.
 pub async fn a_wrong_version_conflicts(store: SharedStore) {
     let range_id = acquire(&store).await;
     store.commit(commit(range_id, vec![put(&key(1), None, 3)])).await.unwrap();
@@ -73,7 +73,7 @@ pub async fn items_are_put_replaced_and_removed(store: SharedStore) {
     store.commit(commit(range_id, vec![put_items(&key(1), Some(1), 2, replace, remove)])).await.unwrap();
     assert_eq!(names(&store).await, [entry(1, "b", b"1b"), entry(1, "z", b"new")]);
 
-    // A put that names no items leaves them.
+    // A put without items leaves the existing ones.
     store.commit(commit(range_id, vec![put(&key(1), Some(2), 3)])).await.unwrap();
     assert_eq!(names(&store).await.len(), 2);
 
@@ -82,7 +82,7 @@ pub async fn items_are_put_replaced_and_removed(store: SharedStore) {
     assert_eq!(load(&store, &key(1)).await, Some(stored(4)));
 }
 
-/// Runs of one business id and of others have items of their own.
+/// Runs do not share items, even with the same business id.
 pub async fn items_belong_to_one_run(store: SharedStore) {
     let range_id = acquire(&store).await;
     let first = key(1);
@@ -97,7 +97,7 @@ pub async fn items_belong_to_one_run(store: SharedStore) {
     assert_eq!(held, [(item(1, "same"), Bytes::from_static(b"first"))]);
 }
 
-/// A run made again under the same key starts with nothing of the old one.
+/// A run recreated under the same key inherits nothing from the deleted one.
 pub async fn deleting_removes_record_items_and_history(store: SharedStore) {
     let range_id = acquire(&store).await;
     let full = |run| ExecutionWrite {
@@ -124,7 +124,7 @@ pub async fn deleting_removes_record_items_and_history(store: SharedStore) {
     assert_eq!(history(&store, &key(1)).await, [(1, 2)]);
 }
 
-/// Deletion may be repeated after an unknown outcome.
+/// A delete is idempotent, so it can be retried after an unknown outcome.
 pub async fn deleting_an_absent_run_is_no_error(store: SharedStore) {
     let range_id = acquire(&store).await;
     store.commit(commit(range_id, vec![put(&key(1), None, 1)])).await.unwrap();
@@ -133,7 +133,7 @@ pub async fn deleting_an_absent_run_is_no_error(store: SharedStore) {
     assert_eq!(load(&store, &key(1)).await, None);
 }
 
-/// Ids are any text: not all are UUIDs, some hold zero bytes, some are prefixes of others.
+/// Ids are arbitrary text: they may be non-UUIDs, contain zero bytes or be prefixes of each other.
 pub async fn keys_of_any_form_stay_apart(store: SharedStore) {
     let range_id = acquire(&store).await;
     let uuid = run_id(1);
@@ -180,7 +180,7 @@ pub async fn shards_stay_apart(store: SharedStore) {
     assert_eq!(load(&store, &key(1)).await, Some(stored(1)));
 }
 
-/// Hundreds of executions with hundreds of items, in one commit; then all of them deleted in one.
+/// One commit writes hundreds of executions with hundreds of items, and another deletes them all.
 pub async fn a_large_batch_is_stored_whole(store: SharedStore) {
     const RUNS: u64 = 333;
     let range_id = acquire(&store).await;
@@ -211,7 +211,7 @@ pub async fn a_large_batch_is_stored_whole(store: SharedStore) {
     assert_eq!(store.current_run(SHARD, &key(7).business).await, Ok(None));
 }
 
-/// A megabyte and nothing at all are both values.
+/// Both megabyte-sized and empty values round-trip.
 pub async fn large_and_empty_values_are_kept(store: SharedStore) {
     let range_id = acquire(&store).await;
     for (run, value) in [(1, Bytes::from(vec![0xa5; 1 << 20])), (2, Bytes::new())] {

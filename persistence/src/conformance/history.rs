@@ -16,7 +16,7 @@ async fn write_four(store: &SharedStore) -> i64 {
     range_id
 }
 
-/// Whole batches with ids and bytes as written.
+/// Reads return whole batches, with the ids and bytes that were written.
 pub async fn batches_are_read_forward_and_backward(store: SharedStore) {
     write_four(&store).await;
     let forward = store.read_history(SHARD, &key(1), 1, i64::MAX, Direction::Forward, ALL).await.unwrap();
@@ -26,7 +26,7 @@ pub async fn batches_are_read_forward_and_backward(store: SharedStore) {
     assert_eq!(backward, forward);
 }
 
-/// The ends of the asked range may lie inside batches.
+/// The bounds of the requested range may fall inside batches.
 pub async fn a_batch_is_read_when_any_event_is_asked_for(store: SharedStore) {
     write_four(&store).await;
     let cases: [(i64, i64, &[i64]); 9] = [
@@ -76,7 +76,7 @@ pub async fn later_commits_append(store: SharedStore) {
     assert_eq!(read(&store, 400, 404, Direction::Forward, ALL).await, [399, 401, 403]);
 }
 
-/// What a retried write after a rebuild looks like.
+/// A batch replaces a stored one with the same first event id, as when a write is retried after a rebuild.
 pub async fn a_batch_with_a_known_start_replaces(store: SharedStore) {
     let range_id = write_four(&store).await;
     let again = vec![batch(11, 13), batch(14, 14)];
@@ -84,7 +84,7 @@ pub async fn a_batch_with_a_known_start_replaces(store: SharedStore) {
     assert_eq!(history(&store, &key(1)).await, [(1, 3), (4, 4), (5, 10), (11, 13), (14, 14)]);
 }
 
-/// Runs of one business id have histories of their own; an absent run has none.
+/// Runs of one business id have separate histories. An absent run has none.
 pub async fn histories_belong_to_one_run(store: SharedStore) {
     let range_id = write_four(&store).await;
     let other = perdure_kernel::ExecutionKey { run_id: run_id(77).into(), ..key(1) };

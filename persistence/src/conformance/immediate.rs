@@ -20,7 +20,7 @@ async fn write_three(store: &SharedStore) {
     }
 }
 
-/// A row counts as soon as its last task does.
+/// A read includes a row if its last task id is in range.
 pub async fn rows_are_read_ascending_from_an_id(store: SharedStore) {
     assert_eq!(store.read_immediate(SHARD, 0, ALL).await, Ok(Vec::new()));
     write_three(&store).await;
@@ -51,7 +51,7 @@ pub async fn the_ack_removes_finished_rows_only(store: SharedStore) {
     assert_eq!(store.acquire_shard(SHARD, OWNER).await.unwrap().immediate_ack, 100);
 }
 
-/// Neither reads nor acks reach into other shards.
+/// Reads and acks do not affect other shards.
 pub async fn rows_belong_to_one_shard(store: SharedStore) {
     write_three(&store).await;
     store.acquire_shard(OTHER_SHARD, OWNER).await.unwrap();

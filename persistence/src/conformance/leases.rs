@@ -8,13 +8,13 @@ use crate::{
     shard::{ShardCommit, ShardLease},
 };
 
-/// A shard nobody took before starts at range 1 with nothing finished.
+/// A new shard starts at range id 1 with nothing acked.
 pub async fn the_first_acquire_makes_the_shard(store: SharedStore) {
     let lease = store.acquire_shard(SHARD, OWNER).await.unwrap();
     assert_eq!(lease, ShardLease { range_id: 1, immediate_ack: 0, timer_ack: Timestamp::EPOCH });
 }
 
-/// Whoever takes it; other shards keep theirs.
+/// Every acquire increments the range id, whatever the owner. Other shards are unaffected.
 pub async fn each_acquire_raises_the_range_by_one(store: SharedStore) {
     for expected in 1..=3 {
         assert_eq!(store.acquire_shard(SHARD, OWNER).await.unwrap().range_id, expected);
@@ -23,7 +23,7 @@ pub async fn each_acquire_raises_the_range_by_one(store: SharedStore) {
     assert_eq!(store.acquire_shard(OTHER_SHARD, OWNER).await.unwrap().range_id, 1);
 }
 
-/// A commit without changes succeeds exactly while the lease holds.
+/// An empty commit succeeds if and only if the lease is held.
 pub async fn an_empty_commit_checks_the_lease(store: SharedStore) {
     let range_id = store.acquire_shard(SHARD, OWNER).await.unwrap().range_id;
     store.commit(ShardCommit::new(SHARD, range_id)).await.unwrap();
@@ -31,7 +31,7 @@ pub async fn an_empty_commit_checks_the_lease(store: SharedStore) {
     refused(store.commit(ShardCommit::new(SHARD, range_id)).await, StoreErrorKind::LeaseLost);
 }
 
-/// Older or newer, both are somebody else's.
+/// Both older and newer range ids are rejected.
 pub async fn a_commit_under_another_range_is_refused(store: SharedStore) {
     store.acquire_shard(SHARD, OWNER).await.unwrap();
     store.acquire_shard(SHARD, OWNER).await.unwrap();
@@ -42,7 +42,7 @@ pub async fn a_commit_under_another_range_is_refused(store: SharedStore) {
     store.commit(commit(2, vec![put(&key(1), None, 1)])).await.unwrap();
 }
 
-/// There is no range id to match.
+/// A shard that was never acquired has no range id to match.
 pub async fn a_commit_to_a_shard_never_acquired_is_refused(store: SharedStore) {
     for range_id in [0, 1] {
         refused(store.commit(commit(range_id, vec![put(&key(1), None, 1)])).await, StoreErrorKind::LeaseLost);
@@ -50,7 +50,7 @@ pub async fn a_commit_to_a_shard_never_acquired_is_refused(store: SharedStore) {
     assert_eq!(load(&store, &key(1)).await, None);
 }
 
-/// The next owner starts reading where the last one had finished.
+/// The next owner resumes from the previous owner's ack levels.
 pub async fn ack_levels_pass_to_the_next_owner(store: SharedStore) {
     store.acquire_shard(SHARD, OWNER).await.unwrap();
     let timer_ack = Timestamp::from_nanos(1_700_000_000_123_456_789);

@@ -7,7 +7,7 @@ use perdure_kernel::ExecutionKey;
 use super::sample::{ALL, OTHER_SHARD, SHARD, acquire, commit, delete, key, key_of, put, run_id};
 use crate::{SharedStore, shard::ExecutionPage};
 
-/// 61 runs, some of one business id.
+/// 61 runs, some of which share a business id.
 fn keys() -> Vec<ExecutionKey> {
     let more_runs = (100..120).map(|n| ExecutionKey { run_id: run_id(n).into(), ..key(5) });
     (0..41).map(key).chain(more_runs).collect()
@@ -19,7 +19,7 @@ async fn write(store: &SharedStore) -> i64 {
     range_id
 }
 
-/// Whatever the size of the page, in the same order.
+/// Pages cover every run once, in the same order for every page size.
 pub async fn pages_cover_every_run_once(store: SharedStore) {
     write(&store).await;
     let whole = store.list_executions(SHARD, None, ALL).await.unwrap();
@@ -42,7 +42,7 @@ pub async fn pages_cover_every_run_once(store: SharedStore) {
     }
 }
 
-/// The key itself is on the page; when it is gone the page starts at what follows.
+/// The start key is inclusive. If it was deleted, the page starts at the next key.
 pub async fn a_page_starts_at_its_key(store: SharedStore) {
     let range_id = write(&store).await;
     let whole = store.list_executions(SHARD, None, ALL).await.unwrap().keys;
@@ -53,14 +53,14 @@ pub async fn a_page_starts_at_its_key(store: SharedStore) {
     assert_eq!((page.keys.as_slice(), page.next.as_ref()), (&whole[21..23], Some(&whole[23])));
 }
 
-/// Nor do runs of one shard show in another.
+/// An unknown shard lists nothing, not even the runs of other shards.
 pub async fn an_unknown_shard_lists_nothing(store: SharedStore) {
     write(&store).await;
     assert_eq!(store.list_executions(OTHER_SHARD, None, ALL).await, Ok(ExecutionPage::default()));
     assert_eq!(store.list_executions(OTHER_SHARD, Some(&key(1)), ALL).await, Ok(ExecutionPage::default()));
 }
 
-/// From the key that has nothing but the namespace, whatever other namespaces and archetypes there are.
+/// A namespace's runs follow the key that has only the namespace set, whatever other namespaces and archetypes exist.
 pub async fn a_namespace_is_listed_from_its_empty_key(store: SharedStore) {
     let range_id = acquire(&store).await;
     let namespaces = ["a", "b", "2f1d4d1c-6a0e-4d4f-9a52-0f3f3c1f9a11", "b\0", "ba"];

@@ -1,6 +1,6 @@
-//! The suite that every back end passes.
+//! The conformance suite that every back end must pass.
 //!
-//! A back end's tests call [`crate::conformance_suite!`] with an async function that makes an empty store:
+//! A back end's tests call [`crate::conformance_suite!`] with an async function that creates an empty store:
 //!
 //! ```ignore
 //! async fn mine() -> Subject {
@@ -9,7 +9,7 @@
 //! perdure_persistence::conformance_suite!(mine);
 //! ```
 //!
-//! Each behaviour is a function here and becomes one test there. A behaviour panics when it is not met.
+//! Each behaviour is a function here, and the macro generates one test for it. A behaviour panics on failure.
 
 #![allow(clippy::unwrap_used)]
 
@@ -34,19 +34,19 @@ use std::{any::Any, fmt};
 
 use crate::SharedStore;
 
-/// An empty store under test, with whatever has to live as long as it does.
+/// An empty store under test, with the resources that must outlive it.
 pub struct Subject {
     store: SharedStore,
     keep: Box<dyn Any + Send>,
 }
 
 impl Subject {
-    /// A store that needs nothing kept.
+    /// Wraps a store that needs no other resources.
     pub fn new(store: SharedStore) -> Self {
         Self { store, keep: Box::new(()) }
     }
 
-    /// A store that needs `keep` (its directory, its server) until the behaviour is done.
+    /// Wraps a store and keeps `keep` (its directory or server) alive until the behaviour ends.
     pub fn keeping(store: SharedStore, keep: impl Any + Send) -> Self {
         Self { store, keep: Box::new(keep) }
     }
@@ -58,7 +58,7 @@ impl fmt::Debug for Subject {
     }
 }
 
-/// Makes a store, holds it to one behaviour, and closes it.
+/// Creates a store, runs one behaviour against it and closes it.
 pub async fn run(make: impl AsyncFnOnce() -> Subject, behaviour: impl AsyncFnOnce(SharedStore)) {
     let Subject { store, keep } = make().await;
     behaviour(store.clone()).await;
@@ -66,9 +66,9 @@ pub async fn run(make: impl AsyncFnOnce() -> Subject, behaviour: impl AsyncFnOnc
     drop(keep);
 }
 
-/// One test per behaviour. The argument is an async function or closure without parameters that gives a
-/// [`conformance::Subject`](crate::conformance::Subject). The calling crate depends on tokio with `macros`
-/// and `rt-multi-thread`.
+/// Generates one test per behaviour. The argument is an async function or closure without parameters that returns a
+/// [`conformance::Subject`](crate::conformance::Subject). The calling crate must depend on tokio with `macros` and
+/// `rt-multi-thread`.
 #[macro_export]
 macro_rules! conformance_suite {
     (@tests $make:expr; $($topic:ident :: $behaviour:ident,)*) => {
@@ -94,8 +94,8 @@ macro_rules! conformance_suite {
     };
 }
 
-/// What a store does that keeps no lists: [`conformance_suite!`](crate::conformance_suite) without these. It takes the same
-/// argument.
+/// [`conformance_suite!`](crate::conformance_suite) without the visibility tests, for stores that keep no visibility
+/// records. It takes the same argument.
 #[macro_export]
 macro_rules! listless_suite {
     ($make:expr) => {
@@ -176,8 +176,8 @@ macro_rules! listless_suite {
     };
 }
 
-/// What a store of a cluster with several nodes does besides [`conformance_suite!`](crate::conformance_suite); it takes
-/// the same argument.
+/// The tests that a store for multi-node clusters must pass in addition to
+/// [`conformance_suite!`](crate::conformance_suite). It takes the same argument.
 #[macro_export]
 macro_rules! several_nodes_suite {
     ($make:expr) => {
@@ -188,9 +188,9 @@ macro_rules! several_nodes_suite {
     };
 }
 
-/// One test per behaviour of a visibility store beside the main database. The argument is an async function or
-/// closure without parameters that gives an empty `Arc<dyn SeparateVisibility>`, which keeps alive what it needs.
-/// The calling crate depends on tokio with `macros` and `rt-multi-thread`.
+/// Generates one test per behaviour of a separate visibility store. The argument is an async function or closure
+/// without parameters that returns an empty `Arc<dyn SeparateVisibility>`, which must own its resources. The calling
+/// crate must depend on tokio with `macros` and `rt-multi-thread`.
 #[macro_export]
 macro_rules! visibility_writer_suite {
     (@tests $make:expr; $($topic:ident :: $behaviour:ident,)*) => {

@@ -14,7 +14,7 @@ async fn create(store: &SharedStore, id: &NamespaceId, name: &str) -> NamespaceR
     store.create_namespace(id, name, Bytes::from_static(b"settings")).await.unwrap()
 }
 
-/// Version 1, as created; what was never created is not found.
+/// A new namespace is found at version 1. An unknown one is not found.
 pub async fn a_namespace_is_found_by_id_and_name(store: SharedStore) {
     let id = namespace();
     assert_eq!(store.namespace_by_id(&id).await, Ok(None));
@@ -26,7 +26,7 @@ pub async fn a_namespace_is_found_by_id_and_name(store: SharedStore) {
     assert_eq!(store.namespace_by_name("Orders").await, Ok(None));
 }
 
-/// Neither can be used twice, and the attempt changes nothing.
+/// Reusing an id or a name fails and changes nothing.
 pub async fn ids_and_names_are_unique(store: SharedStore) {
     let (id, other) = (namespace(), NamespaceId::from("other"));
     let created = create(&store, &id, "orders").await;
@@ -37,7 +37,7 @@ pub async fn ids_and_names_are_unique(store: SharedStore) {
     assert_eq!(store.list_namespaces(None, 10).await, Ok(vec![created]));
 }
 
-/// Which grows by one.
+/// An update must give the stored version, and increments it.
 pub async fn an_update_needs_the_stored_version(store: SharedStore) {
     let id = namespace();
     create(&store, &id, "orders").await;
@@ -50,7 +50,7 @@ pub async fn an_update_needs_the_stored_version(store: SharedStore) {
     assert_eq!(store.namespace_by_id(&id).await, Ok(Some(row(&id, "orders", 3, "three"))));
 }
 
-/// Another namespace may take it then.
+/// After a rename, another namespace may take the old name.
 pub async fn a_rename_frees_the_old_name(store: SharedStore) {
     let (id, other) = (namespace(), NamespaceId::from("other"));
     create(&store, &id, "orders").await;
@@ -61,7 +61,7 @@ pub async fn a_rename_frees_the_old_name(store: SharedStore) {
     assert_eq!(store.namespace_by_name("orders").await.unwrap().map(|row| row.id), Some(other));
 }
 
-/// `AlreadyExists` and `NotFound`.
+/// An update to a taken name fails with `AlreadyExists`, and one of an unknown id with `NotFound`.
 pub async fn an_update_cannot_take_a_name_or_invent_an_id(store: SharedStore) {
     let (id, other) = (namespace(), NamespaceId::from("other"));
     create(&store, &id, "orders").await;
@@ -72,7 +72,7 @@ pub async fn an_update_cannot_take_a_name_or_invent_an_id(store: SharedStore) {
     assert_eq!(store.namespace_by_name("fresh").await, Ok(None));
 }
 
-/// In pages that start after an id.
+/// Namespaces are listed by id, and each page starts after a given id.
 pub async fn namespaces_are_listed_by_id_in_pages(store: SharedStore) {
     assert_eq!(store.list_namespaces(None, 10).await, Ok(Vec::new()));
     for id in ["c", "a", "e", "b", "d"] {
@@ -90,7 +90,7 @@ pub async fn namespaces_are_listed_by_id_in_pages(store: SharedStore) {
     assert_eq!(page(Some("e"), 10).await, [""; 0]);
 }
 
-/// Removing twice is no error.
+/// Deleting frees the id and the name, and is idempotent.
 pub async fn deleting_frees_id_and_name(store: SharedStore) {
     let id = namespace();
     create(&store, &id, "orders").await;

@@ -1,4 +1,4 @@
-//! Values that the behaviours write.
+//! Test fixtures for the behaviours.
 
 use std::fmt::Debug;
 
@@ -16,14 +16,14 @@ use crate::{
 pub(super) const SHARD: ShardId = ShardId(1);
 pub(super) const OTHER_SHARD: ShardId = ShardId(2);
 pub(super) const OWNER: &str = "node-a:7234";
-/// More than any test writes.
+/// A read limit larger than any test's data.
 pub(super) const ALL: usize = 10_000;
 
 pub(crate) fn namespace() -> NamespaceId {
     NamespaceId::from("2f1d4d1c-6a0e-4d4f-9a52-0f3f3c1f9a11")
 }
 
-/// A run id as a cluster makes them, always the same for `n`.
+/// A realistic run id, deterministic in `n`.
 pub(super) fn run_id(n: u64) -> String {
     SplitMix::new(n).uuid()
 }
@@ -138,7 +138,7 @@ pub(super) fn stored(version: i64) -> StoredExecution {
     StoredExecution { version, record: record(version), items: Vec::new() }
 }
 
-/// Takes [`SHARD`].
+/// Acquires [`SHARD`] and returns its range id.
 pub(super) async fn acquire(store: &SharedStore) -> i64 {
     store.acquire_shard(SHARD, OWNER).await.unwrap().range_id
 }
@@ -173,7 +173,7 @@ pub(super) fn position(level: i32, pass: i64, id: i64) -> TaskPosition {
     TaskPosition { level, pass, id }
 }
 
-/// One of two fairness keys, made at a second of its own.
+/// A task with one of two fairness keys and a distinct creation second.
 pub(super) fn task_at(level: i32, pass: i64, id: i64) -> BacklogTask {
     BacklogTask {
         position: position(level, pass, id),

@@ -16,7 +16,7 @@ async fn ids(store: &SharedStore, key: &QueueKey, after_id: i64, limit: usize) -
     store.read_tasks(key, after, limit).await.unwrap().into_iter().map(|task| task.position.id).collect()
 }
 
-/// A queue nobody took before starts at range 1, empty.
+/// A new queue starts empty, at range id 1.
 pub async fn the_first_acquire_makes_the_queue(store: SharedStore) {
     assert_eq!(ids(&store, &queue("orders", 1), 0, ALL).await, [0_i64; 0]);
     let lease = store.acquire_queue(&queue("orders", 1)).await.unwrap();
@@ -24,7 +24,7 @@ pub async fn the_first_acquire_makes_the_queue(store: SharedStore) {
     assert_eq!(ids(&store, &queue("orders", 1), 0, ALL).await, [0_i64; 0]);
 }
 
-/// By one; other queues keep theirs.
+/// Every acquire increments the range id. Other queues are unaffected.
 pub async fn each_acquire_of_a_queue_raises_its_range(store: SharedStore) {
     for expected in 1..=3 {
         assert_eq!(store.acquire_queue(&queue("orders", 1)).await.unwrap().range_id, expected);
@@ -33,7 +33,7 @@ pub async fn each_acquire_of_a_queue_raises_its_range(store: SharedStore) {
     assert_eq!(store.acquire_queue(&queue("orders/", 1)).await.unwrap().range_id, 1);
 }
 
-/// All three kinds of write, under older and newer ranges and to queues that do not exist.
+/// All three kinds of write are rejected under older and newer range ids, and on queues that do not exist.
 pub async fn writes_under_another_range_are_refused(store: SharedStore) {
     let held = queue("orders", 1);
     store.acquire_queue(&held).await.unwrap();
@@ -64,7 +64,7 @@ pub async fn tasks_are_read_ascending_after_an_id(store: SharedStore) {
     assert_eq!(ids(&store, &key, 219, ALL).await, [0_i64; 0]);
 }
 
-/// By pass, then by id; one level at a time.
+/// Tasks are read one level at a time, ordered by pass and then id.
 pub async fn tasks_are_read_by_level_and_pass(store: SharedStore) {
     let key = queue("orders", 1);
     store.acquire_queue(&key).await.unwrap();
@@ -76,7 +76,7 @@ pub async fn tasks_are_read_by_level_and_pass(store: SharedStore) {
     assert_eq!(read(TaskPosition::start_of(2), 3).await, [task_at(2, 10, 3), task_at(2, 10, 5), task_at(2, 20, 4)]);
     assert_eq!(read(position(2, 10, 3), 2).await, [task_at(2, 10, 5), task_at(2, 20, 4)]);
     assert_eq!(read(position(2, 20, 4), ALL).await, [task_at(2, 30, 1)]);
-    // A task may be written before the place up to which others were read.
+    // A task may be written before the position that a reader has reached.
     store.append_tasks(&key, 1, vec![task_at(2, 15, 7)]).await.unwrap();
     store.ack_tasks(&key, 1, vec![position(2, 15, 7), position(0, 4, 9)]).await.unwrap();
     assert_eq!(read(TaskPosition::start_of(2), ALL).await, [task_at(2, 20, 4), task_at(2, 30, 1)]);
@@ -84,7 +84,7 @@ pub async fn tasks_are_read_by_level_and_pass(store: SharedStore) {
     assert_eq!(read(TaskPosition::start_of(3), ALL).await, [task_at(3, -7, 6)]);
 }
 
-/// Counts, creation times and the last pass of each key, for every level.
+/// A summary has the counts, creation times and last pass per key for every level.
 pub async fn a_backlog_is_summed_up(store: SharedStore) {
     let key = queue("orders", 1);
     assert_eq!(store.summarize_backlog(&key, 9).await, Ok(BacklogSummary::default()));
@@ -104,7 +104,7 @@ pub async fn a_backlog_is_summed_up(store: SharedStore) {
     assert_eq!(store.summarize_backlog(&key, 9).await, Ok(BacklogSummary { levels }));
     let levels = vec![first, second(vec![(0, 40)])];
     assert_eq!(store.summarize_backlog(&key, 1).await, Ok(BacklogSummary { levels }));
-    // Over a long time neighbours are counted together.
+    // Over a long time range, neighbouring tasks share a bucket.
     store.append_tasks(&key, 1, (3..2_003).map(|id| task_at(4, id, id * 7)).collect()).await.unwrap();
     let summary = store.summarize_backlog(&key, 9).await.unwrap();
     let ages = &summary.levels[2].ages;
@@ -113,7 +113,7 @@ pub async fn a_backlog_is_summed_up(store: SharedStore) {
     assert_eq!(ages[0].0, Timestamp::from_nanos(21_000_000_000));
 }
 
-/// The task at the level is finished too.
+/// The ack position is inclusive.
 pub async fn the_ack_removes_tasks_up_to_it(store: SharedStore) {
     let key = queue("orders", 1);
     store.acquire_queue(&key).await.unwrap();
@@ -122,13 +122,13 @@ pub async fn the_ack_removes_tasks_up_to_it(store: SharedStore) {
         store.ack_tasks(&key, 1, vec![position(2, 0, ack_id)]).await.unwrap();
         assert_eq!(ids(&store, &key, 0, ALL).await, rest, "ack {ack_id}");
     }
-    // That of nothing is how an owner asks for its lease.
+    // An owner checks its lease with an empty ack.
     store.ack_tasks(&key, 1, Vec::new()).await.unwrap();
     store.acquire_queue(&key).await.unwrap();
     assert_eq!(store.ack_tasks(&key, 1, Vec::new()).await.unwrap_err().kind, StoreErrorKind::LeaseLost);
 }
 
-/// It is opaque and replaced whole.
+/// The queue record is opaque, is replaced whole and passes to the next owner.
 pub async fn the_record_passes_to_the_next_owner(store: SharedStore) {
     let key = queue("orders", 1);
     store.acquire_queue(&key).await.unwrap();
@@ -139,7 +139,7 @@ pub async fn the_record_passes_to_the_next_owner(store: SharedStore) {
     assert_eq!(lease, QueueLease { range_id: 2, record: Bytes::from_static(b"second") });
 }
 
-/// By namespace, name and type.
+/// Queues are distinguished by namespace, name and type.
 pub async fn queues_stay_apart(store: SharedStore) {
     let elsewhere = QueueKey { namespace_id: NamespaceId::from("other"), ..queue("orders", 1) };
     let keys = [queue("orders", 1), queue("orders", 2), queue("order", 1), queue("orders\0", 1), elsewhere];
@@ -154,7 +154,7 @@ pub async fn queues_stay_apart(store: SharedStore) {
     }
 }
 
-/// By name, then type; other namespaces are left out.
+/// A namespace's queues are listed by name and then type, without those of other namespaces.
 pub async fn queues_of_a_namespace_are_listed_in_order(store: SharedStore) {
     assert_eq!(store.list_queues(&namespace()).await, Ok(Vec::new()));
     let mut keys =
@@ -169,7 +169,7 @@ pub async fn queues_of_a_namespace_are_listed_in_order(store: SharedStore) {
     assert_eq!(store.list_queues(&namespace()).await, Ok(keys));
 }
 
-/// A queue made again has nothing of the old one. Removing twice is no error.
+/// A recreated queue inherits nothing from the deleted one. Deleting is idempotent.
 pub async fn deleting_removes_the_queue_and_its_backlog(store: SharedStore) {
     let (gone, stays) = (queue("gone", 1), queue("stays", 1));
     for key in [&gone, &stays] {
@@ -187,7 +187,7 @@ pub async fn deleting_removes_the_queue_and_its_backlog(store: SharedStore) {
     assert_eq!(ids(&store, &stays, 0, ALL).await, [1, 2]);
 }
 
-/// Stores may merge these writes; each is applied once.
+/// Stores may group concurrent queue and shard writes. Each is applied once.
 pub async fn parallel_writers_of_queues_and_shards_all_succeed(store: SharedStore) {
     const WRITERS: u32 = 5;
     const ROUNDS: i64 = 30;

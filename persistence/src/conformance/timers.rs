@@ -9,7 +9,7 @@ use crate::{
     shard::{ShardCommit, TimerRow},
 };
 
-/// Before every row.
+/// A position before every row.
 const START: (Timestamp, i64) = (Timestamp::from_nanos(i64::MIN), i64::MIN);
 
 fn at(nanos: i64) -> Timestamp {
@@ -29,7 +29,7 @@ async fn read(store: &SharedStore, from: (Timestamp, i64), until: Timestamp, lim
     store.read_timers(SHARD, from, until, limit).await.unwrap().into_iter().map(|row| row.id).collect()
 }
 
-/// The lower end is left out by instant and id, the upper end by instant.
+/// Both bounds are exclusive: the lower by time and id, the upper by time.
 pub async fn rows_are_read_in_order_between_two_instants(store: SharedStore) {
     assert_eq!(read(&store, START, Timestamp::MAX, ALL).await, [0_i64; 0]);
     write(&store, vec![row(30, 4), row(10, 9), row(20, 2), row(20, 1), row(1_700_000_000_123_456_789, 3)]).await;
@@ -42,7 +42,7 @@ pub async fn rows_are_read_in_order_between_two_instants(store: SharedStore) {
     assert_eq!(read(&store, (at(30), 4), at(30), ALL).await, [0_i64; 0]);
 }
 
-/// Many timers may be due at once.
+/// Paging works when many timers are due at the same instant.
 pub async fn the_limit_pages_through_one_instant(store: SharedStore) {
     write(&store, (0..150).map(|id| row(10, id)).chain([row(11, 0)]).collect()).await;
     let mut from = START;
@@ -56,7 +56,7 @@ pub async fn the_limit_pages_through_one_instant(store: SharedStore) {
     assert_eq!(pages, [40, 40, 40, 31]);
 }
 
-/// Rows due at the level itself are not finished.
+/// The ack level is exclusive: rows due exactly at it remain.
 pub async fn the_ack_removes_earlier_rows_only(store: SharedStore) {
     write(&store, vec![row(10, 1), row(20, 2), row(20, 3), row(30, 4)]).await;
     let mut commit = ShardCommit { timer_ack: Some(at(20)), ..ShardCommit::new(SHARD, 1) };
@@ -68,7 +68,7 @@ pub async fn the_ack_removes_earlier_rows_only(store: SharedStore) {
     assert_eq!(store.acquire_shard(SHARD, OWNER).await.unwrap().timer_ack, Timestamp::MAX);
 }
 
-/// Neither reads nor acks reach into other shards.
+/// Reads and acks do not affect other shards.
 pub async fn rows_belong_to_one_shard_of_timers(store: SharedStore) {
     write(&store, vec![row(10, 1)]).await;
     store.acquire_shard(OTHER_SHARD, OWNER).await.unwrap();

@@ -1,4 +1,4 @@
-//! Visibility: what commits write is listed, in order, by filter and by page, and counted.
+//! Visibility records written by commits: order, filters, pagination and counts.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -21,7 +21,7 @@ use crate::{
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Custom attributes that the records have.
+/// The custom search attributes of the test records.
 const CUSTOM: [(&str, IndexedValueType); 7] = [
     ("Word", IndexedValueType::Keyword),
     ("Size", IndexedValueType::Int),
@@ -80,7 +80,7 @@ pub(crate) fn closed(record: VisibilityRecord, status: WorkflowExecutionStatus, 
     VisibilityRecord { status, closed: Some(closed), ..record }
 }
 
-/// A put that brings a row. `version` is the one before; 0 for a new run.
+/// A put with a visibility record. `version` is the previous version, or 0 for a new run.
 pub(super) fn write(record: &VisibilityRecord, version: i64, attributes_changed: bool) -> ExecutionWrite {
     let mut write = put(&record.key, (version > 0).then_some(version), version + 1);
     if let ExecutionOp::Put { visibility, .. } = &mut write.op {
@@ -118,7 +118,7 @@ pub async fn a_row_is_listed_as_it_was_written(store: SharedStore) {
     assert_eq!(list(&store, "").await, [plain, full]);
 }
 
-/// A list sees what the commit before it wrote; a put without a row leaves the row alone.
+/// A query sees the preceding commit. A put without a visibility record leaves the row unchanged.
 pub async fn rows_follow_their_runs(store: SharedStore) {
     let range_id = acquire(&store).await;
     let first = VisibilityRecord {
@@ -156,13 +156,13 @@ pub async fn rows_follow_their_runs(store: SharedStore) {
     store.commit(commit(range_id, vec![delete(&key(1))])).await.unwrap();
     assert_eq!(count(&store, "").await, 0);
     assert_eq!(count(&store, "Word = 'new'").await, 0);
-    // Made again it brings nothing of before.
+    // A recreated run inherits nothing.
     store.commit(commit(range_id, vec![write(&open(key(1), 8), 0, true)])).await.unwrap();
     assert_eq!(list(&store, "").await, [open(key(1), 8)]);
     assert_eq!(count(&store, "Word IS NOT NULL OR Tags IS NOT NULL").await, 0);
 }
 
-/// A commit that is refused writes no row.
+/// A rejected commit writes no row.
 pub async fn a_refused_commit_writes_no_row(store: SharedStore) {
     let range_id = acquire(&store).await;
     store.commit(commit(range_id, vec![write(&open(key(1), 1), 0, true)])).await.unwrap();
@@ -172,7 +172,7 @@ pub async fn a_refused_commit_writes_no_row(store: SharedStore) {
     assert_eq!(list(&store, "").await, [open(key(1), 1)]);
 }
 
-/// Open ones first, then by close, start and run id; namespaces and divisions apart.
+/// Open runs sort first, then by close time, start time and run id. Namespaces and divisions are isolated.
 pub async fn lists_are_sorted_and_apart(store: SharedStore) {
     let range_id = acquire(&store).await;
     let done = WorkflowExecutionStatus::Completed;
@@ -227,7 +227,7 @@ pub async fn lists_are_sorted_and_apart(store: SharedStore) {
     assert_eq!(groups("WorkflowId = 'no' GROUP BY ExecutionStatus").await, []);
 }
 
-/// Pages of any size cover a list once, also while other records come, go and move.
+/// Pages of any size return each record once, even while records are added, deleted and reordered.
 pub async fn pages_hold_while_data_changes(store: SharedStore) {
     let range_id = acquire(&store).await;
     let records: Vec<VisibilityRecord> = (0..60)
@@ -247,12 +247,12 @@ pub async fn pages_hold_while_data_changes(store: SharedStore) {
             closed
         );
     }
-    // Between the pages one is started and some close: what was there when the listing began is seen once.
+    // Between pages one run starts and some close. Runs that existed at the first page appear once.
     let opened: Vec<VisibilityRecord> = whole.iter().filter(|record| record.closed.is_none()).cloned().collect();
     let mut close_next = opened.iter();
     let seen = pages(&store, "", 5, async |page| {
         let mut writes = vec![write(&open(key(1_000 + page), 500), 0, true)];
-        // The first of those left and the last: some that were shown, some that were not.
+        // Close the first and the last remaining run, so that some were already returned and some were not.
         for moved in [close_next.next(), close_next.next_back()].into_iter().flatten() {
             writes.push(write(&closed(moved.clone(), WorkflowExecutionStatus::Failed, 400), 1, false));
         }
@@ -263,19 +263,19 @@ pub async fn pages_hold_while_data_changes(store: SharedStore) {
     for record in &whole {
         assert_eq!(seen.iter().filter(|seen| seen.key == record.key).count(), 1, "{:?}", record.key);
     }
-    // They stand where they were.
+    // The runs keep their original order.
     let places = |records: &[VisibilityRecord]| -> Vec<ExecutionKey> {
         let old = |record: &&VisibilityRecord| whole.iter().any(|whole| whole.key == record.key);
         records.iter().filter(old).map(|record| record.key.clone()).collect()
     };
     assert_eq!(places(&seen), places(&whole));
-    // A listing that asks for one status sees each run at most once, whatever it becomes.
+    // A listing filtered by status returns each run at most once, however its status changes.
     let failed = pages(&store, "ExecutionStatus = 'Failed'", 3, async |_| ()).await;
     assert_eq!(failed.len(), opened.len());
 }
 
-/// What had closed before a listing began is seen once, also when it is written again, and when the newest of it is
-/// removed.
+/// A run that closed before a listing began appears once, even if it is rewritten or the most recently closed run is
+/// deleted.
 pub async fn pages_hold_while_closed_runs_change(store: SharedStore) {
     let range_id = acquire(&store).await;
     let done = WorkflowExecutionStatus::Completed;
@@ -286,9 +286,9 @@ pub async fn pages_hold_while_closed_runs_change(store: SharedStore) {
     }
     let seen = pages(&store, "", 2, async |page| {
         let writes = match page {
-            // The run whose close was the last is removed, and another closes.
+            // Delete the most recently closed run, and close another.
             0 => vec![delete(&key(17)), write(&closed(opened[2].clone(), done, 30), 1, true)],
-            // What has long been closed gets another attribute.
+            // Add an attribute to runs that closed long ago.
             1 => old[..6]
                 .iter()
                 .map(|record| {

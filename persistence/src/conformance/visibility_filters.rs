@@ -1,4 +1,4 @@
-//! Filters of every form over records of every kind: a store answers as the evaluator does.
+//! For every kind of filter and record, a store must agree with the reference evaluator.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{SharedStore, VisibilityStore};
 
-/// Records of every kind, always the same.
+/// A deterministic set of records of every kind.
 pub(super) fn many() -> Vec<VisibilityRecord> {
     use WorkflowExecutionStatus::{Canceled, Completed, ContinuedAsNew, Failed, Paused, Running, Terminated, TimedOut};
     let statuses =
@@ -137,7 +137,7 @@ const CONDITIONS: [&str; 77] = [
     "Tags IS NULL",
 ];
 
-/// Whatever the filter: a store answers as the evaluator does.
+/// A store agrees with the evaluator on every filter.
 pub async fn filters_mean_what_the_evaluator_says(store: SharedStore) {
     let range_id = acquire(&store).await;
     let records = many();
@@ -145,7 +145,7 @@ pub async fn filters_mean_what_the_evaluator_says(store: SharedStore) {
     conditions_hold(&*store, records).await;
 }
 
-/// Lists and counts by every condition over the records that the store shows.
+/// Checks the list and the count for every condition. `records` is what the store holds.
 pub(super) async fn conditions_hold<S: VisibilityStore + ?Sized>(store: &S, mut records: Vec<VisibilityRecord>) {
     records.sort_by_key(SortKey::of);
     let mut random = SplitMix::new(11);
@@ -178,7 +178,7 @@ pub(super) async fn conditions_hold<S: VisibilityStore + ?Sized>(store: &S, mut 
     assert!(sizes.len() > 30, "the conditions leave {} different counts", sizes.len());
 }
 
-/// Long filters are answered too, not refused by a limit of the store's own.
+/// Long filters work and do not hit a database limit.
 pub async fn long_filters_are_answered(store: SharedStore) {
     let range_id = acquire(&store).await;
     let words: Vec<String> = (0..200).map(|number| format!("word{number}")).collect();

@@ -1,4 +1,4 @@
-//! A visibility store beside the main database: what its writes leave, whatever their order and number.
+//! A separate visibility store must converge, whatever the order and number of writes.
 
 use std::sync::Arc;
 
@@ -30,13 +30,13 @@ async fn list(store: &Separate, text: &str) -> Vec<VisibilityRecord> {
     store.list_visibility(&namespace(), &query(text), None, ALL).await.unwrap().records
 }
 
-/// An open run whose word tells its versions apart.
+/// An open run whose `Word` attribute identifies its version.
 fn at_version(n: u64, version: i64) -> VisibilityRecord {
     let word = format!("\"v{version}\"");
     VisibilityRecord { search_attributes: attributes(&[("Word", "Keyword", word)]), ..open(key(n), n) }
 }
 
-/// Rows come back as they were written, sorted; nothing written is nothing done.
+/// Rows are listed as written, in order. An empty write does nothing.
 pub async fn what_was_written_is_listed(store: Separate) {
     write(&store, Vec::new()).await;
     assert_eq!(list(&store, "").await, []);
@@ -46,7 +46,7 @@ pub async fn what_was_written_is_listed(store: Separate) {
     assert!(!store.visibility_backend().is_empty());
 }
 
-/// An older version, or the same one, never replaces what is there, in one call or in several.
+/// An older or equal version never replaces a row, within one call or across calls.
 pub async fn a_row_is_replaced_by_newer_ones_only(store: Separate) {
     write(&store, vec![put(&at_version(1, 5), 5)]).await;
     let stale = VisibilityRecord { task_queue: "elsewhere".to_owned(), ..at_version(1, 5) };
@@ -55,7 +55,7 @@ pub async fn a_row_is_replaced_by_newer_ones_only(store: Separate) {
     assert_eq!(list(&store, "Word = 'v3'").await, []);
     write(&store, vec![put(&at_version(1, 7), 7), put(&at_version(1, 6), 6)]).await;
     assert_eq!(list(&store, "").await, [at_version(1, 7)]);
-    // Its place changes with it.
+    // Closing the run changes its position.
     let done = closed(at_version(1, 8), Completed, 40);
     write(&store, vec![put(&done, 8), put(&open(key(2), 2), 1)]).await;
     assert_eq!(list(&store, "").await, [open(key(2), 2), done.clone()]);
@@ -63,21 +63,21 @@ pub async fn a_row_is_replaced_by_newer_ones_only(store: Separate) {
     assert_eq!(list(&store, "Word = 'v7'").await, []);
 }
 
-/// A put that comes late does not bring a removed run back; other runs of its id are untouched.
+/// A late put does not resurrect a removed run. Other runs with its workflow id are unaffected.
 pub async fn a_removed_run_stays_away(store: Separate) {
     let sibling = VisibilityRecord { key: ExecutionKey { run_id: "other".into(), ..key(1) }, ..open(key(1), 5) };
     write(&store, vec![put(&at_version(1, 1), 1), put(&sibling, 1)]).await;
     write(&store, vec![remove(key(1)), remove(key(2))]).await;
     write(&store, vec![put(&at_version(1, 9), 9)]).await;
-    // Also when the put was on its way while nothing was there yet.
+    // The same holds if the removal arrives before the first put.
     write(&store, vec![put(&at_version(2, 1), 1)]).await;
-    // And in one call with the removal, on either side of it.
+    // It also holds for puts before and after the removal in one call.
     write(&store, vec![put(&at_version(3, 1), 1), remove(key(3)), put(&at_version(3, 2), 2)]).await;
     assert_eq!(list(&store, "").await, [sibling]);
     assert_eq!(store.count_visibility(&namespace(), &query("Word IS NOT NULL")).await, Ok(0));
 }
 
-/// The same changes made again leave the same.
+/// Changes are idempotent.
 pub async fn changes_may_be_made_again(store: Separate) {
     let changes = vec![put(&at_version(1, 1), 1), put(&at_version(2, 2), 2), remove(key(3)), put(&at_version(1, 4), 4)];
     for _ in 0..3 {
@@ -86,7 +86,7 @@ pub async fn changes_may_be_made_again(store: Separate) {
     }
 }
 
-/// Writers that do not know of each other leave the newest version of every run, and no removed one.
+/// Uncoordinated writers leave the newest version of every run, and no removed run.
 pub async fn racing_writes_leave_the_newest(store: Separate) {
     const RUNS: u64 = 8;
     const VERSIONS: i64 = 12;
@@ -103,7 +103,7 @@ pub async fn racing_writes_leave_the_newest(store: Separate) {
                 let changes = (0..5).map(|_| change(&mut random)).collect();
                 write(&store, changes).await;
             }
-            // What must be there in the end is written by each of them.
+            // Every writer writes the expected final state.
             write(&store, (1..RUNS).map(|run| put(&at_version(run, VERSIONS), VERSIONS)).collect()).await;
             write(&store, vec![remove(key(0))]).await;
         }
@@ -116,7 +116,7 @@ pub async fn racing_writes_leave_the_newest(store: Separate) {
     assert_eq!(list(&store, "").await, expected);
 }
 
-/// What a rebuild needs of a store that reports versions: equal ones are replaced, and higher ones can be forgotten.
+/// A store that reports versions supports rebuilds: it can replace an equal version and forget a higher one.
 pub async fn rows_can_be_rebuilt(store: Separate) {
     let (running, other) = (open(key(1), 1), open(key(2), 2));
     let done = closed(running.clone(), Completed, 5);
@@ -137,7 +137,8 @@ pub async fn rows_can_be_rebuilt(store: Separate) {
     }
 }
 
-/// A run that closes between two pages stays where it was: each is seen once. One that starts meanwhile is seen once at most.
+/// A run that closes between pages keeps its position and appears once. A run that starts meanwhile appears at most
+/// once.
 pub async fn pages_hold_while_runs_close(store: Separate) {
     const RUNS: u64 = 40;
     let done = |record: VisibilityRecord, at| closed(record, Completed, at);
@@ -154,7 +155,7 @@ pub async fn pages_hold_while_runs_close(store: Separate) {
         seen.extend(records);
         let Some(next) = next else { break };
         after = Some(next);
-        // Some that were shown and some that were not.
+        // Close some runs that were already returned and some that were not.
         let closing = [2 * page, RUNS - 2 - 2 * page].into_iter().filter(|n| *n < RUNS);
         let mut changes: Vec<VisibilityChange> = closing.map(|n| put(&done(of(n), 400 + page), 2)).collect();
         changes.push(put(&open(key(1_000 + page), 500), 1));
@@ -163,10 +164,10 @@ pub async fn pages_hold_while_runs_close(store: Separate) {
     assert_eq!(places(&seen), whole);
 }
 
-/// Filters mean the same as where commits write the rows.
+/// Filters behave as in a store whose commits write the rows.
 pub async fn filters_of_written_rows_mean_what_the_evaluator_says(store: Separate) {
     let records = many();
-    // Each was something else before.
+    // First write different content, so that every row is an update.
     let before = records.iter().map(|record| put(&open(record.key.clone(), 1), 1));
     write(&store, before.collect()).await;
     for chunk in records.chunks(40) {

@@ -13,32 +13,33 @@ use perdure_kernel::{Random, random::SplitMix};
 use super::{Decorated, Interceptor};
 use crate::{Operation, Store, StoreError, StoreErrorKind, StoreResult};
 
-/// Which faults a store shows, in the shape of `faultInjection.targets` in the static configuration.
+/// The faults to inject, in the shape of `faultInjection.targets` in the static configuration.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FaultInjection {
-    /// By the data store's name: `ExecutionStore`. See [`Operation::data_store`].
+    /// Faults by data store name, such as `ExecutionStore`. See [`Operation::data_store`].
     pub data_stores: BTreeMap<String, StoreFaults>,
 }
 
 /// Faults of one data store.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StoreFaults {
-    /// By method: `UpdateWorkflowExecution`. See [`Operation::method`].
+    /// Faults by method name, such as `UpdateWorkflowExecution`. See [`Operation::method`].
     pub methods: BTreeMap<String, MethodFaults>,
 }
 
-/// Faults of one method. Operations that share a method's name each draw from a stream of their own.
+/// Faults of one method. Operations that share a method name each have their own random stream.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MethodFaults {
-    /// Probability (0..=1) by error name; the sum is at most 1. Names:
-    /// `ShardOwnershipLost` (lease lost), `ConditionFailed` (conflict), `Unavailable`,
-    /// `ResourceExhausted`: not applied, the caller is told so;
-    /// `Timeout`, `DeadlineExceeded`: not applied, the caller is told that the outcome is unknown;
-    /// `ExecuteAndTimeout`: applied, the caller is told that the outcome is unknown.
+    /// Probability (0..=1) by error name. The sum is at most 1. The names are:
+    ///
+    /// - `ShardOwnershipLost` (lease lost), `ConditionFailed` (conflict), `Unavailable`, `ResourceExhausted`: the call
+    ///   is not applied, and the error says so.
+    /// - `Timeout`, `DeadlineExceeded`: the call is not applied, and the error reports an unknown outcome.
+    /// - `ExecuteAndTimeout`: the call is applied, and the error reports an unknown outcome.
     pub errors: BTreeMap<String, f64>,
-    /// Calls that take longer.
+    /// Injected latency.
     pub delay: Option<DelayFault>,
-    /// Seed of the draws; a random one when absent.
+    /// Random seed. Chosen at random if absent.
     pub seed: Option<u64>,
 }
 
@@ -47,52 +48,52 @@ pub struct MethodFaults {
 pub struct DelayFault {
     /// Share of the calls that are delayed: 0..=1.
     pub probability: f64,
-    /// Longest delay; drawn evenly from zero to this.
+    /// Maximum delay. Delays are uniform between zero and this.
     pub max: Duration,
 }
 
-/// What is wrong with a [`FaultInjection`].
+/// An invalid [`FaultInjection`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FaultConfigError {
     /// No operation has this store and method.
-    #[error("fault injection names {store}.{method}, which no store call has; methods are: {known}")]
+    #[error("fault injection names {store}.{method}, which is not a store method; methods are: {known}")]
     UnknownMethod {
-        /// The store as written.
+        /// The configured store name.
         store: String,
-        /// The method as written.
+        /// The configured method name.
         method: String,
-        /// What could have been written.
+        /// The valid names.
         known: String,
     },
     /// No such error name.
     #[error("fault injection names the error {name} for {method}; errors are: {known}")]
     UnknownError {
-        /// The name as written.
+        /// The configured error name.
         name: String,
-        /// The method it stands under.
+        /// The method being configured.
         method: String,
-        /// What could have been written.
+        /// The valid names.
         known: String,
     },
     /// A probability outside 0..=1, or a sum of them above 1.
     #[error("fault injection probabilities of {method} must be within 0 and 1 and add up to at most 1")]
     Probability {
-        /// The method they stand under.
+        /// The method being configured.
         method: String,
     },
 }
 
-/// A store that fails as it is told to.
+/// A store that injects the configured faults.
 pub type FaultStore<S> = Decorated<S, Faults>;
 
 impl<S: Store + ?Sized> FaultStore<S> {
-    /// `inner` with the faults of `config`.
+    /// Wraps `inner` with the faults of `config`.
     pub fn new(inner: Arc<S>, config: &FaultInjection) -> Result<Self, FaultConfigError> {
         Ok(Self::with(inner, Faults::new(config)?))
     }
 }
 
-/// Draws the faults: the interceptor of [`FaultStore`].
+/// The interceptor of [`FaultStore`], which picks faults at random.
 #[derive(Debug)]
 pub struct Faults {
     by_operation: [Option<Drawing>; Operation::COUNT],
@@ -100,7 +101,7 @@ pub struct Faults {
 
 #[derive(Debug)]
 struct Drawing {
-    /// (upper end of the draw, what then happens), ascending.
+    /// Cumulative probabilities with their faults, ascending.
     thresholds: Vec<(f64, Fault)>,
     delay: Option<DelayFault>,
     random: Mutex<SplitMix>,
@@ -110,7 +111,7 @@ struct Drawing {
 struct Fault {
     name: &'static str,
     kind: StoreErrorKind,
-    /// Whether the call is made before the error is given.
+    /// True if the call is executed before the error is returned.
     executes: bool,
 }
 
@@ -160,7 +161,7 @@ impl Drawing {
     fn new(method: &str, config: &MethodFaults) -> Result<Self, FaultConfigError> {
         let probabilities = config.errors.values().copied().chain(config.delay.map(|delay| delay.probability));
         let total: f64 = config.errors.values().sum();
-        // The sum of rates such as 0.1 ten times is a little off 1.
+        // Allow for rounding: ten times 0.1 does not sum to exactly 1.
         if probabilities.into_iter().any(|p| !(0.0..=1.0).contains(&p)) || total > 1.0 + 1e-9 {
             return Err(FaultConfigError::Probability { method: method.to_owned() });
         }
@@ -180,7 +181,7 @@ impl Drawing {
         Ok(Self { thresholds, delay: config.delay, random: Mutex::new(SplitMix::new(seed)) })
     }
 
-    /// What happens to the next call.
+    /// Picks the delay and the fault for the next call.
     fn draw(&self) -> (Option<Duration>, Option<Fault>) {
         let mut random = self.random.lock().unwrap_or_else(PoisonError::into_inner);
         let delay = self.delay.filter(|delay| unit(&mut *random) < delay.probability);
@@ -242,7 +243,7 @@ mod tests {
     crate::several_nodes_suite!(without_faults);
 
     #[tokio::test]
-    async fn an_error_before_the_write_leaves_no_trace_and_one_after_it_does() {
+    async fn an_error_before_the_write_applies_nothing_and_one_after_it_applies_it() {
         for (name, kind, range_id_after) in [
             ("ShardOwnershipLost", StoreErrorKind::LeaseLost, 1),
             ("Unavailable", StoreErrorKind::Unavailable, 1),
@@ -259,7 +260,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_visibility_store_beside_the_database_fails_as_it_is_told() {
+    async fn faults_are_injected_into_a_separate_visibility_store() {
         use crate::{SeparateVisibility, VisibilityChange, VisibilityWriter};
         let inner: Arc<dyn SeparateVisibility> = Arc::new(MemoryStore::new());
         let faults = config("VisibilityStore", "UpsertWorkflowExecution", errors(&[("ExecuteAndTimeout", 1.0)]));
@@ -301,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_it_does_not_know() {
+    fn rejects_an_invalid_configuration() {
         let refuse = |faults| Faults::new(&faults).unwrap_err();
         let unknown = refuse(config("ShardStore", "Nonsense", errors(&[])));
         assert!(unknown.to_string().contains("ShardStore.UpdateShard"), "{unknown}");

@@ -11,13 +11,13 @@ use crate::{Operation, StoreErrorKind, StoreResult};
 pub type MetricsStore<S> = Decorated<S, StoreMetrics>;
 
 impl<S: ?Sized> MetricsStore<S> {
-    /// `inner`, measured. Make it after the metrics recorder is installed: the series are registered here.
+    /// Wraps `inner` with metrics. This registers the series, so install the metrics recorder first.
     pub fn new(inner: Arc<S>) -> Self {
         Self::with(inner, StoreMetrics::new())
     }
 }
 
-/// The series: the interceptor of [`MetricsStore`]. Label `operation`; latency in seconds.
+/// The interceptor of [`MetricsStore`]. Series have the label `operation`, and latency is in seconds.
 #[derive(Debug)]
 pub struct StoreMetrics {
     by_operation: [Series; Operation::COUNT],
@@ -100,7 +100,7 @@ mod tests {
 
     crate::conformance_suite!(measured);
 
-    /// Writes down `name{label=value,..}` for every sample.
+    /// Records `name{label=value,..}` for every sample.
     #[derive(Clone, Debug, Default)]
     struct Samples(Arc<Mutex<Vec<String>>>);
 

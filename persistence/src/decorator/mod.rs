@@ -1,4 +1,4 @@
-//! Stores around stores: each adds one thing to every call and passes it on.
+//! Store decorators. Each adds one behaviour to every call and forwards the call.
 //!
 //! A decorator is an [`Interceptor`]; [`Decorated`] forwards the calls of all traits through it, so
 //! that a new decorator is one method.
@@ -18,22 +18,22 @@ pub use rate::{CallClass, RateLimits, RateSource};
 
 use crate::{Operation, StoreResult};
 
-/// Something to do around each call of a store.
+/// A hook that wraps every store call.
 pub trait Interceptor: Send + Sync + 'static {
-    /// Makes the call, or not, and answers for it.
+    /// Decides whether to run the call, and returns its result or an error.
     fn around<T: Send>(
         &self,
         operation: Operation,
         call: impl Future<Output = StoreResult<T>> + Send,
     ) -> impl Future<Output = StoreResult<T>> + Send;
 
-    /// The store inside has given the lease of a shard, whatever [`around`](Self::around) answers.
+    /// Called when the inner store grants a shard lease, whatever [`around`](Self::around) returns.
     fn acquired(&self, _shard: ShardId, _range_id: i64) {}
 
-    /// The store inside has applied a commit, whatever [`around`](Self::around) answers.
+    /// Called when the inner store applies a commit, whatever [`around`](Self::around) returns.
     fn committed(&self, _shard: ShardId, _range_id: i64) {}
 
-    /// Closes the store inside, unless others still use it.
+    /// Closes the inner store, unless it is shared.
     fn close(&self, inner: impl Future<Output = ()> + Send) -> impl Future<Output = ()> + Send {
         inner
     }
@@ -47,7 +47,7 @@ pub struct Decorated<S: ?Sized, I> {
 }
 
 impl<S: ?Sized, I> Decorated<S, I> {
-    /// `inner` behind `interceptor`.
+    /// Wraps `inner` with `interceptor`.
     pub fn with(inner: Arc<S>, interceptor: I) -> Self {
         Self { interceptor, inner }
     }

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::Interceptor;
 use crate::{Operation, StoreResult};
 
-/// Longest burst, whatever the settings say.
+/// Upper bound on the burst duration, regardless of settings.
 const BURST_MAX: Duration = Duration::from_secs(3600);
 
 /// Calls that share a limit.
@@ -38,7 +38,7 @@ pub enum CallClass {
 impl CallClass {
     const COUNT: usize = Self::VisibilityWrites as usize + 1;
 
-    /// `None` for membership and leases: a node that waited for them would look dead.
+    /// `None` for membership and lease calls: throttling them would make the node look dead.
     fn of(operation: Operation) -> Option<Self> {
         use Operation as O;
         Some(match operation {
@@ -70,15 +70,16 @@ impl CallClass {
     }
 }
 
-/// Calls per second (0 is no limit), and the burst as a multiple of that. Asked on every call, so that changes apply at once.
+/// Returns calls per second (0 is unlimited) and the burst as a multiple of that rate. Called on every store call, so
+/// that changes apply immediately.
 pub type RateSource = Arc<dyn Fn(CallClass) -> (usize, f64) + Send + Sync>;
 
 /// The interceptor that paces calls.
 pub struct RateLimits {
     rates: RateSource,
-    /// The class of every call, in place of its operation's.
+    /// If set, overrides the class of every operation.
     class: Option<CallClass>,
-    /// For each class, the instant up to which earlier calls have used its rate.
+    /// For each class, the instant up to which earlier calls have reserved its rate.
     used_until: Mutex<[Option<Instant>; CallClass::COUNT]>,
 }
 
@@ -93,7 +94,7 @@ impl RateLimits {
         Self { class: Some(class), ..Self::new(rates) }
     }
 
-    /// Reserves the next turn; `None` if the call need not wait.
+    /// Reserves the next slot. Returns `None` if the call need not wait.
     fn reserve(&self, operation: Operation) -> Option<Instant> {
         let class = CallClass::of(operation).map(|own| self.class.unwrap_or(own))?;
         let (rate, burst_ratio) = (self.rates)(class);

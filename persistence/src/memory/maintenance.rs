@@ -1,4 +1,4 @@
-//! Care of the store in memory: a run's parts live in one value, so nothing of it can be left behind.
+//! Maintenance of the in-memory store. All parts of a run live in one value, so none can be orphaned.
 
 use async_trait::async_trait;
 use perdure_kernel::{ExecutionKey, VisibilityRecord};

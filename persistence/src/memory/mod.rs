@@ -1,4 +1,4 @@
-//! The in-memory store: a back end of its own for tests, simulations and development servers.
+//! The in-memory store: a complete back end for tests, simulations and development servers.
 //!
 //! State lives as long as the process. Every shard and every queue has a lock of its own, held for
 //! short synchronous sections only. Values are kept as they are handed in, so a value that is a slice of
@@ -31,7 +31,7 @@ pub struct MemoryStore {
     queues: RwLock<BTreeMap<QueueKey, Arc<Mutex<Queue>>>>,
     registry: Mutex<Registry>,
     visibility: Mutex<Visibility>,
-    /// Used only where another database holds the executions.
+    /// Used only when this is a separate visibility store.
     written: Mutex<Written>,
     closed: AtomicBool,
 }
@@ -54,7 +54,7 @@ impl MemoryStore {
     }
 }
 
-/// Locks; a panic under a lock leaves no half-done change that matters more than the panic itself.
+/// Locks, ignoring poisoning: a partial change matters less than the panic that caused it.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -64,7 +64,7 @@ fn find<K: Ord, V>(map: &RwLock<BTreeMap<K, Arc<Mutex<V>>>>, key: &K) -> Option<
     map.read().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
 }
 
-/// The entry of `key`, made when it is missing.
+/// The entry of `key`, created if it is missing.
 fn find_or_make<K: Ord + Clone, V: Default>(map: &RwLock<BTreeMap<K, Arc<Mutex<V>>>>, key: &K) -> Arc<Mutex<V>> {
     if let Some(found) = find(map, key) {
         return found;
@@ -72,7 +72,7 @@ fn find_or_make<K: Ord + Clone, V: Default>(map: &RwLock<BTreeMap<K, Arc<Mutex<V
     map.write().unwrap_or_else(PoisonError::into_inner).entry(key.clone()).or_default().clone()
 }
 
-/// Removes the entries below `bound`; costs as much as there are of them.
+/// Removes the entries below `bound`, in time proportional to their number.
 fn remove_below<K: Ord, V>(map: &mut BTreeMap<K, V>, bound: &K) {
     while let Some(entry) = map.first_entry() {
         if entry.key() >= bound {

@@ -15,8 +15,8 @@ use crate::{
     },
 };
 
-/// History batches a run has room for at first and grows by. Most runs are short, and a finished run
-/// stays: doubling would leave it with half-empty buffers.
+/// Initial capacity and growth step of a run's history, in batches. Most runs are short and stay in memory after they
+/// close, so doubling would leave half-empty buffers.
 const HISTORY_GROWTH: usize = 4;
 
 /// From this many batches on a history grows by doubling, so that appending stays cheap.
@@ -28,7 +28,7 @@ pub(super) struct Shard {
     immediate_ack: i64,
     timer_ack: Timestamp,
     businesses: BTreeMap<BusinessKey, Business>,
-    /// By first id: last id and tasks.
+    /// Maps the first task id to the last id and the tasks.
     immediate: BTreeMap<i64, (i64, Bytes)>,
     timers: BTreeMap<(Timestamp, i64), Bytes>,
 }
@@ -71,7 +71,7 @@ impl Run {
         }
         self.items.extend(put);
         if self.items.is_empty() {
-            // An emptied map keeps its node; a finished run has no use for it.
+            // An emptied map keeps its root node allocated. Free it, since a closed run does not need it.
             self.items = BTreeMap::new();
         }
     }
@@ -96,13 +96,13 @@ impl Shard {
         self.businesses.get(&key.business)?.run(&key.run_id)
     }
 
-    /// Whether every precondition holds; changes nothing.
+    /// Checks every precondition without changing anything.
     fn check(&self, commit: &ShardCommit) -> StoreResult<()> {
         if self.range_id != commit.range_id {
             let what = format_args!("shard {}", commit.shard);
             return Err(lease_lost(Operation::Commit, what, commit.range_id, self.range_id));
         }
-        // Pointers that entries before the one at hand have moved.
+        // Pointers moved by earlier entries of this commit.
         let mut moved: BTreeMap<&BusinessKey, Option<&str>> = BTreeMap::new();
         for write in &commit.executions {
             self.check_version(write)?;

@@ -23,7 +23,7 @@ pub(super) struct Queue {
     range_id: i64,
     record: Bytes,
     backlog: BTreeMap<TaskPosition, BacklogTask>,
-    /// Set when the queue is removed, for those who found it just before.
+    /// Set when the queue is deleted, for callers that looked it up just before.
     deleted: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The in-memory store as a visibility store beside another database.
+//! The in-memory store as a separate visibility store.
 
 use std::{
     collections::{BTreeSet, HashMap, VecDeque},
@@ -11,21 +11,21 @@ use perdure_kernel::ExecutionKey;
 use super::{MemoryStore, lock};
 use crate::{Operation, StoreResult, VisibilityChange, VisibilityWriter};
 
-/// Removed runs that are remembered, so that late puts do not bring them back.
+/// Maximum tombstones kept. They stop late puts from resurrecting removed runs.
 const REMOVED_MAX: usize = 100_000;
 
-/// What decides whether a change still counts.
+/// The versions and tombstones that decide whether a change is stale.
 #[derive(Debug, Default)]
 pub(super) struct Written {
-    /// Versions of the rows that are there.
+    /// Versions of the existing rows.
     versions: HashMap<ExecutionKey, i64>,
     removed: BTreeSet<ExecutionKey>,
-    /// The same, the longest removed first.
+    /// The tombstones again, oldest first.
     in_order: VecDeque<ExecutionKey>,
 }
 
 impl Written {
-    /// Whether a put of this version changes the row. If so it counts as made.
+    /// Returns true if a put of this version changes the row, and records the version if so.
     fn put(&mut self, key: &ExecutionKey, version: i64) -> bool {
         if self.removed.contains(key) || self.versions.get(key).is_some_and(|known| *known >= version) {
             return false;
@@ -51,7 +51,7 @@ impl Written {
 impl MemoryStore {
     fn write_rows(&self, changes: Vec<VisibilityChange>, replaces_equal: bool) -> StoreResult<()> {
         self.check_open(Operation::WriteVisibility)?;
-        // Held together: what decides and what is shown do not part.
+        // Hold both locks so that versions and records stay consistent.
         let mut written = lock(&self.written);
         let mut visibility = lock(&self.visibility);
         for change in changes {
@@ -120,7 +120,7 @@ mod tests {
     crate::visibility_writer_suite!(memory);
 
     #[test]
-    fn removals_are_remembered_up_to_a_bound() {
+    fn tombstones_are_bounded() {
         let mut written = Written::default();
         let key = |n: usize| ExecutionKey::workflow(&NamespaceId::from("ns"), "order", &n.to_string());
         (0..=REMOVED_MAX).for_each(|n| written.remove(&key(n)));

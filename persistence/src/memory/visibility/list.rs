@@ -1,8 +1,8 @@
-//! Lists, page by page, and counts.
+//! Paginated visibility lists, and counts.
 //!
-//! A page asks for the open section of the listing (what is open, and what has closed since it began), then for what
-//! had closed before. What changes between the questions goes from the open to the closed, so asking in that order
-//! misses nothing, and what comes twice is dropped.
+//! A page first reads the listing's open section (runs that are open or closed after the listing began), then the runs
+//! that closed earlier. Between the two reads a run can only go from open to closed, so this order misses nothing.
+//! Duplicates are dropped.
 
 use std::{
     cmp::Reverse,
@@ -22,13 +22,13 @@ use crate::{
     visibility::{CLOSES_FOLLOWED_MAX, Page, Position, Snapshot, VisibilityStore, open_section},
 };
 
-/// The place before everything that stands at a close time.
+/// The sort key before every record with this close time.
 fn start_of(close_time: Timestamp) -> SortKey {
     SortKey { close_time: Reverse(close_time), start_time: Reverse(Timestamp::MAX), run_id: String::new() }
 }
 
 impl MemoryStore {
-    /// What is known of closes now.
+    /// Takes a snapshot of the closes so far.
     fn snapshot(&self, namespace: &NamespaceId, query: &Query) -> Snapshot {
         let visibility = lock(&self.visibility);
         let newest = || {
@@ -36,7 +36,7 @@ impl MemoryStore {
             let first_closed = (division, start_of(Snapshot::LAST_CLOSE_TIME), Arc::from(""));
             let records = visibility.namespaces.get(namespace)?;
             let (place, _) = records.sorted.range((Excluded(first_closed), Unbounded)).next()?;
-            // Of another division it is no later than needed: then this one has nothing closed.
+            // A time from another division is harmless: it means that this one has no closed runs.
             Some(place.1.close_time.0)
         };
         Snapshot {
@@ -45,7 +45,7 @@ impl MemoryStore {
         }
     }
 
-    /// Records of a part that pass, in the order of lists.
+    /// The matching records of a part, in list order.
     fn sorted(
         &self,
         namespace: &NamespaceId,
@@ -69,8 +69,8 @@ impl MemoryStore {
         found.into_iter().map(|(_, record)| record).collect()
     }
 
-    /// Runs that have closed since a listing began, that pass, and that stand behind `key` among those that were
-    /// open; `None` when more than [`CLOSES_FOLLOWED_MAX`] have closed.
+    /// The matching runs that closed after the listing began and follow `key` in the open section. `None` if more than
+    /// [`CLOSES_FOLLOWED_MAX`] runs have closed.
     fn closed_since(
         &self,
         namespace: &NamespaceId,
@@ -102,7 +102,7 @@ impl MemoryStore {
         }
     }
 
-    /// A page of a listing that began with `snapshot`; `None` where that is too long ago.
+    /// A page of a listing that began with `snapshot`. `None` if the snapshot is too old.
     fn page(
         &self,
         namespace: &NamespaceId,
@@ -144,7 +144,7 @@ impl VisibilityStore for MemoryStore {
             return Ok(Page::default());
         }
         let page = match after {
-            // As if there had been a page before it, so that what closes meanwhile is followed from here on.
+            // Treat the first page like a later one, so that concurrent closes are tracked from here on.
             None => {
                 let snapshot = self.snapshot(namespace, query);
                 self.page(namespace, query, snapshot, &start_of(Timestamp::MAX), limit)
@@ -197,7 +197,7 @@ mod tests {
     use crate::conformance::visibility::{closed, open, query};
     use perdure_proto::api::enums::WorkflowExecutionStatus::Completed;
 
-    /// A token kept for too long is followed no more, and still leads on.
+    /// A token that is too old loses its snapshot but still returns the next page.
     #[tokio::test]
     async fn a_listing_follows_a_bounded_number_of_closes() {
         let store = MemoryStore::new();

@@ -1,5 +1,4 @@
-//! Visibility in memory: the records of each namespace and division, sorted as lists are, and the
-//! evaluator for filters.
+//! In-memory visibility: the records of each namespace and division in list order, filtered by the evaluator.
 
 mod list;
 
@@ -20,16 +19,16 @@ use perdure_visibility::{
 use super::{MemoryStore, lock};
 use crate::shard::{ExecutionOp, ShardCommit};
 
-/// Records looked at under one hold of the lock: writers wait no longer than that takes.
+/// Records read per lock acquisition. This bounds how long writers wait.
 const RECORDS_AT_ONCE: usize = 1024;
 
-/// A record's place: division, then as lists are sorted. The namespace is told apart one level up.
+/// A record's position within its namespace: division, then list order.
 type Place = (Option<String>, SortKey, Arc<str>);
 
 #[derive(Debug, Default)]
 pub(super) struct Visibility {
     namespaces: BTreeMap<NamespaceId, Records>,
-    /// Closes so far, of all namespaces: each has a number.
+    /// The number of closes so far in all namespaces. It gives each close a sequence number.
     closes: u64,
 }
 
@@ -90,9 +89,9 @@ impl Visibility {
     }
 }
 
-/// Records as they are, whatever they say.
+/// Unfiltered access to records, for maintenance.
 impl Visibility {
-    /// Those behind `after`, in the order of their keys.
+    /// The records after `after`, in key order.
     pub(super) fn scan(&self, after: Option<&ExecutionKey>, limit: usize) -> Vec<VisibilityRecord> {
         let first = after.map(|after| &after.business.namespace_id);
         let namespaces = self.namespaces.range::<NamespaceId, _>((first.map_or(Unbounded, Included), Unbounded));
@@ -108,26 +107,26 @@ impl Visibility {
     }
 }
 
-/// The end of a division: no record comes later.
+/// The position after every record of a division.
 fn last_of(division: Option<String>) -> Place {
     let end = Reverse(Timestamp::from_nanos(i64::MIN));
     (division, SortKey { close_time: end, start_time: end, run_id: "\u{10ffff}".repeat(64) }, Arc::from("\u{10ffff}"))
 }
 
-/// A place that only other divisions' records come before.
+/// A position before every record of a division.
 fn before(division: Option<String>) -> Option<Place> {
     let start = Reverse(Timestamp::MAX);
     division.as_ref()?;
     Some((division, SortKey { close_time: start, start_time: start, run_id: String::new() }, Arc::from("")))
 }
 
-/// What part of the records is asked for.
+/// Which records a read covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Part {
     All,
-    /// What is open.
+    /// Open runs.
     Open,
-    /// What had closed by this close.
+    /// Runs closed up to this close number.
     ClosedUpTo(u64),
 }
 
@@ -138,7 +137,7 @@ enum Enough {
 }
 
 impl Part {
-    /// Whether a record is of this part; `None` where none that come later in the division are.
+    /// Whether a record is in this part. `None` if no later record of the division can be.
     fn has(self, shown: &Shown) -> Option<bool> {
         match self {
             Self::All => Some(true),
@@ -149,7 +148,7 @@ impl Part {
 }
 
 impl MemoryStore {
-    /// Takes over the rows that a commit writes and removes. The caller holds the shard's lock.
+    /// Applies a commit's visibility writes and deletes. The caller holds the shard's lock.
     pub(super) fn show(&self, commit: &mut ShardCommit) {
         let mut visibility = None;
         for write in &mut commit.executions {
@@ -164,7 +163,7 @@ impl MemoryStore {
         }
     }
 
-    /// Up to [`RECORDS_AT_ONCE`] records of a namespace after a place.
+    /// Up to [`RECORDS_AT_ONCE`] records of a namespace after a position.
     fn some_records(&self, namespace: &NamespaceId, after: Option<&Place>) -> Vec<(Place, Shown)> {
         let visibility = lock(&self.visibility);
         let Some(records) = visibility.namespaces.get(namespace) else { return Vec::new() };
@@ -173,8 +172,8 @@ impl MemoryStore {
         found.map(|(place, shown)| (place.clone(), shown.clone())).collect()
     }
 
-    /// Calls `with` for the records of a part that pass, sorted within each division, until it says "enough" for
-    /// the division.
+    /// Calls `with` for the matching records of a part, in order within each division, until `with` stops that
+    /// division.
     fn each_record(
         &self,
         namespace: &NamespaceId,
@@ -186,7 +185,7 @@ impl MemoryStore {
         let only = query.division().map(|division| division.map(str::to_owned));
         let start = |division: Option<String>| after.map(|after| (division, after.clone(), Arc::from("\u{10ffff}")));
         let mut from = match &only {
-            // Nothing sorts before the place without anything but a division.
+            // A position with only the division set sorts before all of its records.
             Some(division) => start(division.clone()).or_else(|| before(division.clone())),
             None => start(None),
         };
@@ -203,7 +202,7 @@ impl MemoryStore {
                 let passes = || query.filter.as_ref().is_none_or(|filter| evaluate::matches(filter, &shown.record));
                 let division = place.0.clone();
                 if has.is_none() || (has == Some(true) && passes() && with(place, shown.record) == Enough::Yes) {
-                    // What follows in this division comes later still.
+                    // Skip the rest of this division, which sorts later still.
                     next = Some(last_of(division));
                     break;
                 }
