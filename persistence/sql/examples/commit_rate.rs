@@ -1,4 +1,4 @@
-//! How many workflows a second the store alone can take.
+//! Measures the workflows per second that the store alone sustains.
 //!
 //! ```text
 //! cargo run --profile quick -p perdure-persistence-sql --example commit_rate -- [workflows] [directory] [pragma=value]..

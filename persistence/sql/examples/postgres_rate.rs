@@ -1,11 +1,10 @@
-//! What commits cost on PostgreSQL: latency, and processor time here and in the database.
+//! Measures commits on PostgreSQL: latency, and CPU time in the client and the database.
 //!
 //! ```text
 //! cargo run --profile quick -p perdure-persistence-sql --example postgres_rate -- [version] [workflows]
 //! ```
 //!
-//! It starts a server of its own that waits for the disk (`tests/services`). Each writer is a shard that has one commit
-//! under way.
+//! It starts its own server with fsync enabled (`tests/services`). Each writer is a shard with one commit in flight.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,12 +1,12 @@
-//! How long lists and counts take over many executions.
+//! Measures list and count latency over many executions.
 //!
 //! ```text
 //! cargo run --profile quick -p perdure-persistence-sql --example visibility -- [executions] [file | postgres:VERSION | mysql:HOST:PORT]
 //! ```
 //!
-//! Fills a database, unless it is there, and asks each filter for a first page of 20, for a page further on
-//! and for a count. Figures are of warm reads by one client. A PostgreSQL server is started for it (`tests/services`); a
-//! MySQL server is there already, and lets `root` in without a password.
+//! Fills a database unless it exists. For each filter it times a first page of 20, a later page and a count. The
+//! figures are for warm reads by one client. It starts a PostgreSQL server itself (`tests/services`). A MySQL server
+//! must already run and accept `root` without a password.
 
 #![allow(clippy::unwrap_used)]
 
@@ -87,7 +87,7 @@ async fn main() -> Result<(), Failure> {
     if is_new {
         fill(&store, executions).await?;
         if let Some(server) = &server {
-            // As the server does by itself before long.
+            // Autovacuum would do this soon anyway.
             server.run(DATABASE, "VACUUM ANALYZE").await;
         }
     }

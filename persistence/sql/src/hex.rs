@@ -1,8 +1,8 @@
-//! Bytes in text.
+//! Hexadecimal encoding.
 
 const DIGITS: &[u8; 16] = b"0123456789abcdef";
 
-/// Adds two digits for each byte.
+/// Appends two hex digits per byte.
 pub(crate) fn push(text: &mut String, bytes: &[u8]) {
     text.reserve(2 * bytes.len());
     for byte in bytes {

@@ -1,8 +1,8 @@
 //! SQL stores over sqlx.
 //!
-//! [`SqliteStore`] is the embedded default, [`PostgresStore`] and [`MysqlStore`] are those of clusters. What they have in
-//! common: which writes share a transaction (`merge`), what rows come to (`rows`), and how lists are asked for
-//! (`visibility`). The latter two share more (`server`).
+//! [`SqliteStore`] is the embedded default. [`PostgresStore`] and [`MysqlStore`] serve clusters. All three share the
+//! group commit rules (`merge`), row decoding (`rows`) and visibility queries (`visibility`). The latter two also share
+//! `server`.
 
 mod hex;
 mod merge;
@@ -22,6 +22,6 @@ pub use postgres::PostgresStore;
 pub use server::{ServerAddress, ServerOpenError, ServerOptions, ServerPassword, ServerPem, ServerSchema, ServerTls};
 pub use sqlite::{SqliteLocation, SqliteOpenError, SqliteOptions, SqliteSchema, SqliteStore, SqliteSynchronous};
 
-/// A future behind a pointer. The code of async functions is compiled anew in every crate that awaits them; that of
-/// these, with all of the driver, is compiled here once.
+/// A boxed future. An async function is compiled again in every crate that awaits it. Boxing compiles these futures,
+/// and the driver with them, once in this crate.
 pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;

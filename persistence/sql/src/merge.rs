@@ -1,10 +1,10 @@
-//! Which of the writes that wait may share a transaction.
+//! Group commit: selects the pending writes that may share a transaction.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use perdure_persistence::shard::{ExecutionWrite, ShardCommit};
 
-/// Most writes in one transaction.
+/// Maximum writes per transaction.
 pub(crate) const MAX_MERGED: usize = 256;
 
 /// A transaction takes no further writes once it has this many bytes of values.
@@ -12,26 +12,27 @@ const MAX_MERGED_BYTES: usize = 16 << 20;
 
 /// A write that may share a transaction.
 pub(crate) trait Mergeable {
-    /// What writes of one transaction must not share: the facts they are checked against are read once.
+    /// The entity that a write's preconditions are about. Preconditions are read once per transaction, so two writes
+    /// with the same subject must not share one.
     type Subject<'a>: Ord
     where
         Self: 'a;
 
-    /// What it writes about; `None`: it is checked by itself, in turn.
+    /// The write's subject. `None` if the write is checked individually, in order.
     fn subject(&self) -> Option<Self::Subject<'_>>;
 
-    /// About how many bytes of values it brings.
+    /// Approximate size of the write's values in bytes.
     fn size(&self) -> usize;
 }
 
-/// Takes those that may share a transaction, in order; the others keep waiting.
+/// Removes and returns the writes that may share a transaction, in order. The others keep waiting.
 pub(crate) fn take<W: Mergeable>(waiting: &mut VecDeque<W>) -> Vec<W> {
     let mut subjects = BTreeSet::new();
     let mut bytes = 0;
     let taken: Vec<bool> = waiting
         .iter()
         .map(|write| {
-            // One that stays behind keeps later ones of its subject behind it.
+            // A deferred write also defers later writes with its subject, which preserves their order.
             let fresh = write.subject().is_none_or(|subject| subjects.insert(subject));
             let fits = bytes < MAX_MERGED_BYTES;
             if fresh && fits {
@@ -49,7 +50,7 @@ pub(crate) fn take<W: Mergeable>(waiting: &mut VecDeque<W>) -> Vec<W> {
     taken.into_iter().map(|(write, _)| write).collect()
 }
 
-/// About how many bytes of values a commit brings.
+/// Approximate size of a commit's values in bytes.
 pub(crate) fn size_of_commit(commit: &ShardCommit) -> usize {
     commit.executions.iter().map(ExecutionWrite::size).sum()
 }
@@ -82,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_about_one_subject_go_one_after_the_other() {
+    fn writes_with_one_subject_get_separate_transactions() {
         let writes = [('a', Some(1)), ('b', Some(2)), ('c', Some(1)), ('d', None), ('e', None), ('f', Some(1))];
         assert_eq!(rounds(writes.map(|(name, subject)| Write(name, subject, 1)).into()), ["abde", "c", "f"]);
     }

@@ -1,4 +1,4 @@
-//! What rows come to, whichever database gave them.
+//! Row decoding shared by all SQL databases.
 
 use bytes::Bytes;
 use perdure_kernel::{ExecutionKey, Timestamp};
@@ -10,23 +10,23 @@ use perdure_persistence::{
 
 use crate::{key, visibility::Columns};
 
-/// Tasks of a level that were made in one span: level, least pass, creation of the oldest, how many.
+/// A histogram bucket of a level's tasks: level, least pass, oldest creation time, count.
 pub(crate) type Span = (i32, i64, i64, i64);
 
 /// The last pass of a key: level, key, pass.
 pub(crate) type LastPass = (i32, i64, i64);
 
-/// A page size as databases take it.
+/// Converts a page size to an SQL `LIMIT`.
 pub(crate) fn limit(limit: usize) -> i64 {
     i64::try_from(limit).unwrap_or(i64::MAX)
 }
 
-/// A stored value that cannot be what was written.
+/// The error for a corrupt stored value.
 pub(crate) fn corrupt(operation: Operation, what: &str) -> StoreError {
     StoreError::new(StoreErrorKind::Corrupt, operation.name(), format!("stored {what} cannot be read"))
 }
 
-/// What the levels of a backlog hold. Both lists are ordered by level.
+/// Builds a backlog's level summaries. Both inputs are ordered by level.
 pub(crate) fn levels(spans: Vec<Span>, last_passes: Vec<LastPass>) -> Vec<LevelSummary> {
     let mut levels: Vec<LevelSummary> = Vec::new();
     for (level, pass, oldest, count) in spans {
@@ -46,32 +46,32 @@ pub(crate) fn levels(spans: Vec<Span>, last_passes: Vec<LastPass>) -> Vec<LevelS
     levels
 }
 
-/// A number that is always there.
+/// Reads a non-null integer column.
 pub(crate) fn int(row: &impl Columns, column: usize) -> sqlx::Result<i64> {
     row.int(column)?.ok_or(sqlx::Error::RowNotFound)
 }
 
-/// Bytes that are always there.
+/// Reads a non-null blob column.
 pub(crate) fn bytes(row: &impl Columns, column: usize) -> sqlx::Result<Bytes> {
     row.blob(column)?.map(Bytes::from).ok_or(sqlx::Error::RowNotFound)
 }
 
-/// First and last event, events.
+/// Decodes the columns: first event id, last event id, events.
 pub(crate) fn history(row: &impl Columns) -> sqlx::Result<HistoryBatch> {
     Ok(HistoryBatch { first_event_id: int(row, 0)?, last_event_id: int(row, 1)?, events: bytes(row, 2)? })
 }
 
-/// First and last task, tasks.
+/// Decodes the columns: first task id, last task id, tasks.
 pub(crate) fn immediate(row: &impl Columns) -> sqlx::Result<ImmediateBatch> {
     Ok(ImmediateBatch { first_id: int(row, 0)?, last_id: int(row, 1)?, tasks: bytes(row, 2)? })
 }
 
-/// When it is due, id, task.
+/// Decodes the columns: fire time, id, task.
 pub(crate) fn timer(row: &impl Columns) -> sqlx::Result<TimerRow> {
     Ok(TimerRow { fire_at: Timestamp::from_nanos(int(row, 0)?), id: int(row, 1)?, task: bytes(row, 2)? })
 }
 
-/// Pass, id, fairness key, when it was made and when it expires, task.
+/// Decodes the columns: pass, id, fairness key, creation time, expiry time, task.
 pub(crate) fn backlog_task(row: &impl Columns, level: i32) -> sqlx::Result<BacklogTask> {
     Ok(BacklogTask {
         position: TaskPosition { level, pass: int(row, 0)?, id: int(row, 1)? },
@@ -82,7 +82,7 @@ pub(crate) fn backlog_task(row: &impl Columns, level: i32) -> sqlx::Result<Backl
     })
 }
 
-/// A page of keys of runs. One more than the page was asked for, to know where the next one starts.
+/// Decodes a page of run keys. The query asks for one extra row, which is where the next page starts.
 pub(crate) fn executions(rows: &[impl Columns], page: usize) -> StoreResult<ExecutionPage> {
     let key = |row| bytes(row, 0).ok().and_then(|key| key::decode_run(&key));
     let keys: Option<Vec<ExecutionKey>> = rows.iter().map(key).collect();

@@ -1,4 +1,4 @@
-//! Every behaviour of the store contract, on SQLite in a file, in memory, and behind decorators.
+//! The conformance suite on SQLite: in a file, in memory and behind decorators.
 
 #![allow(clippy::unwrap_used)]
 
@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 async fn file() -> (SharedStore, TempDir) {
     let directory = TempDir::new().unwrap();
-    // Whether the disk keeps what was synced is not what these tests are about.
+    // These tests do not cover durability.
     let options = SqliteOptions {
         synchronous: SqliteSynchronous::Normal,
         ..SqliteOptions::file(directory.path().join("perdure.db"))
@@ -59,7 +59,7 @@ mod decorated {
     perdure_persistence::several_nodes_suite!(subject);
 }
 
-/// As a store of lists beside a main database that keeps none.
+/// SQLite as a separate visibility store.
 mod beside {
     use perdure_kernel::{Timestamp, clock::ManualClock};
     use perdure_persistence::{ListsBeside, SeparateVisibility};

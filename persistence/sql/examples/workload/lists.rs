@@ -1,4 +1,4 @@
-//! A million executions and the filters by which they are looked for, for examples of several crates.
+//! A million executions and filters over them, shared by the examples of several crates.
 
 #![allow(clippy::unwrap_used, unreachable_pub)]
 
@@ -13,7 +13,7 @@ use perdure_proto::api::{
 use perdure_visibility::{Names, Query};
 
 const PAGE: usize = 20;
-/// Pages turned before the page further on is timed.
+/// Pages read before the later page is timed.
 const PAGES_BEFORE: usize = 10;
 /// Enough that the p99 is not simply the slowest.
 const PAGES_TIMED: usize = 200;
@@ -24,7 +24,8 @@ const SECOND: i64 = 1_000_000_000;
 
 pub type Failure = Box<dyn Error + Send + Sync>;
 
-/// What is asked. `{mid}` is the start of the middle execution, `{late}` and `{early}` are those of some near the ends.
+/// The filters. `{mid}` is the start time of the middle execution, and `{late}` and `{early}` are start times near the
+/// ends.
 const FILTERS: [&str; 38] = [
     "",
     "ExecutionStatus = 'Running'",
@@ -150,7 +151,7 @@ async fn ask(store: &dyn VisibilityStore, text: &str) -> Result<String, Failure>
         ("Urgent", Bool),
         ("Tags", KeywordList),
         ("Note", Text),
-        // Nobody has one.
+        // No execution has this attribute.
         ("Nickname", Keyword),
     ]
     .map(|(name, kind)| (name.to_owned(), kind))
@@ -169,13 +170,13 @@ async fn ask(store: &dyn VisibilityStore, text: &str) -> Result<String, Failure>
 }
 
 /// How many executions there are.
-#[allow(dead_code, reason = "SQL databases say otherwise whether they are filled")]
+#[allow(dead_code, reason = "the SQL example checks for data differently")]
 pub async fn count_all(store: &dyn VisibilityStore) -> Result<u64, Failure> {
     let query = Query::parse("", &Names { custom: &BTreeMap::new(), archetype: None })?;
     Ok(store.count_visibility(&NamespaceId::from(NAMESPACE), &query).await?)
 }
 
-/// Asks each filter for pages and counts, and prints a Markdown table.
+/// Times pages and counts for each filter, and prints a Markdown table.
 pub async fn ask_all(store: &dyn VisibilityStore, executions: i64) -> Result<(), Failure> {
     println!("| filter | found | first page, ms (p50 / p99) | page 11, ms | count, ms |\n|---|---:|---:|---:|---:|");
     for filter in FILTERS {

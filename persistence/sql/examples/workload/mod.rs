@@ -16,7 +16,7 @@ use perdure_persistence::{
     },
 };
 
-/// Workflows of a shard that are under way at once.
+/// Workflows in flight per shard.
 const ACTIVE: usize = 200;
 pub(crate) const WRITES_PER_WORKFLOW: i64 = 5;
 const RECORD_BYTES: usize = 600;
@@ -55,7 +55,7 @@ impl Workflow {
 }
 
 fn filled(bytes: usize) -> Bytes {
-    // Not compressible by luck, not costly to make.
+    // Cheap filler bytes that are not trivially compressible.
     Bytes::from((0..bytes).map(|n| (n * 31 % 251) as u8).collect::<Vec<_>>())
 }
 

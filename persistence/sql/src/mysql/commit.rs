@@ -1,4 +1,4 @@
-//! Commits of shards as one transaction.
+//! Writes a group of shard commits in one transaction.
 
 use perdure_kernel::{ExecutionKey, ShardId, Timestamp};
 use perdure_persistence::{
@@ -35,15 +35,15 @@ static DELETE_RUNS_HISTORY: Repeated = by_keys!("DELETE t", "history", "run");
 static DELETE_ITEMS: Repeated = by_keys!("DELETE t", "item", "run", "kind", "name");
 static DELETE_POINTERS: Repeated = by_keys!("DELETE t", "current_run", "business");
 
-/// Fails where there is one.
+/// Fails if the row exists.
 static NEW_POINTERS: Repeated = put("INSERT INTO current_run (business, run_id) VALUES ", "(?,?)", "");
-/// Fails where there is one.
+/// Fails if the row exists.
 static NEW_EXECUTIONS: Repeated =
     put("INSERT INTO execution (run, identity, version, record) VALUES ", "(?,?,?,?)", "");
 
-/// Most writes are these, so each row is looked up once, to be checked and changed. An identity never changes: its place
-/// carries the version that is expected. A row that was changed counts twice; one that stayed as it was, or was not there,
-/// does not, and the demand behind the statement has all undone.
+/// Most writes are updates, so each row is looked up once to both check and change it. `identity` never changes, so its
+/// placeholder carries the expected version. MySQL counts an updated row twice, but not an unchanged or inserted one.
+/// The assertion after the statement checks that count and aborts the transaction on a mismatch.
 static CHANGED_EXECUTIONS: Repeated = put(
     NEW_EXECUTIONS.head,
     NEW_EXECUTIONS.group,
@@ -77,7 +77,7 @@ static PUT_TIMERS: Repeated = put(
     " ON DUPLICATE KEY UPDATE task = VALUES(task)",
 );
 
-// Their marks are the ack, the shard and again the ack.
+// The placeholders are the ack level, the shard and the ack level again.
 const ACK_IMMEDIATE: [&str; 2] = [
     "UPDATE shard SET immediate_ack = ? WHERE shard = ?",
     "DELETE t FROM immediate AS t FORCE INDEX (PRIMARY) WHERE t.first_id < ? AND t.shard = ? AND t.last_id < ?",
@@ -99,12 +99,12 @@ pub(super) fn run_key(shard: ShardId, key: &ExecutionKey) -> Vec<u8> {
     run
 }
 
-/// Commits on their way.
+/// The script of a group commit.
 #[derive(Debug)]
 pub(super) struct Transaction {
     script: Script,
     shards: Vec<ShardId>,
-    /// Statements that look at leases; each gives a row.
+    /// Number of lease check statements. Each returns one row.
     leases: usize,
 }
 
@@ -114,7 +114,7 @@ impl Transact for Pool {
     /// At most one commit for each shard. Fails if a commit contradicts itself.
     fn transaction(commits: &[&ShardCommit]) -> StoreResult<Transaction> {
         let mut keyed: Vec<Keyed<'_>> = commits.iter().map(|commit| Keyed::new(commit)).collect();
-        // Shards are locked in this order: two nodes that both believe to own some of them wait, but not for each other.
+        // Lock shards in order, so that two nodes that both claim some of them cannot deadlock.
         keyed.sort_by_key(|keyed| keyed.commit.shard);
         let mut script = Script::transaction();
         let leases = script.repeat(&LEASES, keyed.iter().map(|keyed| lease(keyed.commit))) + 1;
@@ -137,7 +137,7 @@ impl Transact for Pool {
             };
             match ended.refused_after {
                 Some(rows) if rows < leases => {
-                    failed(StoreErrorKind::LeaseLost, "the lease is another node's, or another database server's,")
+                    failed(StoreErrorKind::LeaseLost, "the lease was lost to another node or database server")
                 }
                 None if ended.error.kind != StoreErrorKind::AlreadyExists => ended.error,
                 Some(_) | None => failed(StoreErrorKind::Conflict, "a run or a current run is not as expected"),
@@ -150,7 +150,7 @@ fn lease(commit: &ShardCommit) -> [Value<'static>; 2] {
     [shard_number(commit.shard).into(), commit.range_id.into()]
 }
 
-/// Demands and writes where business ids point.
+/// Checks and writes current-run pointers.
 fn write_pointers(keyed: &[Keyed<'_>], script: &mut Script) -> StoreResult<()> {
     let moves = keyed.iter().map(Keyed::moves).collect::<StoreResult<Vec<_>>>()?;
     let (mut demanded, mut new, mut set, mut cleared) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
@@ -173,7 +173,7 @@ fn write_pointers(keyed: &[Keyed<'_>], script: &mut Script) -> StoreResult<()> {
     Ok(())
 }
 
-/// Demands and writes runs.
+/// Checks and writes runs.
 fn write_runs(keyed: &[Keyed<'_>], script: &mut Script) {
     let (mut puts, mut gone) = (Vec::new(), Vec::new());
     for keyed in keyed {
@@ -201,7 +201,7 @@ fn write_runs(keyed: &[Keyed<'_>], script: &mut Script) {
     write_parts(&puts, script);
 }
 
-/// Items and histories.
+/// Writes items and histories.
 fn write_parts(puts: &[(Vec<u8>, &[u8], &ExecutionOp)], script: &mut Script) {
     let (mut gone, mut items, mut batches) = (Vec::new(), Vec::new(), Vec::new());
     for (run, _, op) in puts {
@@ -222,7 +222,7 @@ fn write_parts(puts: &[(Vec<u8>, &[u8], &ExecutionOp)], script: &mut Script) {
     script.repeat(&PUT_HISTORY, batches);
 }
 
-/// Tasks and timers of all shards, and the ends of what is finished.
+/// Writes the tasks, timers and ack levels of all shards.
 fn write_tasks(keyed: &[Keyed<'_>], script: &mut Script) {
     let commits = || keyed.iter().map(|keyed| (Value::from(shard_number(keyed.commit.shard)), keyed.commit));
     let immediate =

@@ -1,4 +1,4 @@
-//! Connections, from the name of the host to a session that may write.
+//! Connection setup, from host name to writable session.
 
 use std::time::Duration;
 
@@ -14,13 +14,13 @@ use super::{
 };
 use crate::server::{ServerAddress, ServerOpenError, ServerOptions, ServerPem, ServerTls, pool::Connect, relay};
 
-/// How long a connection may take to come about, unless `timeout` says otherwise.
+/// Connect timeout, unless `timeout` overrides it.
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 
-/// Least `max_allowed_packet`: what is sent at once is a little less, and a single value may be as long as this.
+/// Minimum `max_allowed_packet`. Packets are slightly smaller, and a single value may be this long.
 const PACKET_MIN: u64 = 1 << 20;
 
-/// Parameters of Temporal's driver that say how it reads and sends. This one does all of that in one way.
+/// Parameters of Temporal's driver that control how it reads and sends. They have no effect on this driver.
 const OF_THE_DRIVER: [&str; 20] = [
     "allowFallbackToPlaintext",
     "allowNativePasswords",
@@ -44,33 +44,33 @@ const OF_THE_DRIVER: [&str; 20] = [
     "writeTimeout",
 ];
 
-/// A later statement sees what an earlier one waited for. Servers call the setting one name or the other.
+/// A statement must see the writes that an earlier one waited for. The setting's name depends on the server.
 const ISOLATION: &str = "READ-COMMITTED";
 const ISOLATION_NAMES: [&str; 2] = ["tx_isolation", "transaction_isolation"];
 
-/// What statements rely on, whatever the server and the attributes say: values that do not fit are errors; conditions on
-/// other tables are looked at row by row, since a page of a list must not wait for all that they find. MariaDB passes over
-/// what is marked for these versions of MySQL, and MySQL over what is marked for MariaDB.
+/// Settings that the statements rely on, whatever the server defaults and connection attributes are. Values that do not
+/// fit are errors. Subqueries are evaluated row by row, because a visibility page must not wait for their whole result.
+/// MariaDB ignores the comments for these MySQL versions, and MySQL ignores those for MariaDB.
 const SETTINGS: &str = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; \
      SET sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 1, time_zone = '+00:00', \
      group_concat_max_len = 1048576, optimizer_switch = /*!50700 'semijoin=off,materialization=off' */ \
      /*M! 'semijoin=off,materialization=off,exists_to_in=off' */";
 
-/// What stands against using this server.
+/// Reads the settings that can make a server unusable.
 const STATE: &str = "SELECT version(), @@global.read_only, @@global.innodb_read_only, @@max_allowed_packet";
 
-/// A user sees this of its own sessions. One commit of a group waits for the replica, and the others for that one. `time`
-/// counts whole seconds.
+/// Detects a commit stuck on a replica. A user can see its own sessions here. One commit of a group waits for the
+/// replica, and the others wait for that commit. `time` is in whole seconds.
 const STALLED: &str = "SELECT 1 FROM information_schema.processlist WHERE db = database() AND time > 1 \
      AND (state LIKE 'Waiting for semi-sync ACK%' OR state = 'waiting for handler commit') LIMIT 1";
 
-/// Makes the connections of one database.
+/// Opens connections to one database.
 #[derive(Clone, Debug)]
 pub(super) struct Connector {
     options: ServerOptions,
     /// The caller's attributes as a statement; may be empty.
     attributes: String,
-    /// Whether passwords may be sent as they are, as some ways to prove who one is want it.
+    /// True if passwords may be sent in clear text, as some authentication plugins require.
     sends_passwords: bool,
     limit: Duration,
 }
@@ -82,7 +82,7 @@ impl Connect for Connector {
         &self.options
     }
 
-    /// One that may write too: a server that takes no writes may be a replica, which lags behind.
+    /// Reads also require a writable server: a read-only one may be a lagging replica.
     async fn session_to_read(&self) -> Result<MySqlConnection, ServerOpenError> {
         self.session().await
     }
@@ -99,7 +99,7 @@ impl Connector {
             let refuse = |reason: &str| ServerOpenError::Attribute { name: name.clone(), reason: reason.to_owned() };
             let value = value.trim().trim_matches(['\'', '"']);
             if name == "timeout" {
-                limit = duration(value).ok_or_else(|| refuse("it is a time, such as 10s"))?;
+                limit = duration(value).ok_or_else(|| refuse("expected a duration such as 10s"))?;
             } else if name == "allowCleartextPasswords" {
                 sends_passwords = value == "true";
             } else if name == "tls" {
@@ -111,7 +111,7 @@ impl Connector {
             } else if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
                 return Err(refuse("a name has letters, digits and underscores"));
             } else if value.contains(['\'', '\\']) {
-                return Err(refuse("a value has no quotes or backslashes within"));
+                return Err(refuse("a value must not contain quotes or backslashes"));
             } else if !OF_THE_DRIVER.contains(&name.as_str()) {
                 let is_number = value.parse::<f64>().is_ok();
                 attributes.push(if is_number { format!("{name} = {value}") } else { format!("{name} = '{value}'") });
@@ -121,13 +121,13 @@ impl Connector {
         Ok(Self { options, attributes, sends_passwords, limit })
     }
 
-    /// For messages.
+    /// Describes the server for messages.
     pub(super) fn server(&self) -> String {
         format!("MySQL at {}", self.options.address)
     }
 
-    /// A session that may write. The server may have changed since the last one: names are resolved anew, and one that
-    /// takes no writes is refused.
+    /// Opens a writable session. The server may have changed, so the host name is resolved again and a read-only server
+    /// is rejected.
     pub(super) async fn session(&self) -> Result<MySqlConnection, ServerOpenError> {
         let mut conn = self.connect(Some(&self.options.database)).await?;
         let limit = self.options.call_timeout;
@@ -153,7 +153,7 @@ impl Connector {
             return Err(ServerOpenError::Setting {
                 server: self.server(),
                 setting: format!("max_allowed_packet = {packet}"),
-                remedy: "set it to 16M at least, as long as the largest payloads together",
+                remedy: "set it to 16M at least, enough for the largest payloads combined",
             });
         }
         Ok(conn)
@@ -170,7 +170,7 @@ impl Connector {
         Ok(())
     }
 
-    /// A connection to a database of the server, or to none, as it comes.
+    /// Opens a raw connection, optionally to a database, without session setup.
     pub(super) async fn connect(&self, database: Option<&str>) -> Result<MySqlConnection, ServerOpenError> {
         let password = self.options.password.read().await?;
         let server_name = self.options.tls.as_ref().and_then(ServerTls::verified_name);
@@ -188,7 +188,7 @@ impl Connector {
     }
 
     fn target(&self, address: &ServerAddress) -> MySqlConnectOptions {
-        // What sessions are like is said in one place, above.
+        // All session settings are in `SETTINGS`.
         let options = MySqlConnectOptions::new()
             .username(&self.options.user)
             .pipes_as_concat(false)
@@ -235,18 +235,18 @@ impl Connector {
         })
     }
 
-    /// What a failure to connect, or to set up a session, means.
+    /// Classifies a failure to connect or to set up a session.
     pub(super) fn failed(&self, error: &sqlx::Error) -> ServerOpenError {
         let (server, reason) = (self.server(), words(error));
         let (database, user) = (self.options.database.clone(), self.options.user.clone());
         match (number(error), error) {
             (Some(number), _) if TOO_MANY.contains(&number) => ServerOpenError::Crowded { server, reason },
             (Some(NO_DATABASE), _) => ServerOpenError::NoDatabase { database, user, reason },
-            // The last: the database is not there, or is not for this user.
+            // 1044: the database does not exist, or this user has no access to it.
             (Some(number), _) if STRANGER.contains(&number) || number == 1044 => {
-                ServerOpenError::Refused { server, user, reason, rules: "what the server grants to that user" }
+                ServerOpenError::Refused { server, user, reason, rules: "the user's grants on the server" }
             }
-            // Starting, stopping, not ready.
+            // The server is starting, stopping or not ready.
             (Some(1047 | 1053 | 1152..=1161), _) | (None, sqlx::Error::Io(_)) => {
                 ServerOpenError::Away { server, reason }
             }
@@ -255,7 +255,7 @@ impl Connector {
     }
 }
 
-/// A time as Temporal's driver takes it: `10s`, `500ms`, `1m`.
+/// Parses a duration as Temporal's driver does: `10s`, `500ms`, `1m`.
 fn duration(text: &str) -> Option<Duration> {
     let unit = text.find(|c: char| c.is_ascii_alphabetic())?;
     let (number, unit) = text.split_at(unit);

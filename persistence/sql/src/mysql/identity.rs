@@ -1,7 +1,7 @@
-//! Which server the database is on, since when that runs, and when its tables were created.
+//! The database server's identity: which server it is, when it started and when its tables were created.
 //!
-//! A failover changes the first, a restore of the data folder the second, and loading a dump the third. Every write under a
-//! lease checks the first two. The catalogue is too slow for that, so tables are checked only by [`adopt`].
+//! A failover changes the first part, a restore of the data directory the second, and loading a dump the third. Every
+//! leased write checks the first two. The catalog is too slow for that, so only [`adopt`] checks the tables.
 
 use perdure_persistence::{Operation, StoreResult};
 
@@ -13,8 +13,8 @@ use super::{
 };
 use crate::{server::RANGE_ID_GAP, visibility::Columns};
 
-/// Notes when the server started, for the session: reading its status is slow, and a restart ends all sessions. Both times are
-/// those of the statement's start, so the difference is exact.
+/// Caches the server's start time in the session: reading the status is slow, and a restart ends all sessions. Both
+/// times refer to the statement's start, so the difference is exact.
 pub(super) const NOTE_START: &str = "SET @started = unix_timestamp() - (SELECT CAST(variable_value AS SIGNED) \
      FROM /*!50708 performance_schema.global_status */ /*M! information_schema.global_status */ \
      WHERE variable_name = 'Uptime')";
@@ -23,19 +23,20 @@ pub(super) const NOTE_START: &str = "SET @started = unix_timestamp() - (SELECT C
 const SERVER: &str = "CAST(concat_ws('/', @@server_id, @@port, md5(concat(@@hostname, @@datadir)), hex(database()), @started \
      /*!50708 , @@server_uuid */) AS BINARY)";
 
-/// 32 characters, which precede [`SERVER`] in the identity. A dump replaces one table after the other, and each changes them:
-/// the last reload follows the last table.
+/// The 32 characters that precede [`SERVER`] in the identity. Loading a dump replaces tables one by one, and each
+/// changes this value, so shards reload once more after the last table.
 const TABLES: &str = "(SELECT CAST(md5(concat_ws('/', count(*), sum(unix_timestamp(create_time)))) AS BINARY) \
      FROM information_schema.tables WHERE table_schema = database() AND table_name IN \
      ('current_run', 'execution', 'history', 'immediate', 'item', 'queue', 'queue_task', 'shard', 'timer'))";
 
-/// Demands that the leases were given out by this server since its start. Gives a row.
+/// Asserts that this server issued the leases since it last started. Returns one row.
 pub(super) fn demand_known(script: &mut Script) {
     let known = "(SELECT substring(identity, 33) FROM database_server WHERE id = 1)";
     script.add(&format!("{DEMAND}{known} <=> {SERVER}{OR_END}"), &[]);
 }
 
-/// The server's identity. If it is new, all leases are revoked first: their holders may remember writes that it lacks.
+/// Returns the server's identity. If it changed, first revokes all leases: their holders may have cached writes that
+/// the server lost.
 pub(super) async fn adopt(pool: &Pool) -> StoreResult<String> {
     let operation = Operation::ClusterRecord;
     let identify = format!("{NOTE_START}; SET @identity = concat({TABLES}, {SERVER})");

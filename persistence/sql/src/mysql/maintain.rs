@@ -1,23 +1,23 @@
-//! What in the database belongs to nothing or does not add up, and its mending.
+//! Finds and repairs orphaned or inconsistent rows.
 
 use perdure_persistence::{Operation, StoreResult, maintenance::Remains};
 
 use super::{error::unreadable, pool::Pool, read::only, script::Script, visibility};
 use crate::rows::int;
 
-/// Something that is not as it should be: rows of one table whose owner in another is gone.
+/// A kind of inconsistency: rows whose parent row in another table is gone.
 #[derive(Debug)]
 pub(super) struct Kind {
     pub(super) problem: &'static str,
     pub(super) what: &'static str,
     pub(super) table: &'static str,
-    /// What such rows meet; the table is `t`.
+    /// The condition that selects the rows. The table alias is `t`.
     pub(super) condition: &'static str,
-    /// What mends it; none where a shard's memory may rest on the rows.
+    /// The repair. There is none if a shard's cached state may depend on the rows.
     pub(super) repair: Repair,
 }
 
-/// How something is mended: in one statement, so that nobody sees it half done.
+/// A repair. It is one statement, so it is atomic.
 #[derive(Debug)]
 pub(super) enum Repair {
     Never,
@@ -25,7 +25,7 @@ pub(super) enum Repair {
     Delete,
 }
 
-/// Every kind in the tables of this folder, in the order in which they are looked for.
+/// Every kind of inconsistency in the core tables, in the order they are checked.
 static KINDS: &[Kind] = &[
     Kind {
         problem: "item_without_run",
@@ -57,7 +57,7 @@ static KINDS: &[Kind] = &[
     },
 ];
 
-/// Looks for everything and, if `remove`, mends what can be mended.
+/// Runs every check and, if `remove` is set, repairs what it can.
 pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains>> {
     let operation = Operation::Verify;
     let mut found = Vec::new();

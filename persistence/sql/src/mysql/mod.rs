@@ -1,10 +1,9 @@
-//! The MySQL store, for clusters of one node or many. MySQL from 5.7 on, and MariaDB.
+//! The MySQL store, for single- and multi-node clusters. Supports MySQL 5.7 and newer, and MariaDB.
 //!
-//! A write is one text of several statements (`script`), so it costs one round trip as on PostgreSQL. What it is checked
-//! against is locked first, by the row of the shard or queue that it belongs to; a check that does not hold is an error
-//! of the statement that makes it, and nothing after that is looked at. Sessions are READ COMMITTED: a statement sees what
-//! was committed before it, and locks rows but no gaps between them. InnoDB may still see two transactions in each
-//! other's way. It undoes one of them whole, which is then carried out again (`pool`).
+//! A write is one multi-statement text (`script`), so it costs one round trip, as on PostgreSQL. It first locks the row
+//! of its shard or queue, which protects the rows that it checks. A failed check raises an error, which skips the
+//! remaining statements. Sessions are READ COMMITTED: a statement sees all earlier commits, and takes row locks but no
+//! gap locks. InnoDB may still detect a deadlock. It then rolls back one transaction, which `pool` retries.
 
 mod commit;
 mod connect;

@@ -1,8 +1,7 @@
-//! Calls.
+//! Runs scripts on pooled connections.
 //!
-//! Statements that make changes together are a transaction in one script. What it demands is a statement that fails where
-//! that does not hold: these databases have no other way to end a text half-way without a stored program, which dumps
-//! leave out and which not every user may make.
+//! A transaction is one script. Each precondition is an assertion: a statement that fails if the condition is false.
+//! The only other way to abort a script is a stored program, which dumps omit and not every user may create.
 
 use std::sync::Arc;
 
@@ -17,22 +16,22 @@ use super::{
 };
 use crate::server::pool;
 
-/// The connections of one store.
+/// The connection pool of one store.
 pub(super) type Pool = pool::Pool<Connector>;
 
-/// Most times that a transaction is begun which stands in another's way.
+/// Maximum attempts of a transaction that deadlocks.
 const TRIES_MAX: usize = 5;
 
-/// What [`Script`]s select to demand something: a row if it holds, an error of the number [`REFUSED`] if not. A subquery
-/// may give one row at most, and this one is looked at only then.
+/// The assertion in a [`Script`]. It returns a row if the condition holds, and raises error [`REFUSED`] otherwise: a
+/// scalar subquery must not return two rows, and this one is evaluated only if the condition is false.
 pub(super) const DEMAND: &str = "SELECT IF(";
 pub(super) const OR_END: &str = ", 1, (SELECT 1 UNION ALL SELECT 2))";
 
-/// How a script ended.
+/// The failure of a script.
 #[derive(Debug)]
 pub(super) struct Ended {
     pub(super) error: StoreError,
-    /// Rows that it gave before a demand did not hold, if that is why.
+    /// If an assertion failed, the number of rows returned before it.
     pub(super) refused_after: Option<usize>,
 }
 
@@ -43,12 +42,12 @@ impl From<StoreError> for Ended {
 }
 
 impl Pool {
-    /// Runs statements that read. When they fail nothing has changed.
+    /// Runs read-only statements. A failure changes nothing.
     pub(super) async fn read(&self, operation: Operation, script: Script) -> StoreResult<Vec<MySqlRow>> {
         self.call(operation, script, false).await.map_err(|ended| ended.error)
     }
 
-    /// Runs statements that read lists, and may look at many rows.
+    /// Runs visibility queries, which may scan many rows.
     pub(super) async fn list(&self, operation: Operation, script: Script) -> StoreResult<Vec<MySqlRow>> {
         self.in_turn(operation, Box::pin(self.read(operation, script))).await
     }
@@ -70,7 +69,7 @@ impl Pool {
             let answer = self.in_time(run(&mut lent.conn, &packets, &mut rows)).await;
             let is_good = match &answer {
                 Err(error) if !spares_connection(error) => false,
-                // What it has locked must not wait for the next call.
+                // Roll back now: the transaction must not hold its locks until the next call.
                 Err(_) if is_transaction => self.in_time(undo(&mut lent.conn)).await.is_ok(),
                 Ok(()) | Err(_) => true,
             };
@@ -84,10 +83,10 @@ impl Pool {
         }
     }
 
-    /// Runs statements that look through whole tables, for as long as it takes.
+    /// Runs statements that scan whole tables, without a timeout.
     pub(super) async fn look_through(&self, operation: Operation, script: Script) -> StoreResult<Vec<MySqlRow>> {
         let failed = |error: sqlx::Error| StoreError::new(kind_of_write(&error), operation.name(), words(&error));
-        // Not given back: its session is not like the others now.
+        // The connection is not returned to the pool, because its session settings change.
         let mut lent = self.lend(operation).await?;
         unhurried(&mut lent.conn).await.map_err(failed)?;
         let mut rows = Vec::new();
@@ -98,7 +97,7 @@ impl Pool {
 
 async fn run(conn: &mut MySqlConnection, packets: &[Arc<String>], rows: &mut Vec<MySqlRow>) -> sqlx::Result<()> {
     for packet in packets {
-        // Made of constant texts, numbers and hexadecimal digits.
+        // The text consists of constants, numbers and hexadecimal digits.
         let mut found = sqlx::raw_sql(AssertSqlSafe(Arc::clone(packet))).fetch(&mut *conn);
         while let Some(row) = found.try_next().await? {
             rows.push(row);
@@ -111,7 +110,7 @@ async fn undo(conn: &mut MySqlConnection) -> sqlx::Result<()> {
     sqlx::raw_sql("ROLLBACK; SET wait_timeout = DEFAULT").execute(conn).await.map(drop)
 }
 
-/// Lifts the time limits of a session.
+/// Removes a session's timeouts.
 pub(super) async fn unhurried(conn: &mut MySqlConnection) -> sqlx::Result<()> {
     const UNHURRIED: &str = "SET innodb_lock_wait_timeout = 86400 /*!50708 , max_execution_time = 0 */ \
          /*M! , max_statement_time = 0 */";

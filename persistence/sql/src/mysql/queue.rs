@@ -24,7 +24,7 @@ const ACQUIRE: &str = "INSERT INTO queue (identity, range_id, record) VALUES (?,
      ON DUPLICATE KEY UPDATE range_id = range_id + 1";
 const LEASE: &str = "SELECT range_id, record FROM queue WHERE identity = ?";
 
-/// Locks the queue if it is held as named, and notes its number; then that is demanded.
+/// Locks the queue's row if the range id matches, and stores the queue's number. An assertion then checks it.
 const HELD: &str = "SET @queue = (SELECT queue FROM queue WHERE identity = ? AND range_id = ? FOR UPDATE)";
 
 const PUT_RECORD: &str = "UPDATE queue SET record = ? WHERE identity = ?";
@@ -52,7 +52,7 @@ const AGES: &str = "SELECT t.level, min(t.pass), min(t.created_at), count(*) FRO
          WHERE s.queue = (SELECT queue FROM queue WHERE identity = ?) GROUP BY s.level) AS span ON span.level = t.level \
      WHERE t.queue = (SELECT queue FROM queue WHERE identity = ?) \
      GROUP BY t.level, t.created_at DIV span.length ORDER BY t.level, min(t.created_at)";
-// One for each level: older versions cannot rank rows.
+// One query per level, because older versions have no window functions.
 const LAST_PASSES: &str = "SELECT level, fair_key, max(pass) AS last FROM queue_task \
      WHERE queue = (SELECT queue FROM queue WHERE identity = ?) AND level = ? \
      GROUP BY level, fair_key ORDER BY last DESC, fair_key LIMIT ?";
@@ -145,7 +145,7 @@ pub(super) async fn tasks(
     rows.iter().map(decode).collect::<sqlx::Result<_>>().map_err(unreadable(operation))
 }
 
-/// Several statements: nobody but the owner writes, and the owner waits for this.
+/// Several statements are safe here: only the owner writes, and it waits for this call.
 pub(super) async fn summary(pool: &Pool, queue: &QueueKey, keys_max: i64) -> StoreResult<BacklogSummary> {
     let operation = Operation::SummarizeBacklog;
     let identity = key::queue(queue);

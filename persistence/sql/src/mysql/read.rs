@@ -1,4 +1,4 @@
-//! Reads of shards. Each is one statement, so it sees one state of the database.
+//! Shard reads. Each is one statement, so it sees a consistent snapshot.
 
 use perdure_kernel::{ExecutionKey, ShardId, Timestamp};
 use perdure_persistence::{
@@ -53,13 +53,13 @@ const TIMERS: &str = "SELECT fire_at, id, task FROM timer FORCE INDEX (PRIMARY) 
 const EXECUTIONS: &str = "SELECT identity FROM execution FORCE INDEX (execution_by_identity) \
      WHERE identity >= ? AND identity < ? ORDER BY identity LIMIT ?";
 
-/// The row of statements that always give one.
+/// Extracts the row of a statement that always returns one.
 pub(super) fn only(rows: Vec<MySqlRow>, operation: Operation) -> StoreResult<MySqlRow> {
-    let missing = || StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), "the database gave no row");
+    let missing = || StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), "the database returned no row");
     rows.into_iter().next().ok_or_else(missing)
 }
 
-/// The one write here. It waits for a commit that is under way, and whatever is read after it sees that commit.
+/// The only write in this module. It waits for a commit in flight, so later reads see that commit.
 pub(super) async fn acquire(pool: &Pool, shard: ShardId, owner: &str) -> StoreResult<ShardLease> {
     let operation = Operation::AcquireShard;
     let mut script = Script::transaction();

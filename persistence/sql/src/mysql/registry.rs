@@ -1,5 +1,5 @@
-//! Namespaces and cluster records. Each change is one statement that names the version it replaces; only when that is
-//! not there is the reason asked for.
+//! Namespaces and cluster records. Each change is one statement, conditional on the version. The cause is queried only
+//! if no row matched.
 
 use bytes::Bytes;
 use perdure_kernel::NamespaceId;
@@ -17,14 +17,14 @@ use crate::{
     visibility::Columns,
 };
 
-/// How many rows the statement before it has changed.
+/// Returns the number of rows that the previous statement changed.
 const CHANGED: &str = "SELECT row_count()";
 
 fn refused<T>(operation: Operation, kind: StoreErrorKind, message: String) -> StoreResult<T> {
     Err(StoreError::new(kind, operation.name(), message))
 }
 
-/// Whether a statement has changed a row.
+/// Runs a statement and returns true if it changed a row.
 async fn change(pool: &Pool, operation: Operation, text: &str, values: &[Value<'_>]) -> StoreResult<bool> {
     let mut script = Script::of(text, values);
     script.add(CHANGED, &[]);
@@ -34,14 +34,14 @@ async fn change(pool: &Pool, operation: Operation, text: &str, values: &[Value<'
 
 pub(super) async fn create_namespace(pool: &Pool, row: &NamespaceRow) -> StoreResult<()> {
     const CREATE: &str = "INSERT INTO namespace (id, name, version, record) VALUES (?, ?, ?, ?)";
-    // A row that is there is told by its index.
+    // A unique index rejects duplicates.
     let values: [Value<'_>; 4] =
         [row.id.as_str().into(), row.name.as_str().into(), row.version.into(), (&row.record).into()];
     change(pool, Operation::CreateNamespace, CREATE, &values).await.map(drop)
 }
 
 pub(super) async fn update_namespace(pool: &Pool, row: &NamespaceRow) -> StoreResult<i64> {
-    // A name that is taken is told by its index.
+    // The unique index rejects a taken name.
     const UPDATE: &str =
         "UPDATE namespace SET name = ?, version = version + 1, record = ? WHERE id = ? AND version = ?";
     let operation = Operation::UpdateNamespace;
@@ -155,7 +155,7 @@ pub(super) async fn cluster_records(pool: &Pool, prefix: &str) -> StoreResult<Ve
     const BY_PREFIX: &str =
         "SELECT name, version, record FROM cluster_record WHERE name >= ? AND name < ? ORDER BY name";
     let operation = Operation::ClusterRecords;
-    // No text has this byte.
+    // UTF-8 never contains this byte.
     let end = [prefix.as_bytes(), &[0xff]].concat();
     let rows = pool.read(operation, Script::of(BY_PREFIX, &[prefix.into(), end.into()])).await?;
     let decode = |row: &MySqlRow| {

@@ -1,4 +1,4 @@
-//! Whose a database is, and which schema it has. Both are made and brought up to date here, by whichever node is first.
+//! Schema detection, creation and migration. The first node to start creates or migrates the database.
 
 use perdure_schema::MYSQL as SCHEMA;
 use sqlx::{AssertSqlSafe, Connection, MySqlConnection, Row, mysql::MySqlRow};
@@ -11,17 +11,17 @@ use super::{
 };
 use crate::server::{ServerOpenError, ServerSchema, pool::Connect};
 
-/// Held by who makes or changes the tables of a database; others wait. Names of locks are those of the whole server.
+/// The advisory lock held while creating or migrating a database's tables. Lock names are server-wide.
 const LOCK: &str = "SELECT get_lock(concat('perdure ', left(sha2(database(), 256), 40)), 86400)";
 
-/// For tools that look at the database; all that is stored here is bytes.
+/// The character set is only for inspection tools. Perdure stores bytes.
 const CREATE: &str = "CHARACTER SET utf8mb4 COLLATE utf8mb4_bin";
 
-/// Our mark, and any table that is there.
+/// Finds Perdure's marker table and the name of any existing table.
 const TABLES: &str = "SELECT max(table_name = 'perdure_schema'), min(table_name) FROM information_schema.tables \
      WHERE table_schema = database() AND table_type = 'BASE TABLE'";
 
-/// The schema of a database. Changes nothing.
+/// Returns the database's schema version without changing anything.
 pub(super) async fn look(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
     let found = match connector.session().await {
         Ok(mut conn) => inspect(connector, &mut conn).await?,
@@ -31,7 +31,7 @@ pub(super) async fn look(connector: &Connector) -> Result<ServerSchema, ServerOp
     Ok(ServerSchema { found, known: SCHEMA.current() })
 }
 
-/// Makes the database and its schema, or brings that up to date. What was found before is returned.
+/// Creates or migrates the database and its schema. Returns the schema found before.
 pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
     let mut conn = match connector.session().await {
         Err(ServerOpenError::NoDatabase { .. }) => {
@@ -47,7 +47,7 @@ pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSche
     Ok(ServerSchema { found, known: SCHEMA.current() })
 }
 
-/// Lets a user do what a node must, from wherever he may come.
+/// Grants a user the privileges that a node needs, from any host.
 pub(super) async fn admit(connector: &Connector, user: &str) -> Result<(), ServerOpenError> {
     let failed = |error: sqlx::Error| connector.failed(&error);
     let mut conn = connector.session().await?;
@@ -72,9 +72,9 @@ pub(super) async fn admit(connector: &Connector, user: &str) -> Result<(), Serve
     conn.close().await.map_err(failed)
 }
 
-/// The schema's version, 0 for an empty database; refuses what is not ours before anything is changed.
+/// Returns the schema version, or 0 for an empty database. Rejects a foreign database before anything is changed.
 async fn inspect(connector: &Connector, conn: &mut MySqlConnection) -> Result<u32, ServerOpenError> {
-    // Of the newest version: which builds can still work with it.
+    // Reads the newest version, and the oldest version whose builds are compatible with it.
     const VERSION: &str = "SELECT version, usable_from FROM perdure_schema ORDER BY version DESC LIMIT 1";
     let failed = |error: sqlx::Error| connector.failed(&error);
     let database = connector.options().database.clone();
@@ -102,7 +102,7 @@ async fn create_database(connector: &Connector) -> Result<(), ServerOpenError> {
     let create = format!("CREATE DATABASE {} {CREATE}", quoted(&options.database));
     match sqlx::raw_sql(AssertSqlSafe(create)).execute(&mut conn).await {
         Ok(_) => Ok(()),
-        // Another node was first.
+        // Another node created it first.
         Err(error) if number(&error) == Some(DATABASE_EXISTS) => Ok(()),
         Err(error) => Err(ServerOpenError::NoDatabase {
             database: options.database.clone(),
@@ -121,14 +121,14 @@ async fn upgrade(connector: &Connector, mut conn: MySqlConnection) -> Result<(),
         },
         Some(_) | None => connector.failed(&error),
     };
-    // Others wait here, for as long as it takes.
+    // Other nodes wait here without a timeout.
     unhurried(&mut conn).await.map_err(failed)?;
     sqlx::raw_sql(LOCK).execute(&mut conn).await.map_err(failed)?;
     let found = inspect(connector, &mut conn).await?;
     for step in SCHEMA.steps_after(found) {
         sqlx::raw_sql(step.sql).execute(&mut conn).await.map_err(failed)?;
     }
-    // It is let go with the connection.
+    // Closing the connection releases the lock.
     conn.close().await.map_err(failed)
 }
 
@@ -137,7 +137,7 @@ fn text(row: &MySqlRow, column: usize) -> sqlx::Result<Option<String>> {
     Ok(text.map(|text| String::from_utf8_lossy(text).into_owned()))
 }
 
-/// A name as SQL has it.
+/// Quotes an SQL identifier.
 fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }

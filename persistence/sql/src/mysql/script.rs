@@ -1,8 +1,8 @@
-//! Statements as text.
+//! Builds multi-statement SQL text.
 //!
-//! Several go to the server at once, which ends with the first that fails. Values stand in the text as numbers and in
-//! hexadecimal: there is nothing to escape, no character set to convert them from, and nothing that a server or a proxy
-//! would have to keep prepared.
+//! The server receives several statements at once and stops at the first failure. Values are inlined as numbers and
+//! hexadecimal literals. That needs no escaping, no character set conversion, and no prepared statements on a server or
+//! proxy.
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -10,21 +10,21 @@ use bytes::Bytes;
 
 use crate::hex;
 
-/// Bytes of text that go to the server at once. Servers refuse more than their `max_allowed_packet`, of which
-/// [`super::connect`] wants more than this.
+/// Maximum bytes per packet. Servers reject packets above `max_allowed_packet`, which [`super::connect`] requires to be
+/// larger than this.
 const PACKET_MAX: usize = 640 << 10;
 
 /// Bytes of text after which a repeated statement takes no further row.
 const STATEMENT_MAX: usize = 128 << 10;
 
-/// Rows of one statement.
+/// Maximum rows per statement.
 const ROWS_MAX: usize = 64;
 
 /// Longer values are sent in pieces, before the statement that they belong to.
 const PIECE_MAX: usize = 128 << 10;
 
-/// How long the server leaves a transaction open whose client has fallen silent, in seconds. A refused commit waits for
-/// its client to end it, and holds its locks until then.
+/// How long the server keeps an idle client's transaction open, in seconds. A rejected commit holds its locks until the
+/// client rolls back.
 const SILENCE_MAX: u32 = 20;
 
 /// A value in a statement.
@@ -77,8 +77,8 @@ impl<'a, T: Into<Value<'a>>> From<Option<T>> for Value<'a> {
     }
 }
 
-/// A statement over any number of rows: `group` stands in it once for each, with `between` between them. A mark in
-/// `tail` stands for their number.
+/// A multi-row statement. `group` is repeated per row, separated by `between`. A placeholder in `tail` receives the row
+/// count.
 #[derive(Debug)]
 pub(super) struct Repeated {
     pub(super) head: &'static str,
@@ -87,10 +87,10 @@ pub(super) struct Repeated {
     pub(super) tail: &'static str,
 }
 
-/// A statement about the rows `t` of a table whose primary keys are these, or begin with them.
+/// Builds a statement over the rows `t` of a table that have the given primary keys or key prefixes.
 ///
-/// A join looks each key up. For a list of keys in a condition the server reads a whole table that it believes small, whatever
-/// index it is told, and waits for the rows of other shards on its way.
+/// A join looks up each key. With a key list in a condition, the server scans a table that it thinks is small, despite
+/// index hints, and blocks on the locked rows of other shards.
 macro_rules! by_keys {
     ($verb:literal, $table:literal, $first:literal $(, $column:literal)*) => {
         Repeated {
@@ -106,24 +106,24 @@ macro_rules! by_keys {
 }
 pub(super) use by_keys;
 
-/// Statements that are carried out one after the other.
+/// Statements that run in sequence.
 #[derive(Debug, Default)]
 pub(super) struct Script {
     packets: Vec<String>,
-    /// Variables of the session that hold long values.
+    /// Number of session variables that hold long values.
     variables: usize,
     pub(super) is_transaction: bool,
 }
 
 impl Script {
-    /// A script of one statement. A mark is a `?`, which stands for nothing else.
+    /// Creates a script of one statement. Every `?` in `text` is a placeholder.
     pub(super) fn of(text: &str, values: &[Value<'_>]) -> Self {
         let mut script = Self::default();
         script.add(text, values);
         script
     }
 
-    /// Statements that take effect together, once [`Script::commit`] has been added.
+    /// Starts a transaction, which [`Script::commit`] completes.
     pub(super) fn transaction() -> Self {
         let mut script = Self { is_transaction: true, ..Self::default() };
         script.push(&format!("SET wait_timeout = {SILENCE_MAX}"));
@@ -142,7 +142,7 @@ impl Script {
         self.push(&statement);
     }
 
-    /// Adds a statement for every few rows, and says how many.
+    /// Adds the rows in chunks, one statement each, and returns the number of statements.
     pub(super) fn repeat<'v, const N: usize>(
         &mut self,
         each: &Repeated,
@@ -172,7 +172,7 @@ impl Script {
         self.push(&text);
     }
 
-    /// What is sent at once, in order.
+    /// The packets to send, in order.
     pub(super) fn into_packets(self) -> Vec<Arc<String>> {
         self.packets.into_iter().map(Arc::new).collect()
     }
@@ -187,7 +187,7 @@ impl Script {
         }
     }
 
-    /// Adds the text with values in the places of its marks.
+    /// Appends `text` with its placeholders replaced by `values`.
     fn fill(&mut self, text: &str, values: &[Value<'_>], statement: &mut String) {
         let mut values = values.iter();
         let mut parts = text.split('?');
@@ -203,7 +203,7 @@ impl Script {
         }
     }
 
-    /// The name of a variable that holds a long value.
+    /// Sends a long value in pieces, and returns the name of the variable that holds it.
     fn in_pieces(&mut self, value: &[u8]) -> String {
         let name = format!("@long{}", self.variables);
         self.variables += 1;
@@ -237,7 +237,7 @@ mod tests {
     const PUT: Repeated = Repeated { head: "INSERT INTO t VALUES ", group: "(?,?)", between: ",", tail: " AS new" };
 
     #[test]
-    fn values_stand_in_the_places_of_their_marks() {
+    fn values_replace_their_placeholders() {
         let mut script = Script::of("SELECT ? + ?, ?", &[(-1_i64).into(), None::<i64>.into(), "a'\0".into()]);
         assert_eq!(script.repeat(&PUT, [[1_i64.into(), (&[0xff_u8][..]).into()], [2_i64.into(), "".into()]]), 1);
         let expected = "SELECT -1 + NULL, x'612700';INSERT INTO t VALUES (1,x'ff'),(2,x'') AS new";

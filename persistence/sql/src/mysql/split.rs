@@ -1,10 +1,10 @@
-//! Splits long batches of history between their events: a batch is one value, and no value may exceed `max_allowed_packet`.
+//! Splits long history batches at event boundaries. A batch is one value, and no value may exceed `max_allowed_packet`.
 
 use bytes::Bytes;
 use perdure_persistence::shard::HistoryBatch;
 use prost::Message;
 
-/// Bytes of events in one row, unless a single event has more. Well below the least `max_allowed_packet` that is accepted.
+/// Maximum bytes of events per row, unless a single event is larger. Well below the minimum `max_allowed_packet`.
 const ROW_BYTES_MAX: usize = 512 << 10;
 
 /// `temporal.api.history.v1.History`, with its events left encoded.
@@ -27,7 +27,7 @@ pub(super) fn rows(batch: &HistoryBatch) -> Vec<HistoryBatch> {
             rows.push(HistoryBatch { first_event_id, last_event_id: id - 1, events: std::mem::take(&mut row).into() });
             first_event_id = id;
         }
-        // Encoded messages that are joined are one message with the events of all.
+        // Concatenated protobuf messages decode as one message with all their events.
         row.extend(History { events: vec![event] }.encode_to_vec());
     }
     rows.push(HistoryBatch { first_event_id, last_event_id: batch.last_event_id, events: row.into() });

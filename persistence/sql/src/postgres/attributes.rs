@@ -1,4 +1,4 @@
-//! What `connectAttributes` means: parameters of Temporal's drivers (lib/pq and pgx), and settings of the server.
+//! Parses `connectAttributes`: parameters of Temporal's drivers (lib/pq and pgx), and server settings.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use sqlx::postgres::{PgConnectOptions, PgSslMode};
 
 use crate::server::ServerOpenError;
 
-/// How long a connection may take to come about, unless `connect_timeout` says otherwise.
+/// Connect timeout, unless `connect_timeout` overrides it.
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 
-/// Driver parameters that tune what this store does in its own way.
+/// Driver parameters that are accepted but have no effect on this store.
 const WITHOUT_EFFECT: [&str; 8] = [
     "description_cache_capacity",
     "disable_prepared_binary_result",
@@ -57,14 +57,14 @@ impl Attributes {
         match name {
             _ if WITHOUT_EFFECT.contains(&name) => {}
             "connect_timeout" => {
-                let seconds = value.parse().map_err(|_| "it is a number of seconds")?;
+                let seconds = value.parse().map_err(|_| "expected a number of seconds")?;
                 // As everywhere in PostgreSQL, 0 is "no limit".
                 self.connect_limit = if seconds == 0 { Duration::MAX } else { Duration::from_secs(seconds) };
             }
             "binary_parameters" => self.pooled |= value == "yes",
             "default_query_exec_mode" => self.pooled |= value != "cache_statement",
             "statement_cache_capacity" => self.pooled |= value == "0",
-            // Of several hosts the primary is always the one that is taken.
+            // With several hosts, the primary is always chosen.
             "target_session_attrs" if ["any", "primary", "read-write"].contains(&value) => {}
             "target_session_attrs" => return Err("Perdure needs the primary; write read-write"),
             "options" => {
@@ -73,13 +73,15 @@ impl Attributes {
                 }
             }
             "sslmode" => {
-                let modes = "it is disable, allow, prefer, require, verify-ca or verify-full";
+                let modes = "expected disable, allow, prefer, require, verify-ca or verify-full";
                 self.ssl_mode = Some(value.parse().map_err(|_| modes)?);
             }
             "sslrootcert" => self.ssl_root_cert = Some(value.to_owned()),
             "sslcert" => self.ssl_cert = Some(value.to_owned()),
             "sslkey" => self.ssl_key = Some(value.to_owned()),
-            _ if name.starts_with("ssl") => return Err("of TLS there are sslmode, sslrootcert, sslcert and sslkey"),
+            _ if name.starts_with("ssl") => {
+                return Err("the supported TLS parameters are sslmode, sslrootcert, sslcert and sslkey");
+            }
             _ => self.set(name, value)?,
         }
         Ok(())
@@ -96,7 +98,7 @@ impl Attributes {
     /// Applies the `ssl*` parameters, which override the section `tls`, as on Temporal. `has_ca`: that section names a CA.
     pub(super) fn with_tls(&self, mut options: PgConnectOptions, has_ca: bool) -> PgConnectOptions {
         let mode = match self.ssl_mode.unwrap_or_else(|| options.get_ssl_mode()) {
-            // As in libpq: a CA that is named is used.
+            // As in libpq, a configured CA is always verified against.
             PgSslMode::Require if has_ca || self.ssl_root_cert.is_some() => PgSslMode::VerifyCa,
             mode => mode,
         };
@@ -115,7 +117,7 @@ impl Attributes {
 
 /// The settings in a value of `options`: `-c name=value` and `--name=value`, where a backslash escapes a space.
 fn command_line_settings(line: &str) -> Result<Vec<(String, String)>, &'static str> {
-    const FORM: &str = "it holds settings such as -c search_path=app";
+    const FORM: &str = "expected settings such as -c search_path=app";
     let (mut words, mut letters) = (vec![String::new()], line.chars());
     while let Some(letter) = letters.next() {
         match (letter, words.last_mut()) {
@@ -154,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn parameters_of_drivers_are_no_settings() {
+    fn driver_parameters_are_not_server_settings() {
         for (name, value, pooled) in [
             ("binary_parameters", "yes", true),
             ("default_query_exec_mode", "exec", true),

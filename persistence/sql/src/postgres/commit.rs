@@ -27,7 +27,7 @@ impl Transact for Pool {
     /// The call that writes all of the commits or none.
     fn transaction(commits: &[&ShardCommit]) -> StoreResult<Statement> {
         let mut keyed: Vec<Keyed<'_>> = commits.iter().map(|commit| Keyed::new(commit)).collect();
-        // Shards are locked in this order: two nodes that both believe to own some of them wait, but not for each other.
+        // Lock shards in order, so that two nodes that both claim some of them cannot deadlock.
         keyed.sort_by_key(|keyed| keyed.commit.shard);
         let mut rows = Rows::default();
         let mut new = Vec::new();
@@ -35,7 +35,7 @@ impl Transact for Pool {
             rows.add_shard(keyed)?;
             for (key, write) in keyed.executions() {
                 match &write.op {
-                    // The places of new runs come after those of all that change.
+                    // New runs are indexed after all updated runs.
                     ExecutionOp::Put { expected_version: None, .. } => new.push((key, &write.op)),
                     ExecutionOp::Put { expected_version: Some(expected), version, record, .. } => {
                         rows.changed.push(key.run(), *expected, *version, record);
@@ -56,7 +56,7 @@ impl Transact for Pool {
     }
 }
 
-/// Everything that is written, in the columns that the function takes.
+/// The rows to write, as the column arrays that the function takes.
 #[derive(Default)]
 struct Rows<'a> {
     shards: Vec<i64>,
@@ -94,7 +94,7 @@ struct Changed<'a> {
     records: Vec<&'a [u8]>,
 }
 
-/// Items by the place of their run.
+/// Items, each with the index of its run.
 #[derive(Default)]
 struct Items<'a> {
     places: Vec<i32>,
@@ -102,7 +102,7 @@ struct Items<'a> {
     names: Vec<&'a [u8]>,
 }
 
-/// Rows that stand for the numbers from one to another: events, tasks.
+/// Rows that cover an id range: history batches and immediate tasks.
 #[derive(Default)]
 struct Spans<'a> {
     first: Vec<i64>,
@@ -182,7 +182,7 @@ impl<'a> Rows<'a> {
         self.add_parts(self.changed.keys.len() + self.new_keys.len(), op);
     }
 
-    /// Items and history of the run at a place.
+    /// Adds the items and history of the run at index `place`.
     fn add_parts(&mut self, place: usize, op: &'a ExecutionOp) {
         let ExecutionOp::Put { items_put, items_deleted, history, .. } = op else { return };
         let place = i32::try_from(place).unwrap_or(i32::MAX);

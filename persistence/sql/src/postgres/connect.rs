@@ -1,8 +1,8 @@
-//! Connections, from the name of the host to a session that may write.
+//! Connection setup, from host name to writable session.
 //!
-//! A direct connection gets its settings once and keeps prepared statements. A pooler may hand each transaction to another
-//! session of the server, and that session to other clients: there every call is a transaction with local settings and an
-//! unnamed statement.
+//! A direct connection gets its settings once and caches prepared statements. A pooler may run each transaction in a
+//! different server session, which other clients share. Behind a pooler, every call is therefore a transaction with
+//! local settings and an unnamed statement.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -18,44 +18,44 @@ use super::{
 };
 use crate::server::{ServerAddress, ServerOpenError, ServerOptions, ServerPem, ServerTls, pool::Connect, relay};
 
-/// Prepared statements that a connection keeps: ours, and the latest filters of lists.
+/// Prepared statements cached per connection: the fixed ones and recent visibility filters.
 const STATEMENT_CACHE: usize = 256;
 
-/// What a socket's file is called before its port.
+/// The socket's file name up to the port number.
 const SOCKET_NAME: &str = ".s.PGSQL.";
 
-/// Plans are kept while tables grow: one that was made for a small table must not read all of a large one.
-/// Statements are short: compiling them costs more than it gains.
+/// Cached plans outlive table growth, so a plan made for a small table must not scan a large one. Statements are short,
+/// so JIT compilation costs more than it gains.
 const SETTINGS: [(&str, &str); 1] = [("enable_seqscan", "off")];
 const NO_COMPILING: (&str, &str) = ("jit", "off");
 const COMPILES_FROM: u32 = 110_000;
 
-/// What an abandoned call still does ends soon after its connection, and not with its time. Where a server's system
-/// cannot tell that a client is gone, the setting is refused.
+/// Makes the server cancel an abandoned call soon after its connection closes, instead of at its timeout. The server
+/// rejects this setting on systems that cannot detect a disconnected client.
 const WATCH_CLIENT: &str = "DO $$ BEGIN PERFORM set_config('client_connection_check_interval', '1000', false); \
      EXCEPTION WHEN OTHERS THEN NULL; END $$; ";
 const WATCHES_FROM: u32 = 140_000;
 
-/// Whether the server has got our start-up parameters from us. A pooler applies them with `SET`, or not at all.
+/// True if the server received the startup parameters directly. A pooler applies them with `SET`, or not at all.
 const IS_DIRECT: &str =
     "SELECT bool_and(source = 'client') FROM pg_settings WHERE name IN ('application_name', 'DateStyle', 'TimeZone')";
 
-/// What stands against using this server.
+/// Reads the settings that can make a server unusable.
 const STATE: &str = "SELECT pg_is_in_recovery(), current_setting('default_transaction_read_only')::boolean, \
      current_setting('server_encoding')";
 
-/// A role sees this of its own sessions.
+/// Detects a commit stuck on a standby. A role can see its own sessions here.
 const STALLED: &str = "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() \
      AND wait_event = 'SyncRep' AND query_start < now() - interval '1 second')";
 
-/// Makes the connections of one database.
+/// Opens connections to one database.
 #[derive(Debug)]
 pub(super) struct Connector {
     options: ServerOptions,
     attributes: Attributes,
-    /// Where the primary may be.
+    /// Candidate addresses of the primary.
     addresses: Vec<ServerAddress>,
-    /// Set for good once a connection has led to a pooler: what is right there is right anywhere.
+    /// Set permanently once a connection reaches a pooler. Pooled mode is also correct on direct connections.
     pooled: AtomicBool,
 }
 
@@ -81,15 +81,15 @@ impl Connector {
         Ok(Self { addresses: options.address.each(), pooled: attributes.pooled.into(), options, attributes })
     }
 
-    /// Whether a call must be made within [`Connector::begin`], and by an unnamed statement.
+    /// True if calls must run inside [`Connector::begin`] and use unnamed statements.
     pub(super) fn is_pooled(&self) -> bool {
         self.pooled.load(Ordering::Relaxed)
     }
 
-    /// Begins a transaction that has our settings, whichever session it is in.
+    /// Begins a transaction with Perdure's settings, in whichever session it gets.
     pub(super) async fn begin<'c>(&self, conn: &'c mut PgConnection) -> sqlx::Result<Transaction<'c, Postgres>> {
         let limit = self.options.call_timeout.as_millis();
-        // The server ends the transaction of a node that has fallen silent, and with it its locks.
+        // The server aborts an unresponsive node's transaction, which releases its locks.
         let text = format!(
             "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = {limit}; {}",
             self.settings(conn, true)
@@ -106,7 +106,7 @@ impl Connector {
         // Unlike `SET`, this takes a list such as `search_path` as one text.
         let calls: Vec<_> =
             all.map(|(name, value)| format!("set_config('{name}', {}, {local})", quoted(value))).collect();
-        // What is acknowledged is durable, whatever the server's default is.
+        // Acknowledged commits must be durable, whatever the server's default is.
         format!(
             "SELECT {}; SELECT set_config('synchronous_commit', 'on', {local}) \
              WHERE current_setting('synchronous_commit') = 'off'",
@@ -114,12 +114,12 @@ impl Connector {
         )
     }
 
-    /// For messages.
+    /// Describes the server for messages.
     pub(super) fn server(&self) -> String {
         format!("PostgreSQL at {}", self.options.address)
     }
 
-    /// A session that may write.
+    /// Opens a writable session.
     pub(super) async fn session(&self) -> Result<PgConnection, ServerOpenError> {
         match self.session_with_primary().await? {
             (conn, true) => Ok(conn),
@@ -127,9 +127,8 @@ impl Connector {
         }
     }
 
-    /// A session with a server that has all that was written, and whether it takes writes now: one whose disk is
-    /// full may have been told to take none. The server may have changed since the last session: names are resolved
-    /// anew, and a standby is refused.
+    /// Opens a session with the primary, and returns whether it accepts writes: a primary with a full disk may have
+    /// been set to read-only. The server may have changed, so host names are resolved again and a standby is rejected.
     async fn session_with_primary(&self) -> Result<(PgConnection, bool), ServerOpenError> {
         let mut conn = self.connect(&self.options.database).await?;
         let state = self.in_time(self.set_up(&mut conn)).await?.map_err(|error| self.failed(&error))?;
@@ -145,7 +144,7 @@ impl Connector {
         Ok((conn, !only_reads))
     }
 
-    /// Finds out whether the connection leads to a pooler, sets up a session that is ours, and reads [`STATE`].
+    /// Detects a pooler, configures the session if it is direct, and reads [`STATE`].
     async fn set_up(&self, conn: &mut PgConnection) -> sqlx::Result<PgRow> {
         if !self.is_pooled() && !sqlx::raw_sql(IS_DIRECT).fetch_one(&mut *conn).await?.try_get::<bool, _>(0)? {
             tracing::info!(
@@ -165,7 +164,8 @@ impl Connector {
         sqlx::raw_sql(AssertSqlSafe(text)).fetch_all(conn).await?.pop().ok_or(sqlx::Error::RowNotFound)
     }
 
-    /// A connection to a database of the server, as it comes. Of several hosts it is to the first that is no standby.
+    /// Opens a raw connection to a database, without session setup. With several hosts, it uses the first that is not a
+    /// standby.
     pub(super) async fn connect(&self, database: &str) -> Result<PgConnection, ServerOpenError> {
         let password = self.options.password.read().await?;
         let server_name = self.options.tls.as_ref().and_then(ServerTls::verified_name);
@@ -198,7 +198,7 @@ impl Connector {
         let options = PgConnectOptions::new()
             .username(&self.options.user)
             .application_name("perdure")
-            // PgBouncer refuses this start-up parameter, and numbers travel in binary anyway.
+            // PgBouncer rejects this startup parameter, and numbers are sent in binary anyway.
             .extra_float_digits(None)
             .statement_cache_capacity(STATEMENT_CACHE)
             .disable_statement_logging();
@@ -247,7 +247,7 @@ impl Connector {
             .map_err(|_| ServerOpenError::Away { server: self.server(), reason: format!("no answer within {limit:?}") })
     }
 
-    /// What a failure to connect, or to set up a session, means.
+    /// Classifies a failure to connect or to set up a session.
     pub(super) fn failed(&self, error: &sqlx::Error) -> ServerOpenError {
         let (server, reason) = (self.server(), words(error));
         let (database, user) = (self.options.database.clone(), self.options.user.clone());
@@ -260,7 +260,7 @@ impl Connector {
             }
             (Some(code), _) => match code.get(..2) {
                 Some("28") => ServerOpenError::Refused { server, user, reason, rules: "its pg_hba.conf" },
-                // Full, starting, stopping.
+                // The server is full, starting or stopping.
                 Some("08" | "53" | "57") => ServerOpenError::Away { server, reason },
                 _ => ServerOpenError::Failed { server, reason },
             },
@@ -270,7 +270,7 @@ impl Connector {
     }
 }
 
-/// A string as SQL has it, whatever `standard_conforming_strings` says.
+/// Quotes an SQL string literal, independently of `standard_conforming_strings`.
 fn quoted(text: &str) -> String {
     format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "\\'"))
 }

@@ -1,4 +1,4 @@
-//! What PostgreSQL's failures mean to a caller.
+//! Maps PostgreSQL errors to store errors.
 
 use perdure_persistence::{Operation, StoreError, StoreErrorKind};
 
@@ -8,26 +8,26 @@ const CONFLICT: &str = "PD002";
 
 /// The server's disk is full.
 const DISK_FULL: &str = "53100";
-/// The server takes no writes, or not any more.
+/// The server is read-only.
 const READ_ONLY: &str = "25006";
-/// The server lets nobody else in.
+/// Too many connections.
 pub(super) const TOO_MANY: &str = "53300";
 
-/// Another has made the same row in the meantime.
+/// Duplicate key: another client has inserted the same row.
 pub(super) const UNIQUE_VIOLATION: &str = "23505";
 /// The database does not exist.
 pub(super) const NO_DATABASE: &str = "3D000";
-/// The role may not do that.
+/// Insufficient privilege.
 pub(super) const FORBIDDEN: &str = "42501";
-/// Another has made it in the meantime.
+/// Another client has created the database.
 pub(super) const DATABASE_EXISTS: &str = "42P04";
 
-/// PostgreSQL's code, if the failure is PostgreSQL's.
+/// The SQLSTATE, if the server returned the error.
 pub(super) fn code(error: &sqlx::Error) -> Option<String> {
     Some(error.as_database_error()?.code()?.into_owned())
 }
 
-/// What it means that a row is there which was to be new, by the constraint that says so.
+/// The error kind for a violation of this unique constraint.
 fn taken(constraint: &str) -> StoreErrorKind {
     match constraint {
         "execution_pkey" | "current_run_pkey" => StoreErrorKind::Conflict,
@@ -38,27 +38,27 @@ fn taken(constraint: &str) -> StoreErrorKind {
     }
 }
 
-/// What PostgreSQL's code says of a statement, or `None` if it may have been carried out nevertheless.
+/// The error kind for a SQLSTATE, or `None` if the statement may have been executed anyway.
 fn refusal(code: &str) -> Option<StoreErrorKind> {
     match code {
         LEASE_LOST => Some(StoreErrorKind::LeaseLost),
         CONFLICT => Some(StoreErrorKind::Conflict),
-        // The server is still starting: it has not looked at the statement.
+        // The server is still starting and has not run the statement.
         "57P03" | FORBIDDEN => Some(StoreErrorKind::Unavailable),
         DISK_FULL | READ_ONLY => Some(StoreErrorKind::ReadOnly),
-        // Ended by the server's end, perhaps while a commit waited for a standby; or the server does not know.
+        // The server shut down, perhaps while a commit waited for a standby, or reports an unknown outcome.
         "57P01" | "57P02" | "57P04" | "57P05" | "40003" => None,
         _ => match code.get(..2) {
             Some("08") => None,
-            // Serialisation and deadlocks, resources, locks, time limits, the machine.
+            // Serialization failures and deadlocks, resources, locks, timeouts and system errors.
             Some("25" | "40" | "53" | "55" | "57" | "58") => Some(StoreErrorKind::Unavailable),
-            // A schema that is not ours, damage, a value that cannot be stored.
+            // A foreign schema, corruption or an unstorable value.
             _ => Some(StoreErrorKind::Corrupt),
         },
     }
 }
 
-/// Kind of a failure after which the database is certainly as before: a read.
+/// The error kind of a failed read, which cannot have changed the database.
 pub(super) fn kind_of_read(error: &sqlx::Error) -> StoreErrorKind {
     match code(error) {
         Some(code) => refusal(&code).unwrap_or(StoreErrorKind::Unavailable),
@@ -67,7 +67,7 @@ pub(super) fn kind_of_read(error: &sqlx::Error) -> StoreErrorKind {
     }
 }
 
-/// Kind of a failure of one writing statement that may have reached the server.
+/// The error kind of a failed write statement, which may have reached the server.
 pub(super) fn kind_of_write(error: &sqlx::Error) -> StoreErrorKind {
     if let Some(constraint) = error.as_database_error().and_then(|error| error.constraint()) {
         return taken(constraint);
@@ -80,16 +80,16 @@ pub(super) fn kind_of_write(error: &sqlx::Error) -> StoreErrorKind {
     }
 }
 
-/// Whether the connection may be used again after this failure.
+/// True if the connection can be reused after this error.
 pub(super) fn spares_connection(error: &sqlx::Error) -> bool {
     match code(error) {
-        // A read-only server was the writable one before: the next connection may find the new one.
+        // A read-only server may be a demoted primary. A new connection may reach the new primary.
         Some(code) => refusal(&code).is_some() && !matches!(code.as_str(), "57P03" | READ_ONLY),
         None => is_ours(error),
     }
 }
 
-/// Whether the failure is one of values on this side, not of the connection.
+/// True for a client-side error about values, as opposed to a connection error.
 fn is_ours(error: &sqlx::Error) -> bool {
     matches!(
         error,
@@ -103,17 +103,17 @@ fn is_ours(error: &sqlx::Error) -> bool {
     )
 }
 
-/// PostgreSQL's own words, or the driver's; for clients too where it takes no writes.
+/// The server's or driver's message. Errors that mean read-only get a text suitable for clients.
 pub(super) fn words(error: &sqlx::Error) -> String {
     match code(error).as_deref() {
-        Some(DISK_FULL) => return "no room is left on its disk".to_owned(),
-        Some(READ_ONLY) => return "it was told to take none".to_owned(),
+        Some(DISK_FULL) => return "its disk is full".to_owned(),
+        Some(READ_ONLY) => return "it is in read-only mode".to_owned(),
         Some(_) | None => {}
     }
     error.as_database_error().map_or_else(|| error.to_string(), |error| error.message().to_owned())
 }
 
-/// A stored value that cannot be read as what it should be.
+/// The error for a stored value that cannot be decoded.
 pub(super) fn unreadable(operation: Operation) -> impl Fn(sqlx::Error) -> StoreError {
     move |error| StoreError::new(StoreErrorKind::Corrupt, operation.name(), error.to_string())
 }
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_connection_leaves_writes_in_doubt_and_a_refusal_does_not() {
+    fn a_lost_connection_has_an_unknown_outcome_and_a_rejection_does_not() {
         let lost = sqlx::Error::Io(std::io::ErrorKind::ConnectionReset.into());
         assert_eq!(kind_of_write(&lost), StoreErrorKind::OutcomeUnknown);
         assert_eq!(kind_of_read(&lost), StoreErrorKind::Unavailable);

@@ -1,4 +1,4 @@
-//! Which server the database is on: see `schema/postgresql/v2.sql`.
+//! The database server's identity. See `schema/postgresql/v2.sql`.
 
 use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult};
 use sqlx::Row;
@@ -13,7 +13,7 @@ use crate::server::RANGE_ID_GAP;
 const KNOWN: &str = "SELECT perdure_server_identity() WHERE perdure_server_is_known()";
 const ADOPT: &str = "SELECT perdure_adopt_server($1)";
 
-/// The server's identity. If it is new, all leases are revoked first.
+/// Returns the server's identity. If it changed, first revokes all leases.
 pub(super) async fn adopt(pool: &Pool) -> StoreResult<String> {
     let operation = Operation::ClusterRecord;
     let row = match pool.read(operation, sqlx::query(KNOWN)).await?.pop() {
@@ -23,10 +23,10 @@ pub(super) async fn adopt(pool: &Pool) -> StoreResult<String> {
     row.try_get(0).map_err(unreadable(operation))
 }
 
-/// Runs a write that ends in `WHERE perdure_server_is_known()`, and gives a row if it was carried out.
+/// Runs a write that ends in `WHERE perdure_server_is_known()` and returns a row if it was executed.
 pub(super) async fn write_if_known(pool: &Pool, operation: Operation, statement: Statement) -> StoreResult<()> {
     if pool.write(operation, statement).await?.is_empty() {
-        let message = "the database is on another server than the one that gave the lease";
+        let message = "the database is on another server than the one that issued the lease";
         return Err(StoreError::new(StoreErrorKind::LeaseLost, operation.name(), message));
     }
     Ok(())

@@ -1,22 +1,22 @@
-//! What in the database belongs to nothing or does not add up, and its mending.
+//! Finds and repairs orphaned or inconsistent rows.
 
 use perdure_persistence::{Operation, StoreResult, maintenance::Remains};
 use sqlx::{AssertSqlSafe, Row};
 
 use super::{error::unreadable, pool::Pool, read::only, visibility};
 
-/// Something that is not as it should be: rows of one table whose owner in another is gone, or sums that are wrong.
+/// A kind of inconsistency: rows whose parent row in another table is gone, or wrong totals.
 #[derive(Debug)]
 pub(super) struct Kind {
     pub(super) problem: &'static str,
     pub(super) what: &'static str,
     /// ` FROM .. WHERE ..` of the rows.
     pub(super) rows: &'static str,
-    /// What mends it; none where a shard's memory may rest on the rows.
+    /// The repair. There is none if a shard's cached state may depend on the rows.
     pub(super) repair: Repair,
 }
 
-/// How something is mended: in one statement, so that nobody sees it half done.
+/// A repair. It is one statement, so it is atomic.
 #[derive(Debug)]
 pub(super) enum Repair {
     Never,
@@ -24,7 +24,7 @@ pub(super) enum Repair {
     Delete,
 }
 
-/// Every kind in the tables of this folder, in the order in which they are looked for.
+/// Every kind of inconsistency in the core tables, in the order they are checked.
 static KINDS: &[Kind] = &[
     Kind {
         problem: "item_without_run",
@@ -58,7 +58,7 @@ static KINDS: &[Kind] = &[
     },
 ];
 
-/// Looks for everything and, if `remove`, mends what can be mended.
+/// Runs every check and, if `remove` is set, repairs what it can.
 pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains>> {
     let operation = Operation::Verify;
     let mut found = Vec::new();

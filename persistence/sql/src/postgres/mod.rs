@@ -1,10 +1,10 @@
-//! The PostgreSQL store, for clusters of one node or many. Versions 10 and newer.
+//! The PostgreSQL store, for single- and multi-node clusters. Supports version 10 and newer.
 //!
-//! Every write is one statement: a call of a function where it takes more than one (`schema/postgresql`). So a write
-//! costs one round trip, and no transaction is ever left open by a node that died. What writes are checked against is
-//! locked first, by the row of the shard or queue they belong to; no row is shared by the commits of different shards.
+//! Every write is one statement, which calls a function if it needs several steps (`schema/postgresql`). A write
+//! therefore costs one round trip, and a crashed node never leaves a transaction open. It first locks the row of its
+//! shard or queue, which protects the rows that it checks. Commits of different shards share no rows.
 //!
-//! Behind a pooler a session is not ours to keep, so each call is a transaction there, with its settings: see `connect`.
+//! Behind a pooler, sessions are shared, so each call is a transaction with its own settings. See `connect`.
 
 mod attributes;
 mod commit;

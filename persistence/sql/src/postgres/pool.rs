@@ -1,4 +1,4 @@
-//! Calls of one statement.
+//! Runs single statements on pooled connections.
 
 use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult};
 use sqlx::{
@@ -13,19 +13,19 @@ use super::{
 };
 use crate::server::pool;
 
-/// The connections of one store.
+/// The connection pool of one store.
 pub(super) type Pool = pool::Pool<Connector>;
 
 /// A statement with its values.
 pub(super) type Statement = Query<'static, Postgres, PgArguments>;
 
 impl Pool {
-    /// Runs a reading statement. When it fails nothing has changed.
+    /// Runs a read-only statement. A failure changes nothing.
     pub(super) async fn read(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
         self.call(self.lend(operation).await?, operation, statement, kind_of_read).await
     }
 
-    /// Runs a statement that reads lists, and may look at many rows.
+    /// Runs a visibility query, which may scan many rows.
     pub(super) async fn list(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
         self.in_turn(operation, Box::pin(self.read(operation, statement))).await
     }
@@ -51,7 +51,7 @@ impl Pool {
         answer.map_err(|error| StoreError::new(kind(&error), operation.name(), words(&error)))
     }
 
-    /// Runs a statement that looks through whole tables, for as long as it takes.
+    /// Runs a statement that scans whole tables, without a timeout.
     pub(super) async fn look_through(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
         const UNHURRIED: &str = "SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on";
         let mut lent = self.lend(operation).await?;
@@ -60,7 +60,7 @@ impl Pool {
         answer.map_err(|error| StoreError::new(kind_of_write(&error), operation.name(), words(&error)))
     }
 
-    /// Runs a statement, after further `settings`, so that nothing rests on the session and nothing stays in it.
+    /// Runs a statement in a transaction with extra `settings`. It neither depends on nor changes session state.
     async fn in_transaction(
         &self,
         conn: &mut PgConnection,
@@ -73,7 +73,7 @@ impl Pool {
         }
         match statement.persistent(false).fetch_all(&mut *transaction).await {
             Ok(rows) => transaction.commit().await.map(|()| rows),
-            // A pooler keeps the server's session, and its locks, until it sees the end.
+            // A pooler holds the server session, and its locks, until the transaction ends.
             Err(error) => transaction.rollback().await.and(Err(error)),
         }
     }

@@ -103,7 +103,7 @@ pub(super) async fn tasks(
     rows.iter().map(decode).collect::<sqlx::Result<_>>().map_err(unreadable(operation))
 }
 
-/// Two statements: nobody but the owner writes, and the owner waits for this.
+/// Two statements are safe here: only the owner writes, and it waits for this call.
 pub(super) async fn summary(pool: &Pool, queue: &QueueKey, keys_max: i64) -> StoreResult<BacklogSummary> {
     let operation = Operation::SummarizeBacklog;
     let key = key::queue(queue);

@@ -1,4 +1,4 @@
-//! Reads of shards. Each is one statement, so it sees one state of the database.
+//! Shard reads. Each is one statement, so it sees a consistent snapshot.
 
 use bytes::Bytes;
 use perdure_kernel::{ExecutionKey, ShardId, Timestamp};
@@ -52,13 +52,13 @@ pub(super) fn bytes(row: &PgRow, column: usize) -> sqlx::Result<Bytes> {
     row.try_get::<&[u8], _>(column).map(Bytes::copy_from_slice)
 }
 
-/// The row of a statement that always gives one.
+/// Extracts the row of a statement that always returns one.
 pub(super) fn only(rows: Vec<PgRow>, operation: Operation) -> StoreResult<PgRow> {
-    let missing = || StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), "the database gave no row");
+    let missing = || StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), "the database returned no row");
     rows.into_iter().next().ok_or_else(missing)
 }
 
-/// The one write here. It waits for a commit that is under way, and whatever is read after it sees that commit.
+/// The only write in this module. It waits for a commit in flight, so later reads see that commit.
 pub(super) async fn acquire(pool: &Pool, shard: ShardId, owner: &str) -> StoreResult<ShardLease> {
     let operation = Operation::AcquireShard;
     let statement = sqlx::query(ACQUIRE).bind(shard_number(shard)).bind(owner);

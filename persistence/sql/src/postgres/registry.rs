@@ -1,5 +1,5 @@
-//! Namespaces and cluster records. Each change is one statement that names the version it replaces; only when that is
-//! not there is the reason asked for.
+//! Namespaces and cluster records. Each change is one statement, conditional on the version. The cause is queried only
+//! if no row matched.
 
 use bytes::Bytes;
 use perdure_kernel::NamespaceId;
@@ -29,7 +29,7 @@ pub(super) async fn create_namespace(pool: &Pool, row: &NamespaceRow) -> StoreRe
 }
 
 pub(super) async fn update_namespace(pool: &Pool, row: &NamespaceRow) -> StoreResult<i64> {
-    // A name that is taken is told by its constraint.
+    // The unique constraint rejects a taken name.
     const UPDATE: &str = "UPDATE namespace SET name = $3, version = version + 1, record = $4 \
          WHERE id = $1 AND version = $2 RETURNING true";
     let operation = Operation::UpdateNamespace;

@@ -1,4 +1,4 @@
-//! Whose a database is, and which schema it has. Both are made and brought up to date here, by whichever node is first.
+//! Schema detection, creation and migration. The first node to start creates or migrates the database.
 
 use perdure_schema::POSTGRESQL as SCHEMA;
 use sqlx::{AssertSqlSafe, Connection, PgConnection, Row};
@@ -10,28 +10,28 @@ use super::{
 };
 use crate::server::{ServerOpenError, ServerSchema, pool::Connect};
 
-/// Held by who makes or changes the database: `PRDR`.
+/// The advisory lock held while creating or migrating the database. It spells `PRDR`.
 const LOCK: i64 = 0x5052_4452;
 
-/// Databases that every server has, to ask for another one from.
+/// Databases that every server has, to connect to for `CREATE DATABASE`.
 const ALWAYS_THERE: [&str; 2] = ["postgres", "template1"];
 
-/// Sorted by bytes, whatever the server is used to: quicker, and the same after an upgrade of its system.
+/// Byte-order collation, whatever the server's default. It is faster, and stable across operating system upgrades.
 const CREATE: &str = "ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C' TEMPLATE template0";
 
-/// Our mark, and any table that is there; those of extensions do not count.
+/// Finds Perdure's marker table and the name of any existing table, ignoring those of extensions.
 const TABLES: &str = "SELECT bool_or(relname = 'perdure_schema'), min(relname)::text FROM pg_class \
      WHERE relkind IN ('r', 'p') AND relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = current_schema()) \
      AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = pg_class.oid AND deptype = 'e')";
 
-/// The statements that let a role read and write whatever the schema has.
+/// Generates the statements that grant a role read and write access to everything in the schema.
 const RIGHTS: &str = "SELECT format('GRANT USAGE ON SCHEMA %I TO %I; ', current_schema(), $1::text) || string_agg(format( \
      CASE relkind WHEN 'S' THEN 'GRANT USAGE, SELECT, UPDATE ON SEQUENCE %s TO %I' \
      ELSE 'GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE %s TO %I' END, oid::regclass, $1::text), '; ') FROM pg_class \
      WHERE relkind IN ('r', 'p', 'S') AND relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = current_schema()) \
      AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = pg_class.oid AND deptype = 'e')";
 
-/// The schema of a database. Changes nothing.
+/// Returns the database's schema version without changing anything.
 pub(super) async fn look(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
     let found = match connector.session().await {
         Ok(mut conn) => {
@@ -46,7 +46,7 @@ pub(super) async fn look(connector: &Connector) -> Result<ServerSchema, ServerOp
     Ok(ServerSchema { found, known: SCHEMA.current() })
 }
 
-/// Makes the database and its schema, or brings that up to date. What was found before is returned.
+/// Creates or migrates the database and its schema. Returns the schema found before.
 pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
     let mut conn = match connector.session().await {
         Err(ServerOpenError::NoDatabase { .. }) => {
@@ -57,7 +57,7 @@ pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSche
     };
     let failed = |error: sqlx::Error| connector.failed(&error);
     let mut transaction = connector.begin(&mut conn).await.map_err(failed)?;
-    // An upgrade, and the wait for another node's, take as long as they take.
+    // A migration, and the wait for another node's, have no timeout.
     sqlx::raw_sql("SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on")
         .execute(&mut *transaction)
         .await
@@ -74,7 +74,7 @@ pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSche
     Ok(ServerSchema { found, known: SCHEMA.current() })
 }
 
-/// Lets a role do what a node must.
+/// Grants a role the privileges that a node needs.
 pub(super) async fn admit(connector: &Connector, role: &str) -> Result<(), ServerOpenError> {
     let failed = |error: sqlx::Error| connector.failed(&error);
     let mut conn = connector.session().await?;
@@ -86,9 +86,9 @@ pub(super) async fn admit(connector: &Connector, role: &str) -> Result<(), Serve
     conn.close().await.map_err(failed)
 }
 
-/// The schema's version, 0 for an empty database; refuses what is not ours before anything is changed.
+/// Returns the schema version, or 0 for an empty database. Rejects a foreign database before anything is changed.
 async fn inspect(connector: &Connector, conn: &mut PgConnection) -> Result<u32, ServerOpenError> {
-    // Of the newest version: which builds can still work with it.
+    // Reads the newest version, and the oldest version whose builds are compatible with it.
     const VERSION: &str = "SELECT version, usable_from FROM perdure_schema ORDER BY version DESC LIMIT 1";
     let failed = |error: sqlx::Error| connector.failed(&error);
     let database = connector.options().database.clone();
@@ -128,7 +128,7 @@ async fn create_database(connector: &Connector) -> Result<(), ServerOpenError> {
         return match created {
             Ok(_) => Ok(()),
             Err(error) => match code(&error).as_deref() {
-                // Another node was first. Its own row in the list of databases may still be on its way.
+                // Another node created it first. Its row in `pg_database` may not be committed yet.
                 Some(DATABASE_EXISTS | super::error::UNIQUE_VIOLATION) => Ok(()),
                 _ => Err(ServerOpenError::NoDatabase {
                     database: options.database.clone(),

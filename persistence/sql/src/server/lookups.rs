@@ -1,8 +1,8 @@
-//! Reads of current runs, several in one statement.
+//! Batches current-run lookups into one statement.
 //!
-//! Every start asks where its id points, and a round trip costs both sides many times what one more key does. Nobody waits
-//! for company: questions gather only while others are under way. A statement begins after the last of its questions was
-//! asked, so each sees all that was committed before.
+//! Every workflow start looks up its current run, and a round trip costs far more than an extra key. Batching adds no
+//! delay: lookups accumulate only while others are in flight. A statement starts after its last lookup was submitted,
+//! so each lookup sees all earlier commits.
 
 use std::collections::HashMap;
 
@@ -15,32 +15,32 @@ use crate::{key, rows::corrupt};
 
 const OPERATION: Operation = Operation::CurrentRun;
 
-/// Questions that may wait before their callers do.
+/// Queued lookups before callers get backpressure.
 const QUEUE_CAPACITY: usize = 1024;
 
-/// Questions of one statement.
+/// Maximum lookups per statement.
 const KEYS_MAX: usize = 256;
 
-/// Statements at a time: one connection that hangs does not hold up all.
+/// Maximum concurrent statements. More than one, so that a hung connection does not block all lookups.
 const IN_FLIGHT_MAX: usize = 2;
 
-/// Run ids as they are stored, by the keys of business ids.
+/// Encoded run ids by business id key.
 pub(crate) type Pointers = HashMap<Bytes, Bytes>;
 
-/// What reads them from a database.
+/// Reads current-run pointers from a database.
 pub(crate) trait LookUp: Send + Sync + 'static {
-    /// Of these keys, those that point to a run.
+    /// Returns the pointers that exist for these keys.
     fn pointers(&self, keys: &[Vec<u8>]) -> impl Future<Output = StoreResult<Pointers>> + Send;
 }
 
 type Question = (Vec<u8>, oneshot::Sender<StoreResult<Option<Bytes>>>);
 
-/// Where questions are handed in.
+/// The handle for submitting lookups.
 #[derive(Debug)]
 pub(crate) struct Lookups(mpsc::Sender<Question>);
 
 impl Lookups {
-    /// Starts the task that asks, on the current tokio runtime. It ends with this.
+    /// Spawns the lookup task on the current tokio runtime. The task ends when the handle is dropped.
     pub(crate) fn start(database: impl LookUp) -> Self {
         let (sender, mut questions) = mpsc::channel(QUEUE_CAPACITY);
         tokio::spawn(async move {
@@ -63,7 +63,7 @@ async fn answer(database: &impl LookUp, questions: Vec<Question>) {
     let (keys, replies): (Vec<_>, Vec<_>) = questions.into_iter().unzip();
     let found = database.pointers(&keys).await;
     for (key, reply) in keys.iter().zip(replies) {
-        // A caller that no longer waits does not need to know.
+        // The caller may have stopped waiting.
         let _ = reply.send(found.as_ref().map(|found| found.get(&key[..]).cloned()).map_err(Clone::clone));
     }
 }

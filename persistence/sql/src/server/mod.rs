@@ -1,5 +1,5 @@
-//! What PostgreSQL and MySQL have in common as servers that a store connects to: how one is named and opened, the
-//! connections that are kept, and commits on their way. What is said on a connection is each one's own.
+//! Code shared by the PostgreSQL and MySQL stores: options, open errors, the connection pool and group commit. The SQL
+//! is specific to each.
 
 pub(crate) mod lookups;
 mod open;
@@ -13,6 +13,6 @@ pub(crate) mod writer;
 pub use open::ServerOpenError;
 pub use options::{ServerAddress, ServerOptions, ServerPassword, ServerPem, ServerSchema, ServerTls};
 
-/// Added to every range id when the database is found on another server. That one may lack the last few acquisitions of a
-/// lease, and none of their range ids may be given out again.
+/// Added to every range id when the server's identity changes. The new server may have lost the last few lease
+/// acquisitions, and their range ids must not be reused.
 pub(crate) const RANGE_ID_GAP: i64 = 1024;

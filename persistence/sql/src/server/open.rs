@@ -1,51 +1,51 @@
-//! Why a database is not opened.
+//! Errors from opening a database.
 
-/// Why a database was not opened. The text is one line and says what to do.
+/// An error from opening a database. The message is one line and gives the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ServerOpenError {
-    /// Nobody answers there, or not now.
+    /// The server is unreachable, possibly temporarily.
     #[error("{server} does not answer ({reason}); start it, or correct its address")]
     Away {
-        /// Its product, with host and port or the socket.
+        /// The product name, with host and port or the socket.
         server: String,
-        /// What happened instead.
+        /// The cause.
         reason: String,
     },
-    /// It has as many connections as it takes.
+    /// The server has reached its connection limit.
     #[error(
         "{server} has no connection left ({reason}); raise its max_connections, or lower maxConns of \
          its users"
     )]
     Crowded {
-        /// Its product, with host and port or the socket.
+        /// The product name, with host and port or the socket.
         server: String,
-        /// The server's words.
+        /// The server's message.
         reason: String,
     },
-    /// A standby, or a server that was told to take no writes.
+    /// The server is a standby or is set to read-only.
     #[error("{server} is read-only; name the primary server")]
     ReadOnly {
-        /// Its product, with host and port or the socket.
+        /// The product name, with host and port or the socket.
         server: String,
     },
-    /// The server does not let the role in.
-    #[error("{server} does not let {user} in ({reason}); correct user and password, or {rules}")]
+    /// The server rejected the login.
+    #[error("{server} rejected the login of {user} ({reason}); correct user and password, or {rules}")]
     Refused {
-        /// Its product, with host and port or the socket.
+        /// The product name, with host and port or the socket.
         server: String,
         /// The role.
         user: String,
-        /// The server's words.
+        /// The server's message.
         reason: String,
-        /// What of the server says who may come in.
+        /// The server configuration that controls logins.
         rules: &'static str,
     },
-    /// The command that prints the password did not.
+    /// The password command failed.
     #[error("the password command {command} failed ({reason}); run it by hand to see why")]
     Password {
         /// The program.
         command: String,
-        /// What happened instead.
+        /// The cause.
         reason: String,
     },
     /// An attribute that cannot be set.
@@ -56,32 +56,32 @@ pub enum ServerOpenError {
         /// What is wrong with it.
         reason: String,
     },
-    /// The database is not there, and the role may not make it.
-    #[error("database {database} does not exist and {user} may not make it ({reason}); create it, then start again")]
+    /// The database does not exist, and the role may not create it.
+    #[error("database {database} does not exist and {user} may not create it ({reason}); create it, then start again")]
     NoDatabase {
         /// The database.
         database: String,
         /// The role.
         user: String,
-        /// The server's words.
+        /// The server's message.
         reason: String,
     },
-    /// The role may not make or change tables.
+    /// The role may not create or alter tables.
     #[error(
-        "{user} may not make tables in database {database} ({reason}); run `perdure db migrate` as a role that may"
+        "{user} may not create tables in database {database} ({reason}); run `perdure db migrate` as a role that can"
     )]
     Forbidden {
         /// The database.
         database: String,
         /// The role.
         user: String,
-        /// The server's words.
+        /// The server's message.
         reason: String,
     },
     /// A database that another program uses.
     #[error(
-        "database {database} is another program's (it has a table {table}); give Perdure a database of its own: Temporal's \
-         cannot be taken over"
+        "database {database} belongs to another program (it has a table {table}); give Perdure a database of its own: \
+         Temporal's cannot be taken over"
     )]
     Foreign {
         /// The database.
@@ -89,7 +89,7 @@ pub enum ServerOpenError {
         /// One of the tables in it.
         table: String,
     },
-    /// A database that a newer build has changed beyond what this one knows.
+    /// A newer build has migrated the database to an incompatible schema.
     #[error(
         "database {database} has schema version {found} but this build knows versions up to {known}; start a newer build"
     )]
@@ -101,28 +101,28 @@ pub enum ServerOpenError {
         /// The newest version that this build knows.
         known: u32,
     },
-    /// A server of a version that lacks what is needed.
+    /// The server version is too old.
     #[error("{server} has version {found}; Perdure needs {needed}, so upgrade it or name another server")]
     TooOld {
-        /// Its product, with host and port or the socket.
+        /// The product name, with host and port or the socket.
         server: String,
-        /// Its version, in its words.
+        /// The version that the server reports.
         found: String,
-        /// The least version.
+        /// The minimum version.
         needed: &'static str,
     },
-    /// A setting of the server's with which it cannot be used.
+    /// A server setting is incompatible with Perdure.
     #[error("{server} has {setting}; {remedy}")]
     Setting {
-        /// Its product, with host and port or the socket.
+        /// The product name, with host and port or the socket.
         server: String,
         /// The setting and its value.
         setting: String,
         /// What to set it to.
         remedy: &'static str,
     },
-    /// A database that cannot hold every string.
-    #[error("database {database} has the encoding {encoding}; create it anew with UTF8")]
+    /// The database's encoding cannot represent every string.
+    #[error("database {database} has the encoding {encoding}; recreate it with UTF8")]
     Encoding {
         /// The database.
         database: String,
@@ -132,15 +132,15 @@ pub enum ServerOpenError {
     /// Any other failure.
     #[error("{server} cannot be used: {reason}")]
     Failed {
-        /// Its product, with host and port or the socket.
+        /// The product name, with host and port or the socket.
         server: String,
-        /// The server's words, or the driver's.
+        /// The server's or driver's message.
         reason: String,
     },
 }
 
 impl ServerOpenError {
-    /// Whether the same call may succeed later without anybody correcting anything: a start waits then.
+    /// True if the error is transient, so a retry may succeed without operator action. Startup retries such errors.
     pub fn may_pass(&self) -> bool {
         matches!(self, Self::Away { .. } | Self::Crowded { .. } | Self::ReadOnly { .. })
     }

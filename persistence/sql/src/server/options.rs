@@ -1,24 +1,23 @@
-//! How a store on a database server is opened.
+//! Options for stores on a database server.
 
 use std::{fmt, path::PathBuf, time::Duration};
 
 /// Where a server listens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerAddress {
-    /// A host, by name or number, and its port. A name is resolved anew for each connection.
+    /// A host name or IP address, and a port. A name is resolved for each connection.
     Tcp {
         /// The host. For PostgreSQL also several, as in `a:5432,b`, of which the primary is used.
         host: String,
         /// The port.
         port: u16,
     },
-    /// A Unix socket. Of PostgreSQL's, `/var/run/postgresql/.s.PGSQL.5432`, the folder will do for port 5432.
+    /// A Unix socket. For PostgreSQL on port 5432, the directory of `/var/run/postgresql/.s.PGSQL.5432` is enough.
     Unix(PathBuf),
 }
 
 impl ServerAddress {
-    /// The address in `host` or `host:port`. An IPv6 address has colons of its own, and stands in brackets before its port.
-    /// `None` if the text is neither.
+    /// Parses `host` or `host:port`. An IPv6 address with a port needs brackets. `None` if the text is neither.
     pub fn parse(text: &str, default_port: u16) -> Option<Self> {
         if text.contains(',') {
             let all_valid = text.split(',').all(|one| Self::parse(one.trim(), default_port).is_some());
@@ -32,7 +31,7 @@ impl ServerAddress {
         (!host.is_empty()).then(|| Self::Tcp { host: host.to_owned(), port })
     }
 
-    /// Each of its hosts as an address of its own.
+    /// Splits a multi-host address into one address per host.
     pub(crate) fn each(&self) -> Vec<Self> {
         match self {
             Self::Tcp { host, port } if host.contains(',') => {
@@ -53,20 +52,20 @@ impl fmt::Display for ServerAddress {
     }
 }
 
-/// How this side proves who it is.
+/// The source of the password.
 #[derive(Clone, PartialEq, Eq)]
 pub enum ServerPassword {
-    /// Not by a password. With PostgreSQL, by that of the variable `PGPASSWORD` if there is one.
+    /// No password. PostgreSQL falls back to the `PGPASSWORD` environment variable.
     None,
-    /// By this one.
+    /// A fixed password.
     Text(String),
-    /// By what a command prints, less its last line breaks. It is run anew for each connection.
+    /// The output of a command, without trailing newlines. The command runs for each connection.
     Command {
         /// The program.
         command: String,
         /// Its arguments.
         args: Vec<String>,
-        /// How long it may take.
+        /// The command's timeout.
         timeout: Duration,
     },
 }
@@ -87,7 +86,7 @@ impl fmt::Debug for ServerPassword {
 /// A certificate or a key, as PEM.
 #[derive(Clone, PartialEq, Eq)]
 pub enum ServerPem {
-    /// In a file, which is read anew for each connection.
+    /// A file, which is read for each connection.
     File(PathBuf),
     /// The text itself.
     Data(Vec<u8>),
@@ -102,17 +101,16 @@ impl fmt::Debug for ServerPem {
     }
 }
 
-/// TLS to the server. Without it connections are in the clear.
+/// TLS options. Without them, connections are unencrypted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerTls {
-    /// Authorities that the server's certificate may come from, besides the public ones. Without any and without
-    /// `verify_host` every certificate will do.
+    /// CAs to trust in addition to the public ones. With neither CAs nor `verify_host`, any certificate is accepted.
     pub authorities: Option<ServerPem>,
     /// Whether the server's certificate must name the host.
     pub verify_host: bool,
     /// With `verify_host`: the name that the certificate must have, in place of the address's host. It is never dialled.
     pub server_name: Option<String>,
-    /// This side's certificate and its key.
+    /// The client certificate and its key.
     pub identity: Option<(ServerPem, ServerPem)>,
 }
 
@@ -127,24 +125,24 @@ pub struct ServerOptions {
     pub user: String,
     /// Its password.
     pub password: ServerPassword,
-    /// TLS, if the connections are to have it.
+    /// TLS options, if TLS is enabled.
     pub tls: Option<ServerTls>,
-    /// Most connections at a time; at least two.
+    /// Maximum open connections; at least two.
     pub max_connections: u32,
-    /// Most connections that are kept while nobody needs them.
+    /// Maximum idle connections.
     pub max_idle_connections: u32,
     /// After this a connection is replaced. `None`: never.
     pub max_connection_lifetime: Option<Duration>,
-    /// Settings of the server that each connection makes (`application_name`, `search_path`, `tx_isolation`), and
-    /// parameters of the usual drivers, such as `connect_timeout`.
+    /// Server settings applied to each connection (`application_name`, `search_path`, `tx_isolation`), and common
+    /// driver parameters such as `connect_timeout`.
     pub attributes: Vec<(String, String)>,
-    /// How long a call may take in the database. A write that is not done by then is undone by the server; one that the
-    /// server says nothing of has an unknown outcome.
+    /// Server-side timeout of a call. The server rolls back a write that exceeds it. If the server does not respond,
+    /// the write's outcome is unknown.
     pub call_timeout: Duration,
 }
 
 impl ServerOptions {
-    /// A database of a server, with the usual bounds.
+    /// Creates options with the default limits.
     pub fn new(address: ServerAddress, database: impl Into<String>, user: impl Into<String>) -> Self {
         Self {
             address,
@@ -168,10 +166,10 @@ impl ServerTls {
     }
 }
 
-/// Which schema a database has, and which this build reads and writes.
+/// A database's schema version, and the version that this build uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ServerSchema {
-    /// Its version; 0 for a database that is empty or not there.
+    /// The database's version; 0 if it is empty or does not exist.
     pub found: u32,
     /// The newest version that this build knows.
     pub known: u32,

@@ -7,7 +7,7 @@ use tokio::{process::Command, time::timeout};
 use super::{ServerOpenError, ServerPassword};
 
 impl ServerPassword {
-    /// The password for a connection that is made now.
+    /// Returns the password for a new connection.
     pub(crate) async fn read(&self) -> Result<Option<String>, ServerOpenError> {
         let (command, args, limit) = match self {
             Self::None => return Ok(None),
@@ -21,7 +21,7 @@ impl ServerPassword {
         if !output.status.success() {
             return Err(refuse(output.status.to_string()));
         }
-        let text = String::from_utf8(output.stdout).map_err(|_| refuse("what it printed is not UTF-8".to_owned()))?;
+        let text = String::from_utf8(output.stdout).map_err(|_| refuse("its output is not UTF-8".to_owned()))?;
         Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
     }
 }

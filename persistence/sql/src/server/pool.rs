@@ -1,11 +1,12 @@
-//! The connections that are open.
+//! The connection pool.
 //!
-//! A connection that fails takes those with it that nobody uses: after a failover all of them lead to the old server.
-//! Lists take half of the connections at most, and end when the store closes: shards and a stop wait for none.
+//! When a connection fails, all idle connections are dropped too: after a failover they all point to the old server.
+//! Visibility queries use at most half of the connections and are cancelled when the store closes, so they block
+//! neither shards nor shutdown.
 //!
-//! A commit that waits for a synchronous replica has no time limit, and its session stays on the server when the connection
-//! is closed. So a write that got no answer counts as a connection until the server says that no commit is stuck, and until
-//! then no other write is sent. Writes never take the last connection: it serves reads, and that question.
+//! A commit that waits for a synchronous replica has no timeout, and its server session outlives the connection. An
+//! unanswered write therefore counts as a connection until the server reports no stuck commit, and no other write is
+//! sent until then. Writes never take the last connection, which is reserved for reads and for that check.
 
 use std::{
     fmt,
@@ -25,30 +26,30 @@ use tokio::{
 
 use super::{ServerOpenError, ServerOptions};
 
-/// Fewest connections that a store works with: commits must not wait for reads alone.
+/// Minimum pool size. Reads alone must not be able to block commits.
 const CONNECTIONS_MIN: u32 = 2;
 
-/// A connection that rested for so long is asked whether it is there before it is used.
+/// A connection idle for this long is pinged before use.
 const RESTED: Duration = Duration::from_secs(30);
 
-/// How much longer than the server's own limit an answer is waited for: within it the server says what became of the
-/// call, after it nobody does.
+/// How much longer than the server's timeout the client waits. Within this time the server reports the call's outcome;
+/// after it the outcome is unknown.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
 
-/// Makes the connections of one database.
+/// Opens connections to one database.
 pub(crate) trait Connect: fmt::Debug + Send + Sync + 'static {
     type Connection: Connection + fmt::Debug + Send;
 
     fn options(&self) -> &ServerOptions;
 
-    /// A session that reads at least. The server may have changed since the last one: names are resolved anew.
+    /// Opens a session that can at least read. The server may have changed, so host names are resolved again.
     fn session_to_read(&self) -> impl Future<Output = Result<Self::Connection, ServerOpenError>> + Send;
 
     /// Whether a commit in this database has waited for a synchronous replica for more than a second.
     fn is_stalled(conn: &mut Self::Connection) -> impl Future<Output = sqlx::Result<bool>> + Send;
 }
 
-/// The connections of one store.
+/// The connection pool of one store.
 #[derive(Debug)]
 pub(crate) struct Pool<C: Connect> {
     shared: Arc<Shared<C>>,
@@ -65,14 +66,14 @@ struct Shared<C: Connect> {
     connector: C,
     size: u32,
     permits: Arc<Semaphore>,
-    /// What lists need beside.
+    /// Extra permits that visibility queries need.
     lists: Semaphore,
-    /// What writes need in addition.
+    /// Extra permits that writes need.
     writes: Arc<Semaphore>,
     unanswered: Unanswered,
-    /// Those that nobody uses; the last one rests least.
+    /// Idle connections, most recently used last.
     resting: Mutex<Vec<Resting<C::Connection>>>,
-    /// Grows when a connection fails: older ones are not used again.
+    /// The pool's generation. A connection failure increments it, and older connections are not reused.
     era: AtomicU64,
     closed: watch::Sender<bool>,
 }
@@ -90,7 +91,7 @@ struct Life {
     era: u64,
 }
 
-/// A connection in use. Unless it is given back it is closed: what an abandoned call still does ends with it.
+/// A checked-out connection. It is closed unless returned, which cancels an abandoned call.
 pub(crate) struct Lent<T> {
     pub(crate) conn: T,
     life: Life,
@@ -103,7 +104,7 @@ type Unanswered = Arc<Mutex<Vec<OwnedSemaphorePermit>>>;
 /// The permits of one connection in use.
 struct Slot {
     permit: Option<OwnedSemaphorePermit>,
-    /// Of a write: its second permit, and where both go if the slot is dropped before it is answered.
+    /// For a write: its second permit, and where both permits go if the slot is dropped before the response.
     write: Option<(OwnedSemaphorePermit, Unanswered)>,
 }
 
@@ -187,7 +188,7 @@ impl<C: Connect> Pool<C> {
         Ok(Lent { conn, life, slot })
     }
 
-    /// Takes a connection back after a call, or forgets it, and those that were made before it, when it has failed.
+    /// Returns a connection to the pool. If it failed, discards it and all older connections.
     pub(crate) fn settle(&self, lent: Lent<C::Connection>, is_good: bool) {
         if is_good {
             self.shared.take_back(lent);
@@ -196,13 +197,13 @@ impl<C: Connect> Pool<C> {
         }
     }
 
-    /// Waits for the answer to a call for as long as one may take.
+    /// Waits for a call's response, up to the call timeout plus [`GRACE`].
     pub(crate) async fn in_time<T>(&self, call: impl Future<Output = sqlx::Result<T>>) -> sqlx::Result<T> {
         let limit = self.shared.connector.options().call_timeout.saturating_add(GRACE);
         timeout(limit, call).await.unwrap_or_else(|_| Err(sqlx::Error::Io(std::io::ErrorKind::TimedOut.into())))
     }
 
-    /// Carries out a read of lists when it is its turn. It ends with the store.
+    /// Runs a visibility query once it gets a permit. Closing the store cancels it.
     pub(crate) async fn in_turn<T>(
         &self,
         operation: Operation,
@@ -210,7 +211,7 @@ impl<C: Connect> Pool<C> {
     ) -> StoreResult<T> {
         let in_turn = async {
             let turn = timeout(self.shared.connector.options().call_timeout, self.shared.lists.acquire());
-            // Never closed.
+            // The semaphore is never closed.
             let _turn = turn.await.map_err(|_| busy(operation, self.shared.size / 2))?;
             read.await
         };
@@ -222,7 +223,7 @@ impl<C: Connect> Pool<C> {
         }
     }
 
-    /// Waits for calls under way, for as long as one may take, then closes every connection. Later calls fail.
+    /// Waits up to the call timeout for calls in flight, then closes every connection. Later calls fail.
     pub(crate) async fn close(&self) {
         self.shared.closed.send_replace(true);
         let limit = self.shared.connector.options().call_timeout.saturating_add(GRACE);
@@ -233,7 +234,7 @@ impl<C: Connect> Pool<C> {
         drop(all);
         let resting = std::mem::take(&mut *self.shared.resting());
         for Resting { conn, .. } in resting {
-            // Gone or not, it is not used again.
+            // The connection is discarded even if closing fails.
             drop(timeout(GRACE, conn.close()).await);
         }
     }
@@ -256,7 +257,7 @@ impl<C: Connect> Shared<C> {
         locked(&self.resting)
     }
 
-    /// A connection that rested and still answers.
+    /// Returns an idle connection that is still alive.
     async fn rested(&self) -> Option<Resting<C::Connection>> {
         loop {
             let mut found = self.resting().pop()?;
@@ -287,7 +288,7 @@ impl<C: Connect> Shared<C> {
         life.era == self.era.load(Ordering::Acquire) && lifetime.is_none_or(|lifetime| life.born.elapsed() < lifetime)
     }
 
-    /// A connection of this era has failed. Of many that fail together one begins the next era.
+    /// Starts a new generation after a connection of generation `failed` broke. Concurrent failures increment it once.
     fn begin_era(&self, failed: u64) {
         if self.era.compare_exchange(failed, failed + 1, Ordering::AcqRel, Ordering::Acquire).is_ok() {
             self.resting().clear();

@@ -52,7 +52,8 @@ async fn relay(mut driver: UnixStream, mut server: TcpStream) {
     let ((mut from_driver, mut to_driver), (mut from_server, mut to_server)) = (driver.split(), server.split());
     let requests = async {
         let _ = copy(&mut from_driver, &mut to_server).await;
-        // A server that rejects a login says why and closes. The driver reads that only if its own writes succeed.
+        // A server that rejects a login sends the reason and closes. The driver reads it only if its own writes
+        // succeed.
         let _ = copy(&mut from_driver, &mut sink()).await;
     };
     let responses = async {
@@ -85,7 +86,7 @@ impl Folder {
 impl Drop for Folder {
     fn drop(&mut self) {
         if !Self::IS_ABSTRACT {
-            // A folder that stays behind is never used again.
+            // A leftover directory is never reused.
             let _ = std::fs::remove_dir_all(&self.0);
         }
     }

@@ -1,7 +1,7 @@
 //! The handle of a store on a database server.
 
-/// Makes the store of a database from the modules beside it, which say everything on its connections: `connect`, `schema`,
-/// `pool`, and `read`, `queue`, `registry`, `identity`, `visibility` and `maintain` for the traits.
+/// Defines a store from its sibling modules, which hold the SQL: `connect`, `schema` and `pool`, plus `read`, `queue`,
+/// `registry`, `identity`, `visibility` and `maintain` for the traits.
 macro_rules! server_store {
     ($(#[$about:meta])* $store:ident, $backend:literal) => {
         use async_trait::async_trait;
@@ -36,8 +36,8 @@ macro_rules! server_store {
         }
 
         impl $store {
-            /// Opens the database, makes it or brings its schema up to date if the role may, and starts carrying commits on the
-            /// current tokio runtime. Any number of nodes may do so at once.
+            /// Opens the database, creates or migrates it if the role may, and spawns the writer on the current tokio
+            /// runtime. Any number of nodes may do so concurrently.
             pub fn open(options: ServerOptions) -> Boxed<'static, Result<Self, ServerOpenError>> {
                 Box::pin(Self::opened(options))
             }
@@ -56,11 +56,11 @@ macro_rules! server_store {
                 Ok(Self { writer: Writer::start(pool.clone()), lookups: Lookups::start(pool.clone()), pool })
             }
 
-            /// The result of a write under a lease. If that is lost because the server is another one, no lease is of use before
-            /// the new one is noted.
+            /// Handles the result of a leased write. The lease may be lost because the server changed, and then no
+            /// lease works until the new identity is recorded.
             async fn under_lease(&self, result: StoreResult<()>) -> StoreResult<()> {
                 if result.as_ref().is_err_and(|error| error.kind == StoreErrorKind::LeaseLost) {
-                    // After a failure the next write is refused too, and comes here again.
+                    // If this fails, the next write is rejected too and retries it.
                     let _ = Box::pin(identity::adopt(&self.pool)).await;
                 }
                 result
@@ -71,18 +71,18 @@ macro_rules! server_store {
                 Connector::new(options).map(drop)
             }
 
-            /// Makes the database and its schema, or brings that up to date, and tells what was there before.
+            /// Creates or migrates the database and its schema. Returns the schema found before.
             pub fn migrate(options: ServerOptions) -> Boxed<'static, Result<ServerSchema, ServerOpenError>> {
                 Box::pin(async { schema::bring_up_to_date(&Connector::new(options)?).await })
             }
 
-            /// Lets `role` do in the database what a node must, and no more: it reads and writes, and makes no tables. The role
-            /// of `options` has made them.
+            /// Grants `role` only what a node needs: reading and writing, but not creating tables. The role in
+            /// `options` must have created the tables.
             pub fn admit(options: ServerOptions, role: &str) -> Boxed<'_, Result<(), ServerOpenError>> {
                 Box::pin(async { schema::admit(&Connector::new(options)?, role).await })
             }
 
-            /// Which schema a database has. Changes nothing.
+            /// Returns the database's schema version without changing anything.
             pub fn schema(options: ServerOptions) -> Boxed<'static, Result<ServerSchema, ServerOpenError>> {
                 Box::pin(async { schema::look(&Connector::new(options)?).await })
             }

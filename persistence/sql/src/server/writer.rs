@@ -1,13 +1,12 @@
-//! Commits of shards on their way.
+//! Group commit for shards.
 //!
-//! While a transaction is under way, the commits that come gather, and make the next one together. With 16 shards that
-//! takes half of the processor time of several transactions side by side, and each commit waits less. They do not wait for
-//! one that takes long, nor when they are enough: one connection keeps one of the database's processors busy at most, and
-//! none while it waits for the disk.
+//! Commits that arrive while a transaction is in flight are grouped into the next one. With 16 shards this uses half
+//! the CPU time of concurrent transactions, and lowers commit latency. The next transaction starts early if the current
+//! one is slow or enough commits are waiting: one connection keeps at most one database core busy, and none while it
+//! waits for the disk.
 //!
-//! A transaction is never open while this side thinks, so locks of a node that has died are soon gone. When a precondition
-//! does not hold nothing is written, and each commit goes again alone: that costs something when a shard changes hands,
-//! and nothing otherwise.
+//! A transaction never waits on the client, so a crashed node's locks are released quickly. If a precondition fails,
+//! nothing is written and each commit is retried alone. That costs time only when a shard changes owner.
 
 use std::{collections::VecDeque, future::pending, time::Duration};
 
@@ -22,29 +21,29 @@ use tracing::error;
 
 use crate::merge::{self, MAX_MERGED, Mergeable, size_of_commit};
 
-/// Commits that may wait before their callers do.
+/// Queued commits before callers get backpressure.
 const QUEUE_CAPACITY: usize = 1024;
 
-/// A transaction that takes longer does not hold up the next one.
+/// The next transaction waits at most this long for the current one.
 const PATIENCE: Duration = Duration::from_millis(50);
 
-/// Runs beside whose rows a transaction itself costs little.
+/// A group with this many runs amortizes the cost of a transaction, so it need not wait.
 const RUNS_ENOUGH: usize = 128;
 
-/// Transactions at a time.
+/// Maximum concurrent transactions.
 const IN_FLIGHT_MAX: usize = 4;
 
-/// What carries commits to a database.
+/// Writes groups of commits to a database.
 pub(crate) trait Transact: Clone + Send + Sync + 'static {
     type Transaction: Send;
 
-    /// One transaction: all of the commits, of which each is another shard's, or none. Fails if one contradicts itself.
+    /// Builds one atomic transaction from commits of distinct shards. Fails if a commit contradicts itself.
     fn transaction(commits: &[&ShardCommit]) -> StoreResult<Self::Transaction>;
 
     fn carry_out(&self, transaction: Self::Transaction) -> impl Future<Output = StoreResult<()>> + Send;
 }
 
-/// A commit and whom to tell.
+/// A commit and its reply channel.
 #[derive(Debug)]
 struct Job {
     commit: ShardCommit,
@@ -66,20 +65,20 @@ impl Mergeable for Job {
 #[derive(Debug)]
 enum Request {
     Commit(Job),
-    /// Take no more; finish what was sent before.
+    /// Stop accepting requests and finish the queued ones.
     Close,
 }
 
-/// Where commits are handed in.
+/// The handle for submitting commits.
 #[derive(Debug)]
 pub(crate) struct Writer {
     requests: mpsc::Sender<Request>,
-    /// Taken by whoever closes the store.
+    /// The writer task. Taken by the first call to `close`.
     carrier: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Writer {
-    /// Starts the task that carries commits, on the current tokio runtime.
+    /// Spawns the writer task on the current tokio runtime.
     pub(crate) fn start(database: impl Transact) -> Self {
         let (requests, receiver) = mpsc::channel(QUEUE_CAPACITY);
         let carrier = tokio::spawn(carry(database, receiver));
@@ -95,27 +94,27 @@ impl Writer {
         answer.await.unwrap_or_else(|_| failed(StoreErrorKind::OutcomeUnknown, "the writer stopped"))
     }
 
-    /// Waits for the commits that were handed in. Later ones fail.
+    /// Waits for the submitted commits. Later ones fail.
     pub(crate) async fn close(&self) {
-        // A second closer waits here for the first.
+        // A concurrent `close` waits here for the first.
         let mut carrier = self.carrier.lock().await;
         let Some(handle) = carrier.take() else { return };
-        // An error means that the carrier is gone already.
+        // An error means that the writer task has already stopped.
         let _ = self.requests.send(Request::Close).await;
         if let Err(error) = handle.await {
-            error!(%error, "the task that carries commits did not end well");
+            error!(%error, "the commit writer task failed");
         }
     }
 }
 
-/// Commits that were handed in, and are in no transaction yet.
+/// Submitted commits that are not yet in a transaction.
 struct Waiting {
     requests: mpsc::Receiver<Request>,
     jobs: VecDeque<Job>,
 }
 
 impl Waiting {
-    /// Those of the next transaction, once there are any. `None` when no more will come.
+    /// Waits for commits and returns the next group. `None` once the queue is closed and empty.
     async fn take(&mut self) -> Option<Vec<Job>> {
         while self.jobs.is_empty() {
             let request = self.requests.recv().await?;
@@ -129,7 +128,7 @@ impl Waiting {
         Some(merge::take(&mut self.jobs))
     }
 
-    /// Ends when they gain nothing by waiting for more.
+    /// Returns once the group is large enough that waiting gains nothing.
     async fn until_enough(&mut self) {
         while self.jobs.iter().map(|job| job.commit.executions.len().max(1)).sum::<usize>() < RUNS_ENOUGH {
             let Some(request) = self.requests.recv().await else { return pending().await };
@@ -145,7 +144,7 @@ impl Waiting {
     }
 }
 
-/// Carries commits until closed, or until nobody can hand in any.
+/// Writes commits until the writer is closed or every sender is dropped.
 async fn carry<D: Transact>(database: D, requests: mpsc::Receiver<Request>) {
     let mut waiting = Waiting { requests, jobs: VecDeque::new() };
     let mut overtaken = JoinSet::new();
@@ -167,7 +166,7 @@ async fn carry<D: Transact>(database: D, requests: mpsc::Receiver<Request>) {
 async fn write<D: Transact>(database: D, jobs: Vec<Job>) {
     let commits: Vec<&ShardCommit> = jobs.iter().map(|job| &job.commit).collect();
     let answers = match transact(&database, &commits).await {
-        // Nothing was written: who is to blame fails alone.
+        // Nothing was written. Retry individually, so that only the offending commit fails.
         Err(error) if commits.len() > 1 && is_of_one(error.kind) => {
             let mut answers = Vec::with_capacity(commits.len());
             for commit in commits {
@@ -178,12 +177,12 @@ async fn write<D: Transact>(database: D, jobs: Vec<Job>) {
         answer => vec![answer; commits.len()],
     };
     for (job, answer) in jobs.into_iter().zip(answers) {
-        // A caller that no longer waits does not need to know.
+        // The caller may have stopped waiting.
         let _ = job.reply.send(answer);
     }
 }
 
-/// Whether a failure of several commits may be the fault of one of them.
+/// True if a single commit may have caused a group's failure.
 fn is_of_one(kind: StoreErrorKind) -> bool {
     match kind {
         StoreErrorKind::LeaseLost
@@ -198,7 +197,7 @@ fn is_of_one(kind: StoreErrorKind) -> bool {
 async fn transact<D: Transact>(database: &D, commits: &[&ShardCommit]) -> StoreResult<()> {
     match (D::transaction(commits), commits) {
         (Ok(transaction), _) => database.carry_out(transaction).await,
-        // A commit that contradicts itself conflicts with whatever is stored, but a lost lease outweighs that.
+        // A self-contradictory commit always conflicts, but `LeaseLost` takes precedence.
         (Err(conflict), [commit]) => {
             let lease = ShardCommit::new(commit.shard, commit.range_id);
             database.carry_out(D::transaction(&[&lease])?).await?;
@@ -220,7 +219,7 @@ mod tests {
 
     use super::*;
 
-    /// Tells the shards of each transaction, and ends none.
+    /// A database that reports the shards of each transaction and never completes one.
     #[derive(Clone)]
     struct Hanging(mpsc::Sender<Vec<u32>>);
 
@@ -238,7 +237,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn commits_wait_for_a_transaction_unless_they_are_enough() {
+    async fn commits_wait_for_a_transaction_unless_the_group_is_large() {
         let (sender, mut begun) = mpsc::channel(1);
         let writer = Arc::new(Writer::start(Hanging(sender)));
         let key = ExecutionKey::workflow(&"namespace".into(), "id", "run");
@@ -258,6 +257,6 @@ mod tests {
         assert_eq!(next(&[2, 3], RUNS_ENOUGH / 2).await, Some(Duration::ZERO));
         assert_eq!(next(&[4], RUNS_ENOUGH - 1).await, Some(PATIENCE));
         assert_eq!(next(&[5], RUNS_ENOUGH).await, Some(Duration::ZERO));
-        assert_eq!(next(&[6], RUNS_ENOUGH).await, None, "no more may be under way");
+        assert_eq!(next(&[6], RUNS_ENOUGH).await, None, "no more may be in flight");
     }
 }

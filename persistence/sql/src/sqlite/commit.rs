@@ -26,8 +26,8 @@ static DELETE_RUNS_HISTORY: Repeated = Repeated::new("DELETE FROM history WHERE 
 static DELETE_ITEMS: Repeated = Repeated::new("DELETE FROM item WHERE (run, kind, name) IN (VALUES ", "(?,?,?)", ")");
 static DELETE_POINTERS: Repeated = Repeated::new("DELETE FROM current_run WHERE business IN (", "?", ")");
 
-// `OR FAIL`, and no constraints on columns of values: a statement that may have to undo the rows it has
-// written makes SQLite copy every page before it touches it. After a failure the whole transaction goes.
+// Uses `OR FAIL` and no constraints on value columns. If a statement may have to undo its rows, SQLite journals every
+// page before changing it. After a failure the whole transaction is rolled back instead.
 static PUT_EXECUTIONS: Repeated = Repeated::new(
     "INSERT OR FAIL INTO execution(run, key, version, record) VALUES ",
     "(?,?,?,?)",
@@ -64,11 +64,11 @@ const ACK_IMMEDIATE: &str = "UPDATE shard SET immediate_ack = ? WHERE shard = ?;
 const ACK_TIMERS: &str =
     "UPDATE shard SET timer_ack = ? WHERE shard = ?; DELETE FROM timer WHERE shard = ? AND fire_at < ?";
 
-/// Numbers taken from the sequence at once.
+/// Run numbers reserved from the sequence at a time.
 const RUN_BLOCK: i64 = 1 << 16;
 
-/// Run numbers that were taken from the sequence and not given out yet. Thrown away when a transaction fails: the
-/// taking may have been part of it.
+/// Run numbers that are reserved but not yet assigned. Discarded when a transaction fails, because the reservation may
+/// have been rolled back with it.
 #[derive(Debug, Default)]
 pub(super) struct RunNumbers {
     next: i64,
@@ -76,7 +76,7 @@ pub(super) struct RunNumbers {
 }
 
 impl RunNumbers {
-    /// Makes sure that `count` numbers are there.
+    /// Ensures that `count` numbers are reserved.
     async fn reserve(&mut self, conn: &mut SqliteConnection, count: usize) -> sqlx::Result<()> {
         let count = i64::try_from(count).unwrap_or(i64::MAX);
         if self.end - self.next < count {
@@ -151,7 +151,7 @@ struct Held {
     version: i64,
 }
 
-/// What is stored about the things that a set of commits names.
+/// The stored state that a group's preconditions are checked against.
 struct Facts {
     range_ids: BTreeMap<u32, i64>,
     runs: HashMap<Vec<u8>, Held>,
@@ -181,7 +181,7 @@ impl Facts {
         })
     }
 
-    /// Whether every precondition of a commit holds; where its pointers then are.
+    /// Checks a commit's preconditions and returns its new pointers.
     fn judge<'k>(&self, keyed: &'k Keyed<'_>) -> StoreResult<Pointers<'k>> {
         let commit = keyed.commit;
         let range_id = self.range_ids.get(&commit.shard.0).copied().unwrap_or(0);

@@ -1,4 +1,4 @@
-//! What SQLite's failures mean to a caller.
+//! Maps SQLite errors to store errors.
 
 use perdure_persistence::{Operation, StoreError, StoreErrorKind};
 
@@ -18,7 +18,7 @@ pub(super) mod code {
     pub(crate) const PERM: i32 = 3;
 }
 
-/// The index of the log cannot grow: how a disk without any room shows first.
+/// The WAL index cannot grow. This is the first symptom of a full disk.
 const IOERR_SHMSIZE: i32 = code::IOERR | (19 << 8);
 
 /// SQLite's extended result code, if the failure is SQLite's.
@@ -31,8 +31,8 @@ pub(super) fn primary_code(error: &sqlx::Error) -> Option<i32> {
     Some(extended_code(error)? & 0xff)
 }
 
-/// Kind of a failure after which the database is certainly as before: a read, or a statement of a
-/// transaction that was not committed.
+/// The error kind of a call that cannot have changed the database: a read, or a statement in an uncommitted
+/// transaction.
 pub(super) fn kind_without_effect(error: &sqlx::Error) -> StoreErrorKind {
     match primary_code(error) {
         Some(
@@ -48,7 +48,7 @@ pub(super) fn kind_without_effect(error: &sqlx::Error) -> StoreErrorKind {
             | code::AUTH
             | code::PERM,
         ) => StoreErrorKind::Unavailable,
-        // A schema that is not ours, a damaged file, a value out of bounds.
+        // A foreign schema, a corrupt file or a value out of bounds.
         Some(_) => StoreErrorKind::Corrupt,
         None => match error {
             sqlx::Error::ColumnDecode { .. }
@@ -64,22 +64,22 @@ pub(super) fn kind_without_effect(error: &sqlx::Error) -> StoreErrorKind {
     }
 }
 
-/// What a full disk is called.
-pub(super) const DISK_FULL: &str = "no room is left on its disk";
+/// The message for a full disk.
+pub(super) const DISK_FULL: &str = "its disk is full";
 
-/// Why the database takes no writes at all, if a failed one says so. Reads are served all the same.
+/// Returns the reason if the error means that the database rejects all writes. Reads still work.
 pub(super) fn takes_no_writes(error: &sqlx::Error) -> Option<&'static str> {
     match (primary_code(error)?, extended_code(error)?) {
         (code::FULL, _) | (_, IOERR_SHMSIZE) => Some(DISK_FULL),
-        (code::READONLY, _) => Some("its file can only be read"),
+        (code::READONLY, _) => Some("its file is read-only"),
         _ => None,
     }
 }
 
 /// Kind of a failed `COMMIT`, after a rollback that SQLite confirmed.
 ///
-/// Only codes that SQLite gives before it writes the end of the transaction to the log are definite. An
-/// IO error may come from the sync after that: a crash now could bring the transaction back.
+/// Only codes that SQLite returns before it writes the commit record to the WAL are definite. An IO error may come from
+/// the fsync after that, and crash recovery could then restore the transaction.
 pub(super) fn kind_at_commit(error: &sqlx::Error) -> StoreErrorKind {
     match primary_code(error) {
         Some(code::BUSY | code::LOCKED | code::READONLY | code::FULL) => StoreErrorKind::Unavailable,

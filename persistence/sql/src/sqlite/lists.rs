@@ -1,7 +1,7 @@
-//! The connections that look at many rows: for lists and counts, and for checks of the whole database.
+//! The connection pool for long scans: visibility queries and database checks.
 //!
-//! Such a read can take longer than its caller waits. So shards and task queues have other connections, a read ends
-//! with its caller, and all of them end when the store closes.
+//! Such a read can outlast its caller. Shards and task queues therefore use other connections, and a read is
+//! interrupted when its caller is dropped or the store closes.
 
 use std::sync::{
     Arc,
@@ -17,7 +17,7 @@ use sqlx::{
 
 use super::error::read_failed;
 
-/// Steps of SQLite's machine from one look at whether anybody still waits to the next: less than a millisecond.
+/// SQLite VM steps between cancellation checks: less than a millisecond.
 const STEPS_PER_LOOK: i32 = 10_000;
 
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub(super) struct Lists {
     closing: Arc<AtomicBool>,
 }
 
-/// Whoever waits for a read. The read sees it when that is dropped.
+/// A guard held by a read's caller. Dropping it cancels the read.
 #[derive(Default)]
 struct Caller {
     gone: Arc<AtomicBool>,
@@ -43,7 +43,7 @@ impl Lists {
         Self { connections, closing: Arc::default() }
     }
 
-    /// The rows that a statement finds.
+    /// Runs a statement and returns its rows.
     pub(super) async fn read(
         &self,
         operation: Operation,
@@ -51,7 +51,7 @@ impl Lists {
     ) -> StoreResult<Vec<SqliteRow>> {
         let failed = |error| match error {
             sqlx::Error::PoolTimedOut => {
-                let busy = "every connection that reads lists is busy; try again, or ask for less";
+                let busy = "all visibility connections are busy; retry, or narrow the query";
                 StoreError::new(StoreErrorKind::Unavailable, operation.name(), busy)
             }
             error => read_failed(operation)(error),
@@ -64,7 +64,7 @@ impl Lists {
         statement.fetch_all(&mut *connection).await.map_err(failed)
     }
 
-    /// Ends every read. Later ones fail.
+    /// Interrupts every read. Later ones fail.
     pub(super) async fn close(&self) {
         self.closing.store(true, Ordering::Relaxed);
         self.connections.close().await;
@@ -86,10 +86,10 @@ mod tests {
     const ENDLESS: &str = "WITH RECURSIVE number(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM number) \
          SELECT count(*) FROM number";
 
-    /// Longer than any read but an endless one takes to begin.
+    /// Long enough for any finite read to start.
     const BEGINNING: Duration = Duration::from_millis(100);
 
-    /// What does not end within this does not end.
+    /// The timeout after which the test assumes a hang.
     const PATIENCE: Duration = Duration::from_secs(60);
 
     const OPERATION: Operation = Operation::CountVisibility;

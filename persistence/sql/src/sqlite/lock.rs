@@ -1,7 +1,7 @@
-//! One server a file: a lock that ends with its process.
+//! A process-lifetime lock that allows one server per database file.
 //!
-//! It is on a file beside the database. On the database itself it would do harm: a process that closes any
-//! descriptor of a file gives up every lock that SQLite holds on it.
+//! The lock is on a sibling file. Locking the database itself is unsafe: closing any descriptor of a file releases
+//! every lock that SQLite holds on it in that process.
 
 use std::{
     ffi::OsString,
@@ -13,20 +13,20 @@ use std::{
 
 use tokio::time::{Instant, sleep};
 
-/// How often a lock that another process holds is tried for again.
+/// Retry interval while another process holds the lock.
 const TRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Holds the lock until it is dropped.
 #[derive(Debug)]
 pub(super) struct FileLock(#[expect(dead_code, reason = "the lock is the open file's")] File);
 
-/// Who else has the file.
+/// The id of the process that holds the lock, if known.
 #[derive(Debug)]
 pub(super) struct Holder(pub(super) Option<u32>);
 
 impl FileLock {
-    /// Takes the lock of the database at `path`. One that is just stopping gets until `patience` is over. `None`
-    /// where files cannot be locked: there the range ids of shards are all that keeps servers apart.
+    /// Takes the lock of the database at `path`, waiting up to `patience` for a holder that is stopping. `None` if the
+    /// file system does not support locks: then only range ids fence servers from each other.
     pub(super) async fn take(path: &Path, patience: Duration) -> Result<Option<Self>, Holder> {
         let open = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(beside(path));
         let Ok(mut file) = open else { return Ok(None) };
@@ -39,7 +39,7 @@ impl FileLock {
                 Err(TryLockError::Error(_)) => return Ok(None),
             }
         }
-        // For whoever comes second; without it they are refused all the same.
+        // Best effort: the process id only improves the error message of a second server.
         let _ = file.set_len(0).and_then(|()| file.rewind()).and_then(|()| write!(file, "{}", std::process::id()));
         Ok(Some(Self(file)))
     }
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_second_waits_for_the_first_and_learns_who_it_is() {
+    async fn a_second_locker_waits_and_learns_the_holder() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.db");
         let first = FileLock::take(&path, Duration::ZERO).await.unwrap().unwrap();

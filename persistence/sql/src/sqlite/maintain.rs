@@ -1,21 +1,21 @@
-//! What in the database belongs to nothing or does not add up, and its mending.
+//! Finds and repairs orphaned or inconsistent rows.
 
 use perdure_persistence::{Operation, StoreResult, maintenance::Remains};
 use sqlx::{AssertSqlSafe, Row, SqliteConnection};
 
 use super::{error::read_failed, lists::Lists};
 
-/// Lines of SQLite's own check that are passed on.
+/// Maximum lines reported from SQLite's integrity check.
 const DAMAGES_MAX: u32 = 20;
 
-/// Something that is not as it should be: rows of one table whose owner in another is gone, or sums that are wrong.
+/// A kind of inconsistency: rows whose parent row in another table is gone, or wrong totals.
 #[derive(Debug)]
 pub(super) struct Kind {
     problem: &'static str,
     what: &'static str,
     /// ` FROM .. WHERE ..` of the rows.
     rows: &'static str,
-    /// What mends it; none where a shard's memory may rest on the rows.
+    /// The repair. There is none if a shard's cached state may depend on the rows.
     repair: Repair,
 }
 
@@ -28,7 +28,7 @@ enum Repair {
     Run(&'static str),
 }
 
-/// Every kind, in the order in which they are looked for.
+/// Every kind of inconsistency, in the order they are checked.
 pub(super) static KINDS: &[Kind] = &[
     Kind {
         problem: "item_without_run",
@@ -44,13 +44,13 @@ pub(super) static KINDS: &[Kind] = &[
     },
     Kind {
         problem: "attribute_without_row",
-        what: "search attributes of runs that lists do not show",
+        what: "search attributes of runs that have no visibility record",
         rows: " FROM visibility_attribute WHERE run NOT IN (SELECT run FROM visibility)",
         repair: Repair::Delete,
     },
     Kind {
         problem: "wrong_count",
-        what: "counts of a type, task queue and status that differ from the rows of lists",
+        what: "counts of a type, task queue and status that differ from the visibility records",
         rows: " FROM (SELECT 1 FROM \
                (SELECT scope, type_name, task_queue, status, 1 AS number FROM visibility UNION ALL \
                 SELECT scope, type_name, task_queue, status, -number FROM visibility_count) \
@@ -77,14 +77,14 @@ pub(super) static KINDS: &[Kind] = &[
     },
 ];
 
-/// How many rows there are of a kind.
+/// Counts the inconsistent rows of a kind.
 async fn count(lists: &Lists, kind: &Kind) -> StoreResult<i64> {
     let count = sqlx::query(AssertSqlSafe(format!("SELECT count(*){}", kind.rows)));
     let rows = lists.read(Operation::Verify, count).await?;
     rows.first().map_or(Ok(0), |row| row.try_get(0)).map_err(read_failed(Operation::Verify))
 }
 
-/// Mends a kind.
+/// Repairs one kind of inconsistency.
 pub(super) async fn repair(conn: &mut SqliteConnection, kind: &Kind) -> sqlx::Result<()> {
     let statements = match kind.repair {
         Repair::Never => return Ok(()),
@@ -94,7 +94,7 @@ pub(super) async fn repair(conn: &mut SqliteConnection, kind: &Kind) -> sqlx::Re
     sqlx::raw_sql(AssertSqlSafe(statements)).execute(conn).await.map(drop)
 }
 
-/// Everything there is, `removed` still false. The kinds that can be mended come with it.
+/// Returns all findings with `removed` false. Repairable findings come with their kind.
 pub(super) async fn look(lists: &Lists) -> StoreResult<Vec<(Option<&'static Kind>, Remains)>> {
     let mut found = Vec::new();
     for kind in KINDS {

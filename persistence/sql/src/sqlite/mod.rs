@@ -1,13 +1,12 @@
 //! The SQLite store.
 //!
-//! One task owns the only writing connection. Commits of all shards and writes of all task queues that
-//! wait for it go into one transaction, so one fsync serves them all: see [`writer`]. Reads have
-//! connections of their own, lists others again ([`lists`]), and with a write-ahead log they neither wait for the
-//! writer nor hold it up.
+//! One task owns the only write connection. It groups pending shard commits and task queue writes into one transaction,
+//! so they share one fsync; see [`writer`]. Reads use a separate pool, and visibility queries a third ([`lists`]). In
+//! WAL mode, readers and the writer do not block each other.
 //!
-//! A second server on the file is refused ([`lock`]), because the two would take each other's shards for ever.
-//! Safety does not rest on that: a transaction takes the write lock before it looks at range ids and versions, so
-//! another process is fenced like another node.
+//! A second server on the file is rejected ([`lock`]), because the two would steal each other's shards forever. Safety
+//! does not depend on that: a transaction takes the write lock before it checks range ids and versions, so another
+//! process is fenced like another node.
 
 mod commit;
 mod error;

@@ -1,4 +1,4 @@
-//! Opening a database: whose it is, which schema it has, and the settings of its connections.
+//! Opening a database: the ownership check, schema migration and connection settings.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 
@@ -14,16 +14,16 @@ use super::{
     statement::STATEMENT_CACHE,
 };
 
-/// Why a database was not opened. The text is one line and says what to do.
+/// An error from opening a database. The message is one line and gives the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SqliteOpenError {
-    /// A database that another program made.
+    /// The database belongs to another program.
     #[error("{path} is a SQLite database of another program; give Perdure a file of its own")]
     Foreign {
         /// The file.
         path: String,
     },
-    /// A file that is no database.
+    /// The file is not a database.
     #[error("{path} is not a SQLite database; give Perdure a new file, or restore this one from a backup")]
     NotADatabase {
         /// The file.
@@ -39,14 +39,14 @@ pub enum SqliteOpenError {
         /// The newest version that this build knows.
         known: u32,
     },
-    /// The file cannot be made or written.
+    /// The file cannot be created or written.
     #[error(
         "{path} cannot be opened for writing ({reason}); check that its directory exists and that this user may write there"
     )]
     Unwritable {
         /// The file.
         path: String,
-        /// SQLite's words.
+        /// SQLite's message.
         reason: String,
     },
     /// Another process holds the file's lock.
@@ -55,7 +55,7 @@ pub enum SqliteOpenError {
         /// The file.
         path: String,
     },
-    /// A pragma that SQLite does not take.
+    /// A pragma is invalid.
     #[error("pragma {name} = {value} is not accepted ({reason}); correct or remove it")]
     Pragma {
         /// Name as given.
@@ -65,14 +65,14 @@ pub enum SqliteOpenError {
         /// What is wrong with it.
         reason: String,
     },
-    /// The copy cannot be made.
+    /// Copying the database failed.
     #[error("{path} cannot be copied to {target}: {reason}")]
     Copy {
         /// The file.
         path: String,
-        /// Where its copy was to be.
+        /// The destination.
         target: String,
-        /// SQLite's words.
+        /// SQLite's message.
         reason: String,
     },
     /// Any other failure.
@@ -80,12 +80,12 @@ pub enum SqliteOpenError {
     Failed {
         /// The file.
         path: String,
-        /// SQLite's words.
+        /// SQLite's message.
         reason: String,
     },
 }
 
-/// Which schema a database has, and which this build reads and writes.
+/// A database's schema version, and the version that this build uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SqliteSchema {
     /// Its version; 0 for an empty file.
@@ -94,12 +94,11 @@ pub struct SqliteSchema {
     pub known: u32,
 }
 
-/// Bytes of a page of a new database. A page holds about ten records or history batches; measured, twice
-/// SQLite's own default writes a fifth more executions a second, and more gains nothing.
+/// Page size of a new database in bytes. A page holds about ten records or history batches. Measured: twice SQLite's
+/// default writes 20% more executions per second, and larger pages gain nothing.
 const PAGE_SIZE: &str = "8192";
 
-/// Pages in the log at which a commit folds it into the database (32 MiB): hot pages are then copied once
-/// for many commits.
+/// WAL pages at which a commit runs a checkpoint (32 MiB). Hot pages are then copied once for many commits.
 const AUTOCHECKPOINT_PAGES: u32 = 4096;
 
 /// The log file shrinks to this after a checkpoint: 64 MiB.
@@ -108,13 +107,13 @@ const LOG_SIZE_LIMIT: u32 = 64 << 20;
 /// Page cache of the writing connection in KiB.
 const WRITER_CACHE_KIB: u32 = 32 << 10;
 
-/// Rows a connection's thread may be ahead of the task that reads them.
+/// Rows that a connection's thread may buffer ahead of the reading task.
 const ROW_BUFFER: usize = 256;
 
-/// The pragmas of the caller that concern every connection.
+/// The caller's pragmas that apply to every connection.
 const SHARED_PRAGMAS: [&str; 4] = ["busy_timeout", "cache_size", "mmap_size", "temp_store"];
 
-/// Makes the connections of one database.
+/// Opens connections to one database.
 #[derive(Clone, Debug)]
 pub(super) struct Connector {
     options: SqliteOptions,
@@ -144,17 +143,17 @@ impl Connector {
         Ok(Self { options, connect, path })
     }
 
-    /// The writing connection, to a database that is ours and of the current schema.
+    /// Opens the write connection, after checking that the database is Perdure's and migrating it.
     pub(super) async fn writer(&self) -> Result<SqliteConnection, SqliteOpenError> {
         let mut conn = self.connect.connect().await.map_err(|error| self.refuse(&error))?;
         let version = self.inspect(&mut conn).await?;
         self.set_up(&mut conn).await?;
-        // Takes the write lock even when there is nothing to do: a file that can only be read is found now.
+        // This takes the write lock even if there is nothing to migrate, which detects a read-only file early.
         self.upgrade(&mut conn, version).await?;
         Ok(conn)
     }
 
-    /// The schema of a database that is there. Changes nothing.
+    /// Returns the schema version of an existing database without changing anything.
     pub(super) async fn schema(&self) -> Result<SqliteSchema, SqliteOpenError> {
         let connect = self.connect.clone().create_if_missing(false).pragma("query_only", "ON");
         let mut conn = connect.connect().await.map_err(|error| self.refuse(&error))?;
@@ -163,7 +162,7 @@ impl Connector {
         Ok(SqliteSchema { found, known: SCHEMA.current() })
     }
 
-    /// Copies a database that is there to `target`, an empty file or none.
+    /// Copies an existing database to `target`, which must be empty or absent.
     pub(super) async fn copy(&self, target: &str) -> Result<(), SqliteOpenError> {
         let mut conn = self.connect.clone().create_if_missing(false).connect().await.map_err(|e| self.refuse(&e))?;
         self.inspect(&mut conn).await?;
@@ -176,7 +175,7 @@ impl Connector {
         conn.close().await.map_err(|error| self.refuse(&error))
     }
 
-    /// The pool of reading connections, all still to be opened.
+    /// Creates the read pool. Its connections open lazily.
     pub(super) fn readers(&self) -> SqlitePool {
         let mut connect = self.connect.clone().create_if_missing(false).pragma("query_only", "ON");
         for (name, value) in &self.options.pragmas {
@@ -191,7 +190,7 @@ impl Connector {
             .connect_lazy_with(connect)
     }
 
-    /// The schema version, 0 for a new database; refuses what is not ours before anything is changed.
+    /// Returns the schema version, or 0 for an empty database. Rejects a foreign database before anything is changed.
     async fn inspect(&self, conn: &mut SqliteConnection) -> Result<u32, SqliteOpenError> {
         const MARKS: &str =
             "SELECT (SELECT application_id FROM pragma_application_id), (SELECT count(*) FROM sqlite_schema)";
@@ -248,7 +247,7 @@ impl Connector {
         if found == SCHEMA.current() {
             return transaction.rollback().await.map_err(refuse);
         }
-        // Another process may have been first.
+        // Another process may have migrated it first.
         let found = self.inspect(&mut transaction).await?;
         for step in SCHEMA.steps_after(found) {
             sqlx::raw_sql(step.sql).execute(&mut *transaction).await.map_err(refuse)?;
@@ -264,7 +263,7 @@ impl Connector {
         let path = self.path.clone();
         let reason = words(error);
         if takes_no_writes(error) == Some(DISK_FULL) {
-            return SqliteOpenError::Failed { path, reason: format!("{DISK_FULL}; make some, then start again") };
+            return SqliteOpenError::Failed { path, reason: format!("{DISK_FULL}; free some space, then start again") };
         }
         match primary_code(error) {
             Some(code::NOTADB) => SqliteOpenError::NotADatabase { path },
@@ -277,7 +276,7 @@ impl Connector {
     }
 }
 
-/// SQLite's own words, where it has any.
+/// SQLite's message if there is one, or else the driver's.
 fn words(error: &sqlx::Error) -> String {
     error.as_database_error().map_or_else(|| error.to_string(), |error| error.message().to_owned())
 }

@@ -1,25 +1,24 @@
-//! How a SQLite store is opened.
+//! Options for the SQLite store.
 
 use std::{path::PathBuf, time::Duration};
 
 /// Where the database is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SqliteLocation {
-    /// A file, made when it is missing. SQLite keeps `-wal` and `-shm` files beside it.
+    /// A file, created if it is missing. SQLite keeps `-wal` and `-shm` files beside it.
     File(PathBuf),
     /// This process's memory; gone when the store is closed.
     Memory,
 }
 
-/// What a commit waits for.
+/// The durability of commits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SqliteSynchronous {
     /// The log is synced to disk before a commit is acknowledged: nothing acknowledged is ever lost.
     #[default]
     Full,
-    /// The log is synced when it is folded into the database only. A crash of the process loses
-    /// nothing; a crash of the machine or a power failure may lose the last acknowledged commits.
-    /// The database stays consistent.
+    /// The log is synced only at checkpoints. A process crash loses nothing. A machine crash or power failure may lose
+    /// the last acknowledged commits. The database stays consistent.
     Normal,
 }
 
@@ -28,18 +27,18 @@ pub enum SqliteSynchronous {
 pub struct SqliteOptions {
     /// Where the database is.
     pub location: SqliteLocation,
-    /// What a commit waits for.
+    /// The durability of commits.
     pub synchronous: SqliteSynchronous,
     /// Pragmas (name, value) set on the writing connection after the store's own, in this order.
     /// `busy_timeout`, `cache_size`, `mmap_size` and `temp_store` are set on the reading ones too.
     pub pragmas: Vec<(String, String)>,
-    /// Most connections that read for shards and task queues, and as many that read lists. Each is a thread and is
-    /// opened when it is first needed.
+    /// Maximum read connections for shards and task queues. Visibility queries get as many again. Each connection is a
+    /// thread and opens on first use.
     pub readers: u32,
     /// How long to wait for a lock that another process holds before a call fails as unavailable.
     pub busy_timeout: Duration,
-    /// Whether a second store that says so is refused the file, also in another process. Who only looks at what a
-    /// server has does not say so.
+    /// Takes an exclusive lock, which rejects any other store with this option, in any process. Tools that only inspect
+    /// a running server's database leave it off.
     pub alone: bool,
 }
 

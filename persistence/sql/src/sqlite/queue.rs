@@ -62,8 +62,7 @@ pub(super) async fn delete(conn: &mut SqliteConnection, queue: &QueueKey) -> sql
     Ok(())
 }
 
-/// Makes the writes whose lease holds; at most one per queue. `writes` and the answers carry the caller's
-/// index.
+/// Applies the writes whose lease holds; at most one per queue. `writes` and the results carry the caller's index.
 pub(super) async fn apply(
     conn: &mut SqliteConnection,
     writes: &[(usize, &QueueWrite)],

@@ -1,4 +1,4 @@
-//! Reads of shards and task queues. Each is one statement, so it sees one state of the database.
+//! Shard and task queue reads. Each is one statement, so it sees a consistent snapshot.
 
 use bytes::Bytes;
 use perdure_kernel::{BusinessKey, ExecutionKey, NamespaceId, ShardId, Timestamp};
@@ -81,7 +81,7 @@ pub(super) async fn load_execution(
                 None => items.push((ItemKey { kind: row.try_get(1)?, name: row.try_get(2)? }, bytes(row, 3)?)),
             }
         }
-        // As good as sorted: both parts come in the order of their keys.
+        // Nearly sorted already: both parts arrive in key order.
         items.sort_by(|(a, _), (b, _)| a.cmp(b));
         Ok(head.map(|(version, record)| StoredExecution { version, record, items }))
     };
@@ -191,7 +191,7 @@ pub(super) async fn tasks(
     rows.iter().map(decode).collect::<sqlx::Result<_>>().map_err(failed)
 }
 
-/// Two statements: nobody but the owner writes, and the owner waits for this.
+/// Two statements are safe here: only the owner writes, and it waits for this call.
 pub(super) async fn summary(pool: &SqlitePool, queue: &QueueKey, keys_max: i64) -> StoreResult<BacklogSummary> {
     let failed = read_failed(Operation::SummarizeBacklog);
     let key = key::queue(queue);

@@ -1,5 +1,5 @@
-//! Namespaces and cluster records. They change rarely: each write is checked and made on its own within
-//! the transaction.
+//! Namespaces and cluster records. They change rarely, so each write is checked and applied individually within the
+//! transaction.
 
 use bytes::Bytes;
 use perdure_kernel::NamespaceId;
@@ -121,7 +121,7 @@ pub(super) async fn list_namespaces(
     after: Option<&NamespaceId>,
     limit: i64,
 ) -> StoreResult<Vec<NamespaceRow>> {
-    // No parameter: the null id compares as unknown, so it is asked for first.
+    // Without `after` the id is null, which compares as unknown, so that case is tested first.
     const LIST: &str =
         "SELECT id, name, version, record FROM namespace WHERE ?1 IS NULL OR id > ?1 ORDER BY id LIMIT ?2";
     let query = sqlx::query(LIST).bind(after.map(NamespaceId::to_string)).bind(limit);

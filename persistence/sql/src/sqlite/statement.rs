@@ -1,4 +1,4 @@
-//! Statements over any number of rows.
+//! Multi-row statements.
 //!
 //! Each statement costs a hop to the connection's thread and back, so rows are written and looked up many
 //! at a time. Row counts are powers of two: a handful of texts per statement stay prepared.
@@ -17,7 +17,7 @@ pub(super) type Bound = Query<'static, Sqlite, SqliteArguments>;
 /// Row counts of prepared statements: 1, 2, 4 .. 64.
 const SIZES: usize = 7;
 
-/// Most rows of one statement.
+/// Maximum rows per statement.
 const MAX_ROWS: usize = 1 << (SIZES - 1);
 
 /// Statements kept prepared per connection: every size of every repeated statement, and the others.

@@ -37,25 +37,23 @@ use super::{
 };
 use crate::{Boxed, key::RunKey, rows};
 
-/// How long a store that closes waits for reads under way. Lists are interrupted, and all others are short.
+/// How long `close` waits for reads in flight. Visibility queries are interrupted, and all other reads are short.
 const READS_END: Duration = Duration::from_secs(5);
 
 /// A store in a SQLite database.
 ///
-/// Dropping the last handle ends the writer after what was sent to it; [`ClusterStore::close`] waits for
-/// that.
+/// Dropping the last handle stops the writer after its queued writes. [`ClusterStore::close`] waits for that.
 #[derive(Debug)]
 pub struct SqliteStore {
     requests: mpsc::Sender<Request>,
     readers: SqlitePool,
     lists: Lists,
-    /// Taken by whoever closes the store.
+    /// The writer task. Taken by the first call to `close`.
     writer: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl SqliteStore {
-    /// Opens the database, makes it or brings its schema up to date, and starts the writer on the current
-    /// tokio runtime.
+    /// Opens the database, creates or migrates it, and spawns the writer on the current tokio runtime.
     pub fn open(options: SqliteOptions) -> Boxed<'static, Result<Self, SqliteOpenError>> {
         Box::pin(Self::opened(options))
     }
@@ -73,14 +71,13 @@ impl SqliteStore {
         Ok(Self { requests, readers, lists, writer: Mutex::new(Some(writer)) })
     }
 
-    /// Which schema a database has that is there. Changes nothing.
+    /// Returns the schema version of an existing database without changing anything.
     pub fn schema(options: SqliteOptions) -> Boxed<'static, Result<SqliteSchema, SqliteOpenError>> {
         Box::pin(async { Connector::new(options)?.schema().await })
     }
 
-    /// Copies a database that is there, as it is at this moment, to `target`: an empty file or none. Whoever uses the
-    /// database goes on meanwhile, and its log is not folded in until the copy has ended. The copy is not synced to
-    /// the disk.
+    /// Copies a snapshot of an existing database to `target`, which must be empty or absent. The database stays usable,
+    /// but its WAL is not checkpointed until the copy ends. The copy is not synced to disk.
     pub fn copy(options: SqliteOptions, target: &str) -> Boxed<'_, Result<(), SqliteOpenError>> {
         Box::pin(async { Connector::new(options)?.copy(target).await })
     }
@@ -101,7 +98,7 @@ impl SqliteStore {
     }
 }
 
-/// Keeps other servers from the file.
+/// Takes the lock that excludes other servers from the file.
 async fn lock(options: &SqliteOptions) -> Result<Option<FileLock>, SqliteOpenError> {
     let SqliteLocation::File(path) = &options.location else { return Ok(None) };
     if !options.alone {
@@ -109,12 +106,12 @@ async fn lock(options: &SqliteOptions) -> Result<Option<FileLock>, SqliteOpenErr
     }
     FileLock::take(path, options.busy_timeout).await.map_err(|Holder(process)| {
         let process = process.map_or_else(|| "another process".to_owned(), |id| format!("process {id}"));
-        let reason = format!("{process} is a server on this file; stop it, or give this one a file of its own");
+        let reason = format!("{process} already runs a server on this file; stop it, or use another file");
         SqliteOpenError::Failed { path: path.display().to_string(), reason }
     })
 }
 
-/// An answer of another write's kind. The writer gives none; if it did, the write may have been made.
+/// The error for a result of the wrong kind. The writer never returns one; if it did, the outcome would be unknown.
 fn mismatched<T>(operation: Operation, written: &Written) -> StoreResult<T> {
     let message = format!("the writer answered {written:?}");
     Err(StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), message))
@@ -279,21 +276,21 @@ impl ClusterStore for SqliteStore {
     }
 
     async fn close(&self) {
-        // A second closer waits here for the first.
+        // A concurrent `close` waits here for the first.
         let mut writer = self.writer.lock().await;
         let Some(handle) = writer.take() else { return };
-        // Readers go first, so that the last checkpoint finds nobody in its way.
+        // Close readers first, so that none blocks the final checkpoint.
         let reads = async {
             self.lists.close().await;
             self.readers.close().await;
         };
         if timeout(READS_END, reads).await.is_err() {
-            warn!("reads are still under way; the database is closed without them");
+            warn!("closing the database with reads still in flight");
         }
-        // An error means that the writer is gone already.
+        // An error means that the writer task has already stopped.
         let _ = self.requests.send(Request::Close).await;
         if let Err(error) = handle.await {
-            error!(%error, "the writer did not end well");
+            error!(%error, "the writer task failed");
         }
     }
 }
@@ -359,12 +356,12 @@ mod tests {
 
     use super::*;
 
-    /// What does not end within this does not end.
+    /// The timeout after which the test assumes a hang.
     const PATIENCE: Duration = Duration::from_secs(60);
 
-    /// Shards, task queues and a stop wait for no list, however many are read.
+    /// Visibility queries never block shards, task queues or shutdown, however many run.
     #[tokio::test]
-    async fn lists_hold_up_nobody_else() {
+    async fn visibility_queries_block_no_other_calls() {
         const ENDLESS: &str = "WITH RECURSIVE number(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM number) \
              SELECT count(*) FROM number";
         let store = Arc::new(SqliteStore::open(SqliteOptions::memory()).await.unwrap());

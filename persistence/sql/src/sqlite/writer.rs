@@ -1,8 +1,7 @@
-//! The one writer.
+//! The single writer task, which does group commit.
 //!
-//! It takes every write that waits, makes one transaction of them, and answers each on its own. A write
-//! whose precondition does not hold is left out of the transaction; nothing of it was written, so nothing
-//! has to be rolled back and its neighbours are none the wiser.
+//! It groups all pending writes into one transaction and replies to each separately. A write whose precondition fails
+//! is left out before any of it is written, so it needs no rollback and does not affect the others.
 
 use std::collections::VecDeque;
 
@@ -28,7 +27,7 @@ use super::{
 };
 use crate::merge::{self, MAX_MERGED, Mergeable, size_of_commit};
 
-/// Writes that may wait for the writer before their callers do.
+/// Queued writes before callers get backpressure.
 pub(super) const QUEUE_CAPACITY: usize = 1024;
 
 /// Something to write.
@@ -48,7 +47,7 @@ pub(super) enum Write {
     RemoveVisibility(Vec<ExecutionKey>),
 }
 
-/// What a write gives back.
+/// The result of a write.
 #[derive(Debug)]
 pub(super) enum Written {
     Done,
@@ -57,22 +56,23 @@ pub(super) enum Written {
     Version(i64),
 }
 
-/// A write and whom to tell.
+/// A write and its reply channel.
 #[derive(Debug)]
 pub(super) struct Job {
     pub(super) write: Write,
     pub(super) reply: oneshot::Sender<StoreResult<Written>>,
 }
 
-/// What the writer is asked.
+/// A request to the writer.
 #[derive(Debug)]
 pub(super) enum Request {
     Write(Job),
-    /// Take no more; finish what was sent before.
+    /// Stop accepting requests and finish the queued ones.
     Close,
 }
 
-/// What a write must not share a transaction about: the facts it is checked against are read once.
+/// The entity that a write is checked against. It is read once per transaction, so two writes with the same subject
+/// must not share one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Subject<'a> {
     Shard(ShardId),
@@ -123,7 +123,7 @@ impl Mergeable for Job {
     }
 }
 
-/// Why a transaction came to nothing, or may have.
+/// Why a transaction failed, or has an unknown outcome.
 #[derive(Debug)]
 struct Failure {
     kind: StoreErrorKind,
@@ -144,7 +144,7 @@ impl Writer {
         Self { connector, conn: Some(conn), requests, waiting: VecDeque::new(), runs: RunNumbers::default() }
     }
 
-    /// Writes until closed or until every sender is gone, then folds the log into the database.
+    /// Writes until closed or until every sender is dropped, then checkpoints the WAL.
     pub(super) async fn run(mut self) {
         loop {
             if self.waiting.is_empty() {
@@ -197,12 +197,12 @@ impl Writer {
             Err(failure) => failure.for_all(&writes),
         };
         for (reply, answer) in replies.into_iter().zip(answers) {
-            // A caller that no longer waits does not need to know.
+            // The caller may have stopped waiting.
             let _ = reply.send(answer);
         }
     }
 
-    /// One transaction. An answer per write, or a failure that concerns them all.
+    /// Runs one transaction. Returns a result per write, or a failure of all of them.
     async fn transact(&mut self, writes: &[Write]) -> Result<Vec<StoreResult<Written>>, Failure> {
         let mut conn = match self.conn.take() {
             Some(conn) => conn,
@@ -238,7 +238,7 @@ impl Writer {
                 Failure::new(kind_without_effect(&error), &error)
             }
         };
-        // Who waits for the writes tells of a database that is away, once for all of them.
+        // The callers report an unavailable database, once for all writes.
         if failure.kind.may_pass() {
             debug!(kind = ?failure.kind, writes = writes.len(), "{}", failure.message);
         } else {
@@ -247,13 +247,13 @@ impl Writer {
         Err(failure)
     }
 
-    /// Ends the transaction. A connection that cannot say it did is given up; the next write opens another.
+    /// Rolls back. If that fails, the connection is dropped and the next write opens another.
     async fn keep_if_rolled_back(&mut self, mut conn: SqliteConnection) -> bool {
         match sqlx::query("ROLLBACK").execute(&mut conn).await {
             Ok(_) => self.conn = Some(conn),
             Err(error) if was_rolled_back(&error) => self.conn = Some(conn),
             Err(error) => {
-                warn!(%error, "rollback failed; the connection is given up");
+                warn!(%error, "rollback failed; dropping the connection");
                 drop(conn.close().await);
             }
         }
@@ -277,7 +277,7 @@ impl Failure {
     }
 }
 
-/// Makes every write whose precondition holds. The answers are true once the transaction is committed.
+/// Applies every write whose precondition holds. The results are valid once the transaction commits.
 async fn apply(
     conn: &mut SqliteConnection,
     writes: &[Write],
@@ -331,7 +331,7 @@ async fn apply(
     Ok(answers)
 }
 
-/// The writes of one kind with their places.
+/// The writes of one kind with their indexes.
 fn indexed<'a, T>(writes: &'a [Write], pick: impl Fn(&'a Write) -> Option<T>) -> Vec<(usize, T)> {
     writes.iter().enumerate().filter_map(|(index, write)| pick(write).map(|picked| (index, picked))).collect()
 }

@@ -1,8 +1,8 @@
-//! Which index a query starts from.
+//! Chooses the access path: the index that a query starts from.
 //!
-//! No database keeps statistics that follow the data closely enough, so the demands of a filter that an index serves
-//! are looked at: how many entries of it they leave, up to a bound. The least wins; where all leave many, an
-//! index in the order of lists finds a page soonest.
+//! A *demand* is a predicate that the filter requires: one of its top-level conjuncts. No database keeps statistics
+//! fresh enough, so each indexable predicate is probed by counting its index entries up to a bound. The most selective
+//! one wins. If none is selective, an index in list order fills a page fastest.
 
 use perdure_visibility::{Comparison, Field, Filter, Kind, Query, Scalar};
 
@@ -13,32 +13,32 @@ use super::{
     sql::Sql,
 };
 
-/// Demands that are looked at.
+/// Maximum predicates probed.
 const PROBES_MAX: usize = 4;
 
-/// Entries counted of each.
+/// Maximum index entries counted per probe.
 pub(crate) const PROBE_ENTRIES_MAX: i64 = 4_000;
 
-/// Alternatives of one demand that are looked up each in its index.
+/// Maximum `OR` alternatives of a predicate that get an index lookup each.
 const ALTERNATIVES_MAX: usize = 64;
 
-/// A way to the rows that a demand of the filter leaves.
+/// An access path to the rows that match one predicate.
 #[derive(Clone, Debug)]
 pub(crate) struct Access<'q> {
-    /// The demand.
+    /// The predicate.
     pub(crate) demand: &'q Filter,
-    /// An index of `visibility` and the condition on `v` that it serves, which the demand implies; none where rows are
-    /// found by their runs alone.
+    /// An index of `visibility`, and a condition on `v` that the index serves and the predicate implies. `None` if rows
+    /// are looked up by run only.
     pub(crate) index: Option<(&'static str, Sql)>,
-    /// What the demand selects runs by: ` FROM .. WHERE ..`, for each of the alternatives.
+    /// ` FROM .. WHERE ..` of the matching index entries, one per alternative.
     pub(crate) entries: Vec<Sql>,
-    /// Whether the entries are all that the demand says.
+    /// True if the entries match the predicate exactly, so it needs no recheck.
     pub(crate) is_exact: bool,
-    /// Whether there is an entry for each row and no more: a list may hold several of some keywords.
+    /// True if each row has exactly one entry. A keyword list may match several keywords.
     pub(crate) is_single: bool,
-    /// Whether the entries come in the order of lists.
+    /// True if the entries are in list order.
     pub(crate) is_sorted: bool,
-    /// Whether nothing is worth a look beside it.
+    /// True if no other path is worth probing.
     pub(crate) is_best: bool,
 }
 
@@ -46,7 +46,7 @@ impl Access<'_> {
     /// Counts the entries, up to [`PROBE_ENTRIES_MAX`].
     pub(super) fn probe(&self, dialect: Dialect) -> Sql {
         let mut sql = Sql::default();
-        // It carries out a union to its end, whatever the limit.
+        // MySQL evaluates a whole union, regardless of the limit.
         if dialect == Dialect::Mysql {
             sql.joined(&self.entries, " + ", |sql, entries| {
                 sql.push("(SELECT count(*) FROM (SELECT 1").append(entries.clone());
@@ -74,7 +74,7 @@ fn union(what: &str, entries: &[Sql]) -> Sql {
     sql
 }
 
-/// The ways that a query's demands open within a scope.
+/// The access paths for a query's predicates within a scope.
 pub(super) fn accesses<'q>(query: &'q Query, division: Option<&str>, scope: &Scope) -> Vec<Access<'q>> {
     let demands = demands(query, division);
     let mut accesses: Vec<Access<'_>> = demands.into_iter().filter_map(|filter| access(filter, scope)).collect();
@@ -82,7 +82,7 @@ pub(super) fn accesses<'q>(query: &'q Query, division: Option<&str>, scope: &Sco
         accesses.swap(0, best);
         accesses.truncate(1);
     }
-    // One of two values is no way to begin while there are others.
+    // Boolean predicates are not selective, so they come last.
     accesses.sort_by_key(|access| is_of_bools(access.demand));
     accesses.truncate(PROBES_MAX);
     accesses
@@ -92,7 +92,7 @@ fn is_of_bools(filter: &Filter) -> bool {
     matches!(filter, Filter::Compare { field, .. } | Filter::OneOf { field, .. } if field.kind() == Kind::Bool)
 }
 
-/// The demands that a query makes all of, without the one about its division.
+/// The query's top-level conjuncts, without the one on its division.
 pub(crate) fn demands<'q>(query: &'q Query, division: Option<&str>) -> Vec<&'q Filter> {
     let all = query.filter.as_ref().map_or(&[][..], Filter::demands);
     let for_division = match division {
@@ -106,7 +106,7 @@ pub(crate) fn demands<'q>(query: &'q Query, division: Option<&str>) -> Vec<&'q F
     all.iter().filter(|filter| **filter != for_division).collect()
 }
 
-/// The index of a column that is asked for by spans.
+/// The index that serves range predicates on a column.
 pub(crate) fn index_of_spans(field: &Field) -> Option<&'static str> {
     match field {
         Field::StartTime => Some("visibility_by_start"),
@@ -129,8 +129,8 @@ pub(crate) fn index_of_spans(field: &Field) -> Option<&'static str> {
     }
 }
 
-/// Adds what a demand about times means for the order of lists, so that an index can start there: a run is
-/// listed at its close, which is no earlier than its start.
+/// Adds the bound on `list_time` that a time predicate implies, so that an index scan can start there. A run's list
+/// time is its close time, which is no earlier than its start time.
 pub(crate) fn imply_list_time(filter: &Filter, sql: &mut Sql) {
     let mut bound = |sign: &str, value: &Scalar| {
         sql.push(" AND v.list_time ").push(sign).push(" ").bind(bind(&Field::CloseTime, value));
@@ -166,14 +166,14 @@ pub(crate) fn imply_list_time(filter: &Filter, sql: &mut Sql) {
     }
 }
 
-/// Whether a demand means something for the order of lists.
+/// True if a predicate implies a bound on `list_time`.
 pub(super) fn bounds_list_time(filter: &Filter) -> bool {
     let mut implied = Sql::default();
     imply_list_time(filter, &mut implied);
     !implied.text.is_empty()
 }
 
-/// What is open is listed first; what has closed is not.
+/// Open runs sort first, and closed runs after them.
 fn imply_open(filter: &Filter, sql: &mut Sql) {
     if !filter.admits_closed() {
         sql.push(" AND v.list_time = ").int(i64::MAX);
@@ -182,7 +182,7 @@ fn imply_open(filter: &Filter, sql: &mut Sql) {
     }
 }
 
-/// The way that a demand opens, if any.
+/// The access path for a predicate, if any.
 pub(crate) fn access<'q>(demand: &'q Filter, scope: &Scope) -> Option<Access<'q>> {
     match demand {
         Filter::Compare { field, comparison: Comparison::Equal, value } => {
@@ -233,7 +233,7 @@ pub(crate) fn access<'q>(demand: &'q Filter, scope: &Scope) -> Option<Access<'q>
     }
 }
 
-/// The ways of all alternatives together, when each has one.
+/// The union of the access paths of all alternatives, if each has one.
 fn alternatives<'q>(demand: &'q Filter, any: &'q [Filter], scope: &Scope) -> Option<Access<'q>> {
     if any.len() > ALTERNATIVES_MAX {
         return None;
@@ -255,7 +255,7 @@ fn alternatives<'q>(demand: &'q Filter, any: &'q [Filter], scope: &Scope) -> Opt
     Some(Access { is_exact, is_best, ..by_entries(demand, entries) })
 }
 
-/// A field that is one of some values.
+/// The access path for `=` and `IN`.
 fn equal<'q>(demand: &'q Filter, field: &Field, values: &[Scalar], scope: &Scope) -> Option<Access<'q>> {
     match (field, values) {
         (Field::WorkflowId, _) => Some(Access { is_best: true, ..by_column(demand, "visibility_by_workflow", scope) }),
@@ -278,7 +278,7 @@ fn equal<'q>(demand: &'q Filter, field: &Field, values: &[Scalar], scope: &Scope
             Some(Access { is_best: true, ..by_entries(demand, vec![below, above]) })
         }
         (Field::ExecutionStatus, [Scalar::Int(status)]) if ![1, 2, 6].contains(status) => {
-            // The second half is how databases know that the partial index has them all.
+            // The redundant second condition lets the planner use the partial index.
             let access = by_condition(demand, "visibility_by_outcome", scope, |sql| {
                 sql.push("v.status = ").int(*status).push(" AND v.status NOT IN (1, 2, 6)");
             });
@@ -289,7 +289,7 @@ fn equal<'q>(demand: &'q Filter, field: &Field, values: &[Scalar], scope: &Scope
     }
 }
 
-/// A span of the values of a column or an attribute.
+/// The access path for a range predicate on a column or an attribute.
 fn by_span<'q>(demand: &'q Filter, field: &Field, scope: &Scope) -> Option<Access<'q>> {
     match index_of_spans(field) {
         Some(index) => Some(by_column(demand, index, scope)),
@@ -297,7 +297,7 @@ fn by_span<'q>(demand: &'q Filter, field: &Field, scope: &Scope) -> Option<Acces
     }
 }
 
-/// An index of `visibility` that serves the demand as it is.
+/// The access path through an index of `visibility` that serves the predicate directly.
 fn by_column<'q>(demand: &'q Filter, index: &'static str, scope: &Scope) -> Access<'q> {
     by_condition(demand, index, scope, |sql| condition(scope.dialect, demand, sql))
 }
@@ -314,12 +314,12 @@ fn by_condition<'q>(
     Access { index: Some((index, on_index)), is_single: true, ..by_entries(demand, entries) }
 }
 
-/// Entries of several indexes, or of that of attributes.
+/// The access path through several indexes, or through the attribute index.
 fn by_entries(demand: &Filter, entries: Vec<Sql>) -> Access<'_> {
     Access { demand, index: None, entries, is_exact: true, is_single: false, is_sorted: false, is_best: false }
 }
 
-/// Values of an attribute that compare as the demand says.
+/// The access path to the attribute values that match the predicate.
 pub(crate) fn by_value<'q>(demand: &'q Filter, field: &Field, scope: &Scope) -> Option<Access<'q>> {
     let value = |sql: &mut Sql| {
         sql.push("value");
@@ -327,7 +327,7 @@ pub(crate) fn by_value<'q>(demand: &'q Filter, field: &Field, scope: &Scope) -> 
     by_attribute(demand, field, scope, |sql| compared(scope.dialect, demand, value, sql))
 }
 
-/// Entries of the index of attributes; `None` for what is none.
+/// The access path through the attribute index. `None` if the field is not an attribute.
 fn by_attribute<'q>(
     demand: &'q Filter,
     field: &Field,

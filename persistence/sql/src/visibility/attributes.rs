@@ -1,4 +1,4 @@
-//! Search attributes as rows: any number of them, found by index.
+//! Stores search attributes as indexed rows, so a run can have any number of them.
 
 use perdure_kernel::VisibilityRecord;
 use perdure_visibility::{
@@ -7,15 +7,15 @@ use perdure_visibility::{
     text,
 };
 
-/// A row of `visibility_attribute`, without its run. A single value stands at position 0, keywords of a list and words
-/// of a text at theirs; a text without words has one row without a value.
+/// A row of `visibility_attribute`, without its run. A single value has position 0. The keywords of a list and the
+/// words of a text have their own positions. A text without words has one row without a value.
 pub(crate) struct AttributeRow {
     pub(crate) field: String,
     pub(crate) position: i64,
     pub(crate) value: Option<Scalar>,
 }
 
-/// The name under which an attribute's values are stored: those of different types do not meet.
+/// The stored field name of an attribute. It includes the type, so attributes of different types do not collide.
 pub(crate) fn stored_field(attribute: &Attribute) -> String {
     let letter = match attribute.kind {
         Kind::Bool => 'b',

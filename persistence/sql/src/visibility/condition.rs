@@ -1,4 +1,4 @@
-//! Filters as conditions of SQL. Columns are those of `visibility AS v`; values are bound.
+//! Translates filters to SQL conditions on `visibility AS v`. Values are bound.
 
 use perdure_visibility::{Attribute, Field, Filter, Scalar};
 
@@ -11,10 +11,10 @@ use super::{
 /// The close time; null while the run is open.
 const CLOSE_TIME: &str = "nullif(v.list_time, 9223372036854775807)";
 
-/// Conditions in a row before they are put into groups.
+/// Maximum conditions in a flat chain. Longer chains are grouped.
 const SIDE_BY_SIDE_MAX: usize = 50;
 
-/// The filter as a condition that is true, false or null as the filter is.
+/// Appends the filter as a condition with the same three-valued result.
 pub(crate) fn condition(dialect: Dialect, filter: &Filter, sql: &mut Sql) {
     match filter {
         Filter::All(all) => joined(dialect, all, " AND ", sql),
@@ -41,7 +41,7 @@ pub(crate) fn condition(dialect: Dialect, filter: &Filter, sql: &mut Sql) {
         }
         Filter::IsNull { field, negated } => match field {
             Field::Attribute(_) => {
-                // Asks for a row, not a value: a text without words has one without.
+                // Test for a row, not a value: a text without words has a row without a value.
                 sql.push(not(!*negated))
                     .push("EXISTS (SELECT 1 FROM visibility_attribute AS a WHERE a.run = v.run AND a.field = ");
                 stored(field, sql);
@@ -59,7 +59,8 @@ fn not(negated: bool) -> &'static str {
     if negated { "NOT " } else { "" }
 }
 
-/// Conditions side by side. Many are put into groups: SQLite counts each as one level deeper than the one before.
+/// Joins conditions with `between`. Long chains are grouped, because each term adds a level to SQLite's expression
+/// depth.
 fn joined(dialect: Dialect, filters: &[Filter], between: &str, sql: &mut Sql) {
     sql.push("(");
     if filters.len() > SIDE_BY_SIDE_MAX {
@@ -71,7 +72,7 @@ fn joined(dialect: Dialect, filters: &[Filter], between: &str, sql: &mut Sql) {
     sql.push(")");
 }
 
-/// A filter that compares one value, with `value` in its place. Others are conditions as they are.
+/// Appends a single-value comparison with `value` as its operand. Other filters are translated as usual.
 pub(crate) fn compared(dialect: Dialect, filter: &Filter, value: impl Fn(&mut Sql), sql: &mut Sql) {
     match filter {
         Filter::Compare { field, comparison, value: other } => {
@@ -109,7 +110,7 @@ pub(crate) fn compared(dialect: Dialect, filter: &Filter, value: impl Fn(&mut Sq
     }
 }
 
-/// Whether the words stand in a text one after the other. One look at the text, however many they are.
+/// Appends a phrase match. It reads the text once, however long the phrase is.
 fn words(dialect: Dialect, field: &Field, phrase: &[String], sql: &mut Sql) {
     let of_field = |sql: &mut Sql| {
         sql.push(" WHERE a.run = v.run AND a.field = ");
@@ -125,7 +126,7 @@ fn words(dialect: Dialect, field: &Field, phrase: &[String], sql: &mut Sql) {
             sql.push(" AND a.value = ").bind(keyword_of(word)).push(")");
         }
         several => {
-            // Each word tells where the phrase would begin: it does where all of them say so.
+            // Each word implies a start position of the phrase. The phrase matches where all words agree.
             sql.push("EXISTS (SELECT 1 FROM visibility_attribute AS a JOIN (");
             dialect.table((0..).zip(several.iter().map(|word| keyword_of(word))), sql);
             sql.push(") AS w ON a.value = w.column2");
@@ -141,7 +142,7 @@ fn after_texts_with(prefix: &str) -> Option<String> {
     let mut end: Vec<char> = prefix.chars().collect();
     while let Some(last) = end.pop() {
         let next = match last {
-            // Between these there are no letters.
+            // Skip the surrogate range.
             '\u{d7ff}' => Some('\u{e000}'),
             last => char::from_u32(u32::from(last) + 1),
         };

@@ -1,4 +1,4 @@
-//! Counts, where the database is told which index to use: over indexes alone if they tell all, else over rows.
+//! Counts for databases that take index hints: index-only if possible, otherwise over rows.
 
 use perdure_kernel::NamespaceId;
 use perdure_persistence::{Operation, StoreResult};
@@ -12,7 +12,7 @@ use super::{
     sql::Sql,
 };
 
-/// The statement that counts what passes.
+/// Builds the statement that counts the matching rows.
 pub(crate) async fn counting<D: Database>(database: &D, namespace: &NamespaceId, query: &Query) -> StoreResult<Sql> {
     let mut sql = Sql::default();
     sql.push("SELECT count(*)");
@@ -33,7 +33,7 @@ pub(crate) async fn counting<D: Database>(database: &D, namespace: &NamespaceId,
     Ok(sql)
 }
 
-/// How all rows that meet a query are counted in indexes; `None` where those do not tell all.
+/// Builds an index-only count. `None` if the indexes do not cover the query.
 fn count(query: &Query, division: Option<&str>, scope: &Scope) -> Option<Sql> {
     let demands = demands(query, division);
     let mut sql = Sql::default();
@@ -50,8 +50,8 @@ fn count(query: &Query, division: Option<&str>, scope: &Scope) -> Option<Sql> {
     if !demands.is_empty() && demands.iter().all(|filter| is_span(filter, &Field::CloseTime)) {
         sql.append(scope.entries("visibility_by_time", |sql| {
             sql.push("1");
-            // What is open has no close time, and stands at the greatest list time. One bound from above is enough:
-            // SQLite starts at one of them, and looks at each entry for the others.
+            // Open runs have no close time and have the greatest list time. Add an upper bound only if there is none:
+            // SQLite seeks to one bound and checks the others on every entry.
             if !demands.iter().any(|filter| is_bounded_above(filter)) {
                 sql.push(" AND v.list_time < ").int(i64::MAX);
             }
@@ -68,15 +68,15 @@ fn count(query: &Query, division: Option<&str>, scope: &Scope) -> Option<Sql> {
     None
 }
 
-/// How runs are counted that are asked for by search attributes alone: from the entries of `first`, which is the way
-/// that one of the demands opens. Rows are not looked at.
+/// Builds an index-only count for a query on search attributes alone. It starts from `first`, the access path of one of
+/// the predicates.
 fn count_by_attributes(dialect: Dialect, query: &Query, division: Option<&str>, first: &Access<'_>) -> Option<Sql> {
     let demands = demands(query, division);
     if !first.is_exact || !demands.iter().all(|filter| is_of_attributes(filter)) {
         return None;
     }
     let mut sql = Sql::default();
-    // `v`, as conditions call the rows.
+    // Conditions refer to the rows as `v`.
     sql.push("SELECT count(*) FROM (SELECT DISTINCT run");
     sql.joined(&first.entries, " UNION SELECT run", |sql, entries| {
         sql.append(entries.clone());
@@ -89,7 +89,7 @@ fn count_by_attributes(dialect: Dialect, query: &Query, division: Option<&str>, 
     Some(sql)
 }
 
-/// Whether a filter asks about search attributes and nothing else.
+/// True if a filter uses only search attributes.
 fn is_of_attributes(filter: &Filter) -> bool {
     match filter {
         Filter::All(filters) | Filter::Any(filters) => filters.iter().all(is_of_attributes),
@@ -104,12 +104,12 @@ fn is_of_attributes(filter: &Filter) -> bool {
     }
 }
 
-/// Whether a span has an end.
+/// True if a range predicate has an upper bound.
 fn is_bounded_above(span: &Filter) -> bool {
     !matches!(span, Filter::Compare { comparison: Comparison::Greater | Comparison::GreaterOrEqual, .. })
 }
 
-/// Whether a demand leaves one span of a field's values.
+/// True if a predicate selects one contiguous range of the field's values.
 fn is_span(filter: &Filter, of: &Field) -> bool {
     matches!(filter, Filter::Compare { field, comparison, .. } if field == of && *comparison != Comparison::NotEqual)
         || matches!(filter, Filter::Between { field, negated: false, .. } if field == of)

@@ -1,4 +1,4 @@
-//! Counts, and what they are grouped by.
+//! Plain and grouped counts.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use perdure_visibility::{Attribute, GroupBy, Kind, evaluate::status_name};
 
 use super::{Columns, Database, Dialect, attributes::stored_field, sql::Sql};
 
-/// The one number that a statement counts.
+/// Runs a statement that returns a single count.
 pub(crate) async fn only<D: Database>(database: &D, operation: Operation, sql: Sql) -> StoreResult<u64> {
     let rows = database.read(operation, sql).await?;
     let count = rows.first().map_or(Ok(0), |row| number(row, 0));
     count.map_err(|error| D::unreadable(operation, error))
 }
 
-/// Counts ` FROM .. WHERE ..`, in the order of the status's numbers or of the keywords.
+/// Counts ` FROM .. WHERE ..` by group, ordered by status number or keyword.
 pub(crate) async fn groups<D: Database>(database: &D, by: &GroupBy, passing: Sql) -> StoreResult<Vec<(String, u64)>> {
     match by {
         GroupBy::ExecutionStatus => by_status(database, passing).await,

@@ -1,8 +1,8 @@
-//! Lists, page by page, in the order as of the first page.
+//! Paginated visibility lists, in the order as of the first page.
 //!
-//! A page after the first asks for the open section of the listing (what is open, and what has closed since), then
-//! for what had closed before. Each question is a statement of its own; what changes from one to the next goes
-//! from the open to the closed, so asking in that order misses nothing, and what comes twice is dropped.
+//! A later page first reads the listing's open section (runs that are open or closed after the listing began), then the
+//! runs that closed earlier. These are separate statements. Between them a run can only go from open to closed, so this
+//! order misses nothing. Duplicates are dropped.
 
 use std::cmp::Reverse;
 
@@ -23,36 +23,36 @@ use super::{
 
 const OPERATION: Operation = Operation::ListVisibility;
 
-/// The order of lists, and that of what is open; run ids come last.
+/// The list order, and the order of open runs. Run ids break ties.
 const ORDER: &str = "v.list_time DESC, v.start_time DESC, ";
 const ORDER_OF_OPEN: &str = "v.start_time DESC, ";
 
 /// The closes that a listing saw when it began.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Closes {
-    /// The last number that had been given.
+    /// The last close number assigned.
     pub(crate) last: i64,
-    /// Those up to it that were not written yet, ascending. Only there are any where closes are numbered before they
-    /// are written.
+    /// The numbers up to `last` that were not yet committed, ascending. Empty unless the database numbers closes before
+    /// it commits them.
     pub(crate) in_flight: Vec<i64>,
 }
 
-/// What stands between the run id of a position and the numbers of closes that were under way. A [`Snapshot`] has no
-/// place for them, and clients of stores hand positions back as they are.
+/// Separates a position's run id from the numbers of the closes in flight. A [`Snapshot`] has no field for them, and
+/// callers return positions unchanged.
 const IN_FLIGHT: char = '\u{1f}';
 
-/// More closes are not under way at once: each takes a connection.
+/// An upper bound on closes in flight, since each takes a connection.
 const IN_FLIGHT_MAX: usize = 10_000;
 
 impl Closes {
-    /// What a position says of the listing's beginning, and its place.
+    /// Splits a position into the listing's initial closes and the sort key.
     fn of(position: &Position, dialect: Dialect) -> (Self, SortKey) {
         let last = position.snapshot.map_or(0, |snapshot| snapshot.closes.cast_signed());
         let (mut key, mut in_flight) = (position.key.clone(), Vec::new());
         if !dialect.numbers_in_order()
             && let Some((run_id, since)) = key.run_id.rsplit_once(IN_FLIGHT)
         {
-            // As distances from the last one, which are short.
+            // The numbers are encoded as offsets from the last one, which are short.
             let distances = since.split(',').take(IN_FLIGHT_MAX);
             in_flight = distances.filter_map(|distance| last.checked_sub(distance.parse().ok()?)).collect();
             key.run_id = run_id.to_owned();
@@ -60,7 +60,7 @@ impl Closes {
         (Self { last, in_flight }, key)
     }
 
-    /// Adds what a [`Snapshot`] cannot say to the position that the next page begins at.
+    /// Appends the closes in flight, which a [`Snapshot`] cannot hold, to the next page's position.
     fn note(&self, page: &mut Page) {
         let Some(next) = page.next.as_mut().filter(|_| !self.in_flight.is_empty()) else { return };
         let distances: Vec<String> = self.in_flight.iter().map(|number| (self.last - number).to_string()).collect();
@@ -72,7 +72,7 @@ impl Closes {
         self.in_flight.iter().map(|number| Bind::Column(Scalar::Int(*number)))
     }
 
-    /// ` AND ..` what has closed since.
+    /// Appends ` AND ..` for runs that closed after the listing began.
     pub(super) fn since(&self, sql: &mut Sql) {
         if self.in_flight.is_empty() {
             sql.push(" AND v.closed_number > ").int(self.last);
@@ -82,7 +82,7 @@ impl Closes {
         }
     }
 
-    /// ` AND ..` what had closed before, if it has closed.
+    /// Appends ` AND ..` for runs that are open or closed before the listing began.
     pub(super) fn before(&self, sql: &mut Sql) {
         sql.push(" AND coalesce(v.closed_number, 0) <= ").int(self.last);
         if !self.in_flight.is_empty() {
@@ -113,12 +113,12 @@ struct Listing<'a, D> {
     database: &'a D,
     namespace: &'a NamespaceId,
     query: &'a Query,
-    /// What is asked of the open runs, where only paused ones pass.
+    /// The query for open runs, if only paused ones can match.
     of_paused: Option<Query>,
 }
 
-/// The query for its open runs, if it leaves out those that run and not those that are paused: the few are found by their
-/// status, without a look at the many.
+/// The query for open runs, if the filter admits paused but not running ones. The few paused runs are then found by
+/// status, without scanning the running ones.
 fn of_paused(query: &Query) -> Option<Query> {
     let filter = query.filter.as_ref().filter(|filter| filter.admits(Paused) && !filter.admits(Running))?;
     let value = Scalar::Int(i32::from(Paused).into());
@@ -133,7 +133,7 @@ impl<D: Database> Listing<'_, D> {
             return self.first_by_sections(limit).await;
         }
         let mut sql = Sql::default();
-        // In the statement that reads the rows, so that no close comes between.
+        // Take the snapshot in the statement that reads the rows, so that no close can come between.
         self.select_beginning(sql.push("SELECT ").push(COLUMNS).push(", "));
         let rows = self.rows(sql, Part::All, None, limit).await?;
         let Some(row) = rows.first() else { return Ok(Page::default()) };
@@ -143,7 +143,7 @@ impl<D: Database> Listing<'_, D> {
         Ok(page)
     }
 
-    /// The first page in the way of later ones.
+    /// Reads the first page section by section, like later pages.
     async fn first_by_sections(&self, limit: usize) -> StoreResult<Page> {
         let mut sql = Sql::default();
         self.select_beginning(sql.push("SELECT "));
@@ -153,12 +153,12 @@ impl<D: Database> Listing<'_, D> {
         self.next(snapshot, &closes, None, limit).await
     }
 
-    /// Two columns that say how things stand when the listing begins.
+    /// Selects the two columns of the listing's snapshot.
     fn select_beginning(&self, sql: &mut Sql) {
         self.newest_close(sql.push(D::CLOSES).push(", "));
     }
 
-    /// What they say, from `column` on.
+    /// Decodes the snapshot columns, starting at `column`.
     fn beginning(row: &D::Row, column: usize) -> StoreResult<(Snapshot, Closes)> {
         let unreadable = |error| D::unreadable(OPERATION, error);
         let closes = D::closes(row, column).map_err(unreadable)?;
@@ -172,7 +172,7 @@ impl<D: Database> Listing<'_, D> {
         match self.query.division() {
             Some(division) => {
                 let scope = Scope::new(D::DIALECT, self.namespace, division);
-                // MySQL finds no `max` in an index that descends.
+                // MySQL cannot use a descending index for `max`.
                 sql.push("(SELECT v.list_time").append(scope.entries("visibility_by_time", |sql| {
                     sql.push("v.list_time < ").int(i64::MAX);
                 }));
@@ -184,7 +184,7 @@ impl<D: Database> Listing<'_, D> {
         }
     }
 
-    /// Whether what has closed since the listing began is little enough to look through for each page.
+    /// True if few enough runs closed after the listing began to scan them for each page.
     async fn can_follow(&self, closes: &Closes, key: &SortKey) -> StoreResult<bool> {
         if !key.is_open() {
             return Ok(true);
@@ -192,7 +192,7 @@ impl<D: Database> Listing<'_, D> {
         let unreadable = |error| D::unreadable(OPERATION, error);
         let max = i64::try_from(CLOSES_FOLLOWED_MAX).unwrap_or(i64::MAX);
         let division = self.query.division();
-        // Where closes are numbered one by one, numbers may tell without a look.
+        // If closes are numbered consecutively, the numbers may decide this without a scan.
         if D::DIALECT.numbers_in_order() {
             let mut sql = Sql::default();
             sql.push("SELECT ").push(D::CLOSES);
@@ -257,7 +257,7 @@ impl<D: Database> Listing<'_, D> {
         rows.iter().map(|row| decode::<D>(OPERATION, self.namespace, row)).collect()
     }
 
-    /// Rows of a part, with what `sql` selects of them.
+    /// Reads the rows of a part, with the columns that `sql` selects.
     async fn rows(
         &self,
         mut sql: Sql,
@@ -279,7 +279,7 @@ impl<D: Database> Listing<'_, D> {
     }
 }
 
-/// A range of the index, without those of one instant that were shown.
+/// Appends the index range after `key`, excluding rows with the same times that were already returned.
 fn behind(dialect: Dialect, part: Part<'_>, key: &SortKey, sql: &mut Sql) {
     let SortKey { close_time: Reverse(list_time), start_time: Reverse(start_time), run_id } = key;
     let (list_time, start_time) = (list_time.as_nanos(), start_time.as_nanos());

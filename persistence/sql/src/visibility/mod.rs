@@ -1,9 +1,9 @@
-//! Visibility in SQL: what the databases have in common.
+//! Visibility code shared by the SQL databases.
 //!
-//! Rows stand in `visibility`, the values of their search attributes in `visibility_attribute`; both are written in the
-//! transactions of commits. A filter becomes SQL with every value bound. What comes first is one index, chosen by
-//! looking how much of it the filter leaves: see [`access`]. Each database writes rows and counts them in its own
-//! way; where they differ in how they are asked, [`Dialect`] says how.
+//! Records are in `visibility`, and their search attribute values in `visibility_attribute`. Commit transactions write
+//! both. A filter becomes SQL with every value bound. A query starts from one index, chosen by probing the filter's
+//! selectivity; see [`access`]. Each database writes and counts rows in its own way, and [`Dialect`] covers the
+//! differences in queries.
 
 pub(crate) mod access;
 pub(crate) mod attributes;
@@ -30,36 +30,36 @@ pub(crate) use record::Columns;
 pub(crate) use rows::{load, scan};
 use sql::{Bind, Sql};
 
-/// A database that can be asked.
+/// A database that serves visibility queries.
 pub(crate) trait Database: Sync {
     type Row: Columns;
 
     const DIALECT: Dialect;
 
-    /// What a statement selects to learn which closes its rows show.
+    /// The expression that returns which closes are visible to a statement.
     const CLOSES: &'static str;
 
-    /// Rows that a statement finds.
+    /// Runs a statement and returns its rows.
     fn read(&self, operation: Operation, sql: Sql) -> impl Future<Output = StoreResult<Vec<Self::Row>>> + Send;
 
-    /// What [`Database::CLOSES`] has told.
+    /// Decodes the value of [`Database::CLOSES`].
     fn closes(row: &Self::Row, column: usize) -> sqlx::Result<Closes>;
 
-    /// A column that cannot be read.
+    /// The error for a column that cannot be decoded.
     fn unreadable(operation: Operation, error: sqlx::Error) -> StoreError;
 }
 
-/// What differs from database to database in how they are asked.
+/// The differences in query syntax and planning between databases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Dialect {
-    /// Is told which index to use, in the statement. Numbers closes one by one.
+    /// Takes index hints. Numbers closes consecutively.
     Sqlite,
-    /// Chooses indexes by itself, by statistics that may be old or absent. So a statement has a part that only the right
-    /// index can serve, behind an `OFFSET 0`, which no condition and no sorting passes. Closes have the numbers of
-    /// their transactions.
+    /// Chooses indexes itself, from statistics that may be stale or missing. A statement therefore has a subquery that
+    /// only the right index can serve, behind `OFFSET 0` as an optimization fence for conditions and sorting. A close
+    /// is numbered by its transaction.
     Postgres,
-    /// Is told which index to use, as SQLite is. Reads indexes backward, so that run ids need an order of their own. Closes
-    /// have the numbers of their transactions.
+    /// Takes index hints, like SQLite. Reads indexes backward, so run ids need a separate sort column. A close is
+    /// numbered by its transaction.
     Mysql,
 }
 
@@ -72,14 +72,14 @@ impl Dialect {
         };
     }
 
-    /// ` AND ..` a demand that is looked at row by row.
+    /// Appends ` AND ..` for a predicate that is evaluated row by row.
     pub(crate) fn also(self, demand: &Filter, sql: &mut Sql) {
         match self {
             Self::Sqlite | Self::Mysql => {
                 sql.push(" AND ");
                 condition(self, demand, sql);
             }
-            // Else it may become a join, and a page wait for all of that.
+            // Otherwise the planner may turn it into a join, and a page would wait for the whole join.
             Self::Postgres => {
                 sql.push(" AND (");
                 condition(self, demand, sql);
@@ -88,19 +88,20 @@ impl Dialect {
         }
     }
 
-    /// Rows of `visibility AS v` by the runs that a query finds: what is selected from, and what it takes beside.
+    /// Selects the rows of `visibility AS v` for the runs that `runs` returns. Appends to the `FROM` clause and to the
+    /// index conditions.
     fn found(self, runs: Sql, from: &mut Sql, served: &mut Sql) {
         match self {
             Self::Sqlite => {
                 from.push("visibility AS v NOT INDEXED");
                 served.push(" AND v.run IN (").append(runs).push(")");
             }
-            // An array is looked up by its elements, however many they are thought to be.
+            // An array forces a lookup per element, whatever the row estimate is.
             Self::Postgres => {
                 from.push("visibility AS v");
                 served.push(" AND v.run = ANY (ARRAY(").append(runs).push("))");
             }
-            // Older versions would look for each row of the table in the query.
+            // Older versions would run the subquery for each row of the table.
             Self::Mysql => {
                 from.push("(SELECT DISTINCT run FROM (").append(runs);
                 from.push(
@@ -122,13 +123,13 @@ impl Dialect {
         };
     }
 
-    /// ` AND ..` what stands at a place of lists or behind it.
+    /// Appends ` AND ..` for rows at or after a position in list order.
     fn at_or_behind(self, list_time: i64, start_time: i64, sql: &mut Sql) {
         match self {
             Self::Sqlite | Self::Postgres => {
                 sql.push(" AND (v.list_time, v.start_time) <= (").int(list_time).push(", ").int(start_time).push(")");
             }
-            // It finds no range in the above.
+            // MySQL derives no index range from the row comparison above.
             Self::Mysql => {
                 sql.push(" AND (v.list_time < ").int(list_time).push(" OR (v.list_time = ").int(list_time);
                 sql.push(" AND v.start_time <= ").int(start_time).push("))");
@@ -136,7 +137,7 @@ impl Dialect {
         }
     }
 
-    /// What sorts as run ids do.
+    /// The sort expression for run ids.
     fn by_run_id(self) -> &'static str {
         match self {
             Self::Sqlite | Self::Postgres => "v.run_id",
@@ -144,7 +145,7 @@ impl Dialect {
         }
     }
 
-    /// ` AND ..` a run whose id is no greater, by what the indexes of lists hold.
+    /// Appends ` AND ..` for run ids up to `run_id`, using the column that the list indexes hold.
     fn up_to_run(self, run_id: &str, sql: &mut Sql) {
         match self {
             Self::Sqlite | Self::Postgres => sql.push(" AND v.run_id <= ").text(run_id),
@@ -152,7 +153,7 @@ impl Dialect {
         };
     }
 
-    /// Whether closes are numbered in the order in which they are seen.
+    /// True if closes become visible in the order of their numbers.
     fn numbers_in_order(self) -> bool {
         match self {
             Self::Sqlite => true,

@@ -1,4 +1,4 @@
-//! The rows that pass a query.
+//! Builds the SQL for the rows that match a query.
 
 use perdure_kernel::NamespaceId;
 use perdure_persistence::{Operation, StoreResult};
@@ -11,18 +11,18 @@ use super::{
 };
 use crate::key;
 
-/// What part of the rows is asked for.
+/// Which rows a read covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part<'a> {
-    /// All, in the order of lists.
+    /// All rows, in list order.
     All,
-    /// All, in any order.
+    /// All rows, in any order.
     Counted,
-    /// What is open.
+    /// Open runs.
     Open,
-    /// What has closed since a listing began.
+    /// Runs that closed after the listing began.
     ClosedSince(&'a Closes),
-    /// What had closed before, at this time or earlier.
+    /// Runs that closed before the listing began, at this time or earlier.
     ClosedBefore(&'a Closes, i64),
 }
 
@@ -50,7 +50,7 @@ impl Part<'_> {
     }
 }
 
-/// The index that knows whatever these demands ask of rows, so that none need be looked up to be counted.
+/// A covering index for these predicates, so that a count needs no row lookups.
 fn telling(demands: &[&Filter]) -> Option<&'static str> {
     let fields: Vec<&Field> = demands.iter().flat_map(|demand| demand.fields()).collect();
     let known = fields.iter().all(|field| matches!(field, Field::WorkflowType | Field::ExecutionStatus));
@@ -58,22 +58,22 @@ fn telling(demands: &[&Filter]) -> Option<&'static str> {
     (known && !fields.is_empty()).then_some(if of_type { "visibility_by_type" } else { "visibility_by_outcome" })
 }
 
-/// Rows that pass a query, as parts of a statement.
+/// The clauses that select a query's matching rows.
 #[derive(Clone, Debug)]
 pub(crate) struct Passing {
     dialect: Dialect,
-    /// What is selected from, `visibility AS v` among it, with the index where the database is told of one.
+    /// The `FROM` clause. It includes `visibility AS v`, with an index hint if the database takes one.
     from: Sql,
     /// Conditions on `v` that an index serves.
     pub(super) served: Sql,
-    /// The others, each with `AND` before it.
+    /// The remaining conditions, each preceded by `AND`.
     others: Sql,
-    /// Whether that index has the rows in the order of lists.
+    /// True if the index is in list order.
     is_in_order: bool,
 }
 
 impl Passing {
-    /// Those of one division, by the way that was chosen; `None` is the order of lists itself.
+    /// Selects the rows of one division through the chosen access path. `None` scans in list order.
     pub(crate) fn within(
         query: &Query,
         division: Option<&str>,
@@ -96,7 +96,8 @@ impl Passing {
                 let telling = if counted { telling(&access::demands(query, division)) } else { None };
                 dialect.indexed_by(telling.unwrap_or(part.index()), from.push("visibility AS v"));
             }
-            // PostgreSQL is not told of indexes: it finds that which has the order, and any by its entries.
+            // PostgreSQL takes no index hints. It picks the index in list order itself, and reaches the others through
+            // their entries.
             Some(Access { index: Some((index, condition)), .. }) if dialect != Dialect::Postgres || is_in_order => {
                 dialect.indexed_by(index, from.push("visibility AS v"));
                 served.push(" AND ").append(condition);
@@ -105,7 +106,7 @@ impl Passing {
         }
         let mut passing = Self { dialect, from, served, others: Sql::default(), is_in_order };
         for filter in access::demands(query, division) {
-            // Elsewhere the list time would only be one more column to look up.
+            // With any other index, the list time would only be one more column to fetch.
             if is_in_order {
                 access::imply_list_time(filter, &mut passing.served);
             }
@@ -117,7 +118,7 @@ impl Passing {
         passing
     }
 
-    /// Those of all divisions of a namespace.
+    /// Selects the rows of all divisions of a namespace.
     pub(crate) fn anywhere(dialect: Dialect, namespace: &NamespaceId, query: &Query, part: Part<'_>) -> Self {
         let first = key::queue_prefix(namespace);
         let (mut from, mut served, mut others) = (Sql::default(), Sql::default(), Sql::default());
@@ -147,7 +148,7 @@ impl Passing {
             Dialect::Sqlite => {
                 sql.append(self.unsorted());
             }
-            // A deferred join: it would read the whole row of each entry before it asks whether that passes.
+            // A deferred join. Otherwise MySQL reads each entry's whole row before it applies the filter.
             Dialect::Mysql => {
                 sql.push(" FROM (SELECT v.run").append(self.unsorted());
                 sql.push(" ORDER BY ").push(order).push(" LIMIT ").int(limit);
@@ -166,7 +167,7 @@ impl Passing {
     }
 }
 
-/// The rows of a part that pass, by the best way to them.
+/// Selects the matching rows of a part through the best access path.
 pub(crate) async fn passing<D: Database>(
     database: &D,
     operation: Operation,
@@ -178,7 +179,7 @@ pub(crate) async fn passing<D: Database>(
         return Ok(Passing::anywhere(D::DIALECT, namespace, query, part));
     };
     let scope = Scope::new(D::DIALECT, namespace, division);
-    // What closes while a client turns pages is little: it is looked through.
+    // Few runs close while a client pages, so they are scanned.
     let access = match part {
         Part::ClosedSince(_) => None,
         Part::All | Part::Counted | Part::Open | Part::ClosedBefore(..) => {
@@ -188,7 +189,7 @@ pub(crate) async fn passing<D: Database>(
     Ok(Passing::within(query, division, &scope, part, access))
 }
 
-/// Chooses the way to the rows: `None` is the order of lists itself.
+/// Chooses the access path. `None` means a scan in list order.
 pub(crate) async fn choose<'q, D: Database>(
     database: &D,
     operation: Operation,
@@ -206,7 +207,7 @@ pub(crate) async fn choose<'q, D: Database>(
         sql.push("(").append(access.probe(scope.dialect)).push(")");
     });
     let rows = database.read(operation, probes).await?;
-    // To count is to look at all of them: many entries of an index are fewer than all rows, unless times bound those.
+    // A count reads every match, so even an unselective index beats a full scan, unless times bound the scan.
     let bounded = || access::demands(query, division).into_iter().any(access::bounds_list_time);
     let any_will_do = part == Part::Counted && !bounded();
     let mut least: Option<(i64, Access<'_>)> = None;

@@ -1,4 +1,4 @@
-//! Rows of `visibility` as records.
+//! Converts between `visibility` rows and records.
 
 use std::sync::Arc;
 
@@ -14,16 +14,16 @@ use prost::Message;
 use super::{Database, value};
 use crate::key;
 
-/// What [`decode`] reads.
+/// The columns that [`decode`] reads.
 pub(crate) const COLUMNS: &str = "v.archetype, v.workflow_id, v.run_id, v.type_name, v.task_queue, \
      v.parent_workflow_id, v.parent_run_id, v.root_workflow_id, v.root_run_id, v.start_time, v.execution_time, v.memo, \
      v.attributes, v.status, v.list_time, v.history_length, v.history_size_bytes, v.execution_duration, \
      v.state_transition_count";
 
-/// How many columns those are: what a statement selects beside them comes after.
+/// The number of [`COLUMNS`]. Extra selected columns follow them.
 pub(crate) const COLUMN_COUNT: usize = 19;
 
-/// What stands after the namespace's key in a scope.
+/// The tag that follows the namespace's key in a scope.
 const NO_DIVISION: u8 = 0;
 const DIVISION: u8 = 1;
 
@@ -63,7 +63,7 @@ pub(crate) fn encoded(message: &impl Message) -> Option<Vec<u8>> {
     (!bytes.is_empty()).then_some(bytes)
 }
 
-/// The columns of a record's row that hold bytes, as database servers index them.
+/// The binary columns of a record's row, encoded for the indexes of PostgreSQL and MySQL.
 pub(crate) fn texts(record: &VisibilityRecord) -> [(&'static str, Option<Vec<u8>>); 11] {
     let text = |text: &str| Some(value::text(text.as_bytes()));
     let of_pair = |pair: &Option<(String, String)>| match pair {
@@ -87,7 +87,7 @@ pub(crate) fn texts(record: &VisibilityRecord) -> [(&'static str, Option<Vec<u8>
     ]
 }
 
-/// The columns that hold numbers, besides that of the close.
+/// The numeric columns, except the close number.
 pub(crate) fn numbers(record: &VisibilityRecord) -> [(&'static str, Option<i64>); 9] {
     let closed = record.closed.as_ref();
     [
@@ -103,7 +103,7 @@ pub(crate) fn numbers(record: &VisibilityRecord) -> [(&'static str, Option<i64>)
     ]
 }
 
-/// A record of a namespace.
+/// Decodes a record of a known namespace.
 pub(super) fn decode<D: Database>(
     operation: Operation,
     namespace: &NamespaceId,
@@ -112,7 +112,7 @@ pub(super) fn decode<D: Database>(
     read(namespace, row).map_err(|error| D::unreadable(operation, error))?.ok_or_else(|| corrupt(operation))
 }
 
-/// A record of any namespace: the scope comes after [`COLUMNS`].
+/// Decodes a record of any namespace. The scope column follows [`COLUMNS`].
 pub(super) fn decode_any<D: Database>(operation: Operation, row: &D::Row) -> StoreResult<VisibilityRecord> {
     let scope = row.blob(COLUMN_COUNT).map_err(|error| D::unreadable(operation, error))?;
     let namespace = scope.as_deref().and_then(key::namespace_of).ok_or_else(|| corrupt(operation))?;
@@ -123,7 +123,7 @@ fn corrupt(operation: Operation) -> StoreError {
     StoreError::new(StoreErrorKind::Corrupt, operation.name(), "stored visibility row cannot be read")
 }
 
-/// `None` when the row holds what no version writes.
+/// Returns `None` if the row is corrupt.
 fn read(namespace: &NamespaceId, row: &impl Columns) -> sqlx::Result<Option<VisibilityRecord>> {
     let text = |column| Ok::<_, sqlx::Error>(row.text(column)?.unwrap_or_default());
     let int = |column| Ok::<_, sqlx::Error>(row.int(column)?.unwrap_or_default());

@@ -1,4 +1,4 @@
-//! Rows as they are stored, whatever they say.
+//! Unfiltered access to rows, for maintenance.
 
 use std::collections::HashMap;
 
@@ -49,5 +49,5 @@ pub(crate) async fn load<D: Database>(
     Ok(runs.iter().map(|run| found.remove(run)).collect())
 }
 
-/// Runs that one statement looks for: databases bound the values of a statement.
+/// Maximum runs per statement. Databases limit the number of bound values.
 const RUNS_MAX: usize = 10_000;

@@ -2,7 +2,7 @@
 
 use perdure_visibility::Scalar;
 
-/// SQL with its values, in the order of their marks. A mark is a `?`, which stands for nothing else.
+/// SQL text with its values, in placeholder order. Every `?` is a placeholder.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sql {
     pub(crate) text: String,
@@ -12,9 +12,9 @@ pub(crate) struct Sql {
 /// A value to bind.
 #[derive(Clone, Debug)]
 pub(crate) enum Bind {
-    /// What a column holds or is compared with.
+    /// A value for a column.
     Column(Scalar),
-    /// What the stored value of a search attribute is compared with.
+    /// A value to compare with a stored search attribute.
     Attribute(Scalar),
     Blob(Vec<u8>),
 }
@@ -25,7 +25,7 @@ impl Sql {
         self
     }
 
-    /// A mark and its value.
+    /// Appends a placeholder and binds its value.
     pub(crate) fn bind(&mut self, value: Bind) -> &mut Self {
         self.text.push('?');
         self.values.push(value);
@@ -50,7 +50,7 @@ impl Sql {
         self
     }
 
-    /// What `add` adds for each item, with `between` between them.
+    /// Calls `add` for each item, with `between` as the separator.
     pub(crate) fn joined<T>(
         &mut self,
         items: impl IntoIterator<Item = T>,

@@ -1,14 +1,14 @@
-//! Filters whose numbers are of the type that is stored.
+//! Rewrites the numbers in a filter to the stored type.
 //!
-//! The language compares whole numbers with broken ones and the other way round, exactly. Servers would round one of
-//! them, and bytes compare only with bytes of their type. So each comparison becomes one that means the same and
-//! names a number of the field's own type.
+//! The query language compares integers with floating-point numbers exactly. Databases would round one operand, and
+//! encoded bytes compare only within one type. Each comparison is therefore rewritten to an equivalent one with a
+//! number of the field's type.
 
 use std::cmp::Ordering;
 
 use perdure_visibility::{Comparison, Field, Filter, Kind, Query, Scalar};
 
-/// The query with such a filter.
+/// Returns the query with its filter rewritten.
 pub(crate) fn typed(query: &Query) -> Query {
     Query { filter: query.filter.as_ref().map(of_filter), group_by: query.group_by.clone() }
 }
@@ -54,7 +54,7 @@ fn compare(field: &Field, comparison: Comparison, value: &Scalar) -> Filter {
     }
 }
 
-/// What no value passes, or every value. An absent one is undecided, as in every comparison.
+/// A filter that no value matches, or every value if `negated`. A missing value gives unknown, as in every comparison.
 fn nothing(field: &Field, negated: bool) -> Filter {
     let (low, high) = match is_double(field) {
         true => (Scalar::Double(f64::MAX), Scalar::Double(f64::MIN)),
@@ -63,11 +63,11 @@ fn nothing(field: &Field, negated: bool) -> Filter {
     Filter::Between { field: field.clone(), negated, low, high }
 }
 
-/// A value among those of a field's type.
+/// A number's position among the values of a field's type.
 enum Own {
-    /// It is one of them.
+    /// The number is exactly representable.
     As(Scalar),
-    /// It is none. Its neighbours, where it has them.
+    /// The number is not representable. These are its neighbours, if any.
     Amid { below: Option<Scalar>, above: Option<Scalar> },
 }
 
@@ -79,7 +79,7 @@ impl Own {
         }
     }
 
-    /// The greatest that is not above it.
+    /// The greatest representable value that is not above the number.
     fn greatest(&self) -> Option<Scalar> {
         match self {
             Self::As(value) => Some(value.clone()),
@@ -87,7 +87,7 @@ impl Own {
         }
     }
 
-    /// The least that is not below it.
+    /// The least representable value that is not below the number.
     fn least(&self) -> Option<Scalar> {
         match self {
             Self::As(value) => Some(value.clone()),
@@ -115,7 +115,7 @@ fn own(field: &Field, value: &Scalar) -> Own {
             match i64::try_from(below) {
                 Ok(int) if below == above => Own::As(Scalar::Int(int)),
                 Ok(below) => amid(Some(below), i64::try_from(above).ok(), Scalar::Int),
-                // Beyond one end, all are below it or all above.
+                // The number is out of range, so all values are below it or all are above it.
                 Err(_) if below > 0 => amid(Some(i64::MAX), None, Scalar::Int),
                 Err(_) => amid(None, Some(i64::MIN), Scalar::Int),
             }

@@ -1,24 +1,24 @@
-//! Values as bytes that compare as the values do, and that an index can hold.
+//! Order-preserving encoding of values, short enough for an index.
 
 use perdure_visibility::Scalar;
 
 use crate::key::digest;
 
-/// Bytes of a text that an index takes: PostgreSQL refuses entries over 2,704, MySQL indexes over 3,072, and the other
-/// columns need some.
+/// Maximum indexed bytes of a text. PostgreSQL limits index entries to 2,704 bytes and MySQL to 3,072, and the other
+/// columns need some of that.
 const TEXT_MAX: usize = 1_900;
 
-/// Bytes of a scope, or of the name of an attribute.
+/// Maximum bytes of a scope or an attribute name.
 const NAME_MAX: usize = 300;
 
-/// Bytes of a run id by which runs of one instant are sorted, with the byte that ends them.
+/// Maximum bytes of a run id used to break ties, including the terminator.
 const ORDER_MAX: usize = 200;
 
-/// In hexadecimal: what is shown stays a text.
+/// The digest is hexadecimal, so that the value is still text.
 const DIGEST_LEN: usize = 32;
 
-/// A text for a column or as the value of an attribute. Of what is longer than any index takes, the beginning and a digest
-/// are kept: equal ones are still found. Ids are that long only where `limit.maxIDLength` was raised.
+/// Encodes a text for a column or an attribute value. A text too long for an index is stored as its prefix and a
+/// digest, so equality still works. Ids are that long only if `limit.maxIDLength` was raised.
 pub(crate) fn text(text: &[u8]) -> Vec<u8> {
     shortened(text, TEXT_MAX)
 }
@@ -39,7 +39,7 @@ fn shortened(bytes: &[u8], max: usize) -> Vec<u8> {
     short
 }
 
-/// The value of a search attribute. Those of one type compare right, and types have fields of their own.
+/// Encodes a search attribute value. Order is preserved within a type, and each type has its own field.
 pub(crate) fn attribute(value: &Scalar) -> Vec<u8> {
     const SIGN: u64 = 1 << 63;
     match value {
@@ -55,9 +55,9 @@ pub(crate) fn attribute(value: &Scalar) -> Vec<u8> {
     }
 }
 
-/// Bytes that sort the other way round than run ids do.
+/// Encodes a run id so that the bytes sort in reverse order.
 pub(crate) fn run_order(run_id: &str) -> Vec<u8> {
-    // What another id begins with comes last: the end is greater than any letter.
+    // The terminator is greater than any other byte, so a prefix of another id sorts last.
     run_id.bytes().take(ORDER_MAX - 1).map(|byte| !byte).chain([u8::MAX]).collect()
 }
 
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn run_ids_sort_the_other_way_round() {
+    fn run_ids_sort_in_reverse() {
         let ids = ["", "a", "ab", "b", "b0", "日本"];
         assert!(ids.windows(2).all(|pair| run_order(pair[0]) > run_order(pair[1])));
     }

@@ -1,4 +1,4 @@
-//! Lost connections, time limits, transactions in each other's way, and how connections are made.
+//! Lost connections, timeouts, deadlocks and connection setup.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -14,7 +14,7 @@ use super::{
     servers::{under_another_name, until},
 };
 
-/// The connection to a database that waits for another's lock, once there is one.
+/// Waits until a connection to the database blocks on a lock, and returns its id.
 async fn until_one_waits(conn: &mut MySqlConnection, database: &str) -> i64 {
     let waiting = format!(
         "SELECT CAST(p.id AS SIGNED) FROM information_schema.innodb_trx AS t \
@@ -22,8 +22,8 @@ async fn until_one_waits(conn: &mut MySqlConnection, database: &str) -> i64 {
          WHERE t.trx_state = 'LOCK WAIT' AND p.db = '{database}'"
     );
     until("a connection waits for a lock", async || {
-        // The server renews its table of transactions only when nobody has read it for a tenth of a second. Two tests
-        // that read it by turns would keep it as it is for ever.
+        // The server refreshes `innodb_trx` only after 100 ms without a reader. Two tests that read it alternately
+        // would keep it stale forever.
         run(conn, "DO GET_LOCK('innodb_trx', 60); DO SLEEP(0.15)").await;
         let rows = sqlx::raw_sql(AssertSqlSafe(waiting.clone())).fetch_all(&mut *conn).await.unwrap();
         run(conn, "DO RELEASE_LOCK('innodb_trx')").await;
@@ -50,7 +50,7 @@ async fn a_connection_lost_in_a_write_leaves_its_outcome_unknown() {
     run(&mut other, &format!("KILL {process}")).await;
     assert_eq!(write.await.unwrap().unwrap_err().kind, StoreErrorKind::OutcomeUnknown);
 
-    // What a shard does then: a new range id, and a look at what is there.
+    // Recover as a shard does: acquire a new range id and reload.
     run(&mut holder, "ROLLBACK").await;
     assert_eq!(store.acquire_shard(SHARD, "node").await.unwrap().range_id, 2);
     assert_eq!(store.load_execution(SHARD, &key(1)).await.unwrap().unwrap().version, 1);
@@ -58,21 +58,21 @@ async fn a_connection_lost_in_a_write_leaves_its_outcome_unknown() {
     store.close().await;
 }
 
-/// The server itself gives up in time, and then it is certain that nothing was written.
+/// The server times out first, so the write is certainly not applied.
 #[tokio::test]
-async fn a_write_that_takes_too_long_is_undone() {
+async fn a_write_that_times_out_is_rolled_back() {
     let server = Server::newest();
     let options = ServerOptions { call_timeout: Duration::from_secs(1), ..server.new_database() };
     let store = MysqlStore::open(options.clone()).await.unwrap();
     store.acquire_shard(SHARD, "node").await.unwrap();
     store.commit(commit(SHARD, 1, 1, None)).await.unwrap();
     let mut holder = server.raw(&options).await;
-    // The commit gets its shard, and writes a pointer before it comes to this run.
+    // The commit locks its shard and writes a pointer before it blocks on this run.
     run(&mut holder, "BEGIN; SELECT * FROM execution FOR UPDATE").await;
     let mut both = commit(SHARD, 1, 2, None);
     both.executions.extend(commit(SHARD, 1, 1, Some(1)).executions);
     assert_eq!(store.commit(both).await.unwrap_err().kind, StoreErrorKind::Unavailable);
-    // It let go of its shard at once.
+    // The commit released its shard's lock immediately.
     run(&mut holder, "SELECT * FROM shard FOR UPDATE; ROLLBACK").await;
     assert_eq!(store.load_execution(SHARD, &key(2)).await.unwrap(), None);
     assert_eq!(store.current_run(SHARD, &key(2).business).await.unwrap(), None);
@@ -80,9 +80,9 @@ async fn a_write_that_takes_too_long_is_undone() {
     store.close().await;
 }
 
-/// InnoDB ends one of two transactions that wait for each other: here the store's, which has changed less.
+/// InnoDB resolves a deadlock by rolling back the transaction with fewer changes, here the store's.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_commit_that_was_undone_for_another_is_carried_out_again() {
+async fn a_deadlocked_commit_is_retried() {
     let server = Server::newest();
     let options = server.new_database();
     let store = Arc::new(MysqlStore::open(options.clone()).await.unwrap());
@@ -103,13 +103,13 @@ async fn a_commit_that_was_undone_for_another_is_carried_out_again() {
     store.close().await;
 }
 
-/// As after a restart or a failover of the server: the first call finds out, later ones are served.
+/// As after a restart or failover, the first call fails and later ones succeed.
 #[tokio::test]
 async fn connections_that_the_server_has_dropped_are_replaced() {
     let server = Server::newest();
     let options = server.new_database();
     let store = Arc::new(MysqlStore::open(options.clone()).await.unwrap());
-    // Several at once, so that several connections rest afterwards.
+    // Concurrent reads leave several idle connections.
     let reads = (0..8).map(|_| {
         let store = Arc::clone(&store);
         tokio::spawn(async move { store.cluster_record("x").await })
@@ -129,16 +129,16 @@ async fn connections_that_the_server_has_dropped_are_replaced() {
     store.close().await;
 }
 
-/// As MySQL says it of its own disk, and of writes that it was told not to take.
+/// Uses MySQL's errors for a full disk and for read-only mode.
 #[tokio::test]
-async fn a_server_that_takes_no_writes_refuses_those_and_nothing_else() {
+async fn a_read_only_server_rejects_only_writes() {
     let server = Server::newest();
     let options = server.new_database();
     let store = MysqlStore::open(options.clone()).await.unwrap();
     store.acquire_shard(SHARD, "node").await.unwrap();
     store.commit(commit(SHARD, 1, 1, None)).await.unwrap();
     let mut raw = server.raw(&options).await;
-    for (number, words) in [(1114, "no room is left on its disk"), (1290, "it was told to take none")] {
+    for (number, words) in [(1114, "its disk is full"), (1290, "it is in read-only mode")] {
         for table in ["shard", "execution"] {
             let trigger = format!(
                 "CREATE TRIGGER no_{table} BEFORE UPDATE ON {table} FOR EACH ROW \
@@ -159,7 +159,7 @@ async fn a_server_that_takes_no_writes_refuses_those_and_nothing_else() {
     store.close().await;
 }
 
-/// Longer than what goes to the server at once.
+/// The values are longer than one packet.
 #[tokio::test]
 async fn long_values_are_stored_whole() {
     let store = MysqlStore::open(Server::newest().new_database()).await.unwrap();
@@ -192,13 +192,13 @@ async fn a_password_is_asked_for() {
 }
 
 #[tokio::test]
-async fn tls_proves_who_is_who() {
+async fn tls_authenticates_both_sides() {
     let server = Server::newest();
     let mut other = server.connect().await;
     let row = sqlx::raw_sql("SELECT @@ssl_ca").fetch_one(&mut other).await.unwrap();
     let authority: Option<String> = row.get(0);
     let folder = authority.as_deref().and_then(|authority| Path::new(authority).parent());
-    // A server that was named has certificates of its own, or none.
+    // An external server has its own certificates, or none.
     let Some(folder) = folder.filter(|folder| folder.join("client.crt").exists()) else { return };
     let user = server.unique();
     server.run(&format!("CREATE USER {user}@'%' REQUIRE SUBJECT '/CN=client'; GRANT ALL ON *.* TO {user}@'%'")).await;
@@ -235,7 +235,7 @@ async fn tls_proves_who_is_who() {
 }
 
 #[tokio::test]
-async fn what_stands_against_a_connection_is_one_clear_line() {
+async fn connection_errors_are_one_clear_line() {
     let server = Server::newest();
     let refuse = async |options| {
         let error = MysqlStore::open(options).await.unwrap_err();
@@ -258,7 +258,7 @@ async fn what_stands_against_a_connection_is_one_clear_line() {
     }
     let unknown = refuse(with(&[("no_such_setting", "1")])).await;
     assert!(unknown.to_string().contains("no_such_setting"), "{unknown}");
-    // What an operator of Temporal has.
+    // Attributes from a typical Temporal configuration.
     let usual = [
         ("tx_isolation", "'READ-COMMITTED'"),
         ("parseTime", "true"),
@@ -274,7 +274,7 @@ async fn what_stands_against_a_connection_is_one_clear_line() {
         address: ServerAddress::Tcp { host: "127.0.0.1".to_owned(), port },
         ..with(&[("timeout", "100ms")])
     };
-    // It takes connections and says nothing.
+    // This listener accepts connections and never responds.
     let silent = refuse(at(port)).await;
     assert!(silent.may_pass() && silent.to_string().contains("no answer within 100ms"), "{silent}");
     drop(listener);
@@ -290,7 +290,7 @@ async fn what_stands_against_a_connection_is_one_clear_line() {
     let _only = sqlx::ConnectOptions::connect(&_only).await.unwrap();
     let crowded = refuse(ServerOptions { user, ..server.new_database() }).await;
     assert!(crowded.may_pass() && matches!(crowded, ServerOpenError::Crowded { .. }), "{crowded}");
-    // The server draws for each unknown name how it is turned away.
+    // The server picks a different rejection for each unknown user name.
     for _ in 0..20 {
         let refused = refuse(ServerOptions { user: server.unique(), ..server.new_database() }).await;
         assert!(matches!(refused, ServerOpenError::Refused { .. }), "{refused}");

@@ -1,4 +1,4 @@
-//! The MySQL store on a real server: the contract of stores, and what is MySQL's own.
+//! The MySQL store on a real server: the conformance suite and MySQL-specific tests.
 
 #![allow(clippy::unwrap_used)]
 

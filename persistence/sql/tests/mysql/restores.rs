@@ -1,4 +1,4 @@
-//! A database that is restored into the server that it was on.
+//! A database that is restored on the same server.
 
 use perdure_persistence::{ClusterStore, ShardStore, StoreErrorKind};
 use perdure_persistence_sql::MysqlStore;
@@ -23,7 +23,7 @@ async fn no_lease_outlives_the_load_of_a_dump() {
     store.commit(commit(SHARD, lease, 1, None)).await.unwrap();
     assert_eq!(store.server_identity().await.unwrap(), identity, "writes and other tables change nothing");
 
-    // The time of creation has whole seconds.
+    // Creation times have a resolution of one second.
     let created = number(&mut raw, CREATED).await;
     until("the table is newer", async || {
         run(&mut raw, "DROP TABLE timer; CREATE TABLE timer LIKE dump").await;
@@ -37,7 +37,7 @@ async fn no_lease_outlives_the_load_of_a_dump() {
     store.close().await;
 }
 
-/// A restored data folder holds an identity with the start of the server that wrote it.
+/// A restored data directory holds an identity with the start time of the server that wrote it.
 #[tokio::test]
 async fn no_lease_outlives_a_restart() {
     let server = Server::newest();

@@ -1,4 +1,4 @@
-//! Databases that are new, older, newer, or somebody else's.
+//! New, older, newer and foreign databases.
 
 use perdure_persistence::{ClusterStore, MaintenanceStore, ShardStore};
 use perdure_persistence_sql::{MysqlStore, ServerOpenError, ServerOptions, ServerSchema};
@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 
 use super::{SHARD, Server, commit, server::run};
 
-/// Nodes that start together on an empty server: one makes the database, one its tables, all work.
+/// Nodes start together on an empty server. One creates the database, one creates the tables, and all succeed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_start_together() {
     let options = Server::newest().new_database();
@@ -35,9 +35,9 @@ async fn a_database_may_be_made_beforehand() {
     assert_eq!(MysqlStore::migrate(options).await, Ok(ServerSchema { found: known, known }));
 }
 
-/// Each table is there once its statement is done, whatever becomes of the rest.
+/// Each DDL statement commits on its own, even if later ones fail.
 #[tokio::test]
-async fn who_is_cut_off_while_making_tables_is_followed_by_who_makes_the_others() {
+async fn an_interrupted_schema_setup_is_resumed() {
     let server = Server::newest();
     let options = server.new_database();
     MysqlStore::open(options.clone()).await.unwrap().close().await;
@@ -51,7 +51,7 @@ async fn who_is_cut_off_while_making_tables_is_followed_by_who_makes_the_others(
 }
 
 #[tokio::test]
-async fn somebody_elses_database_is_refused_and_left_alone() {
+async fn a_foreign_database_is_rejected_and_unchanged() {
     let server = Server::newest();
     let options = server.new_database();
     server.run(&format!("CREATE DATABASE {}", options.database)).await;
@@ -62,9 +62,9 @@ async fn somebody_elses_database_is_refused_and_left_alone() {
     assert_eq!(MysqlStore::schema(options).await.unwrap_err(), refused);
 }
 
-/// A newer build may have changed the schema so that this one still works with it, and says so.
+/// A newer schema may declare itself compatible with this build.
 #[tokio::test]
-async fn a_newer_schema_is_refused_unless_it_still_serves() {
+async fn a_newer_schema_is_rejected_unless_it_is_compatible() {
     let server = Server::newest();
     let options = server.new_database();
     MysqlStore::open(options.clone()).await.unwrap().close().await;
@@ -83,7 +83,7 @@ async fn a_newer_schema_is_refused_unless_it_still_serves() {
     assert!(matches!(refused, ServerOpenError::TooNew { found: 1001, .. }), "{refused}");
 }
 
-/// An operator may keep the right to change tables from the servers.
+/// An operator may withhold DDL privileges from the nodes.
 #[tokio::test]
 async fn a_user_without_rights_is_told_what_to_do_and_works_afterwards() {
     let server = Server::newest();
@@ -106,7 +106,7 @@ async fn a_user_without_rights_is_told_what_to_do_and_works_afterwards() {
 }
 
 #[tokio::test]
-async fn what_belongs_to_nothing_is_found_and_removed() {
+async fn orphaned_rows_are_found_and_removed() {
     let server = Server::newest();
     let options = server.new_database();
     let store = MysqlStore::open(options.clone()).await.unwrap();
@@ -124,7 +124,7 @@ async fn what_belongs_to_nothing_is_found_and_removed() {
     };
     let problems = ["item_without_run", "history_without_run", "task_without_queue", "pointer_to_nothing"];
     assert_eq!(seen(false).await, problems.map(|problem| (problem, false)));
-    // A pointer may be what a shard rests on: it stays.
+    // The pointer is not removed, because a shard may depend on it.
     assert_eq!(seen(true).await, problems.map(|problem| (problem, problem != "pointer_to_nothing")));
     assert_eq!(seen(false).await, [("pointer_to_nothing", false)]);
     store.close().await;

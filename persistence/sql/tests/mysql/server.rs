@@ -1,5 +1,5 @@
-//! A real server for these tests: MariaDB (see `tests/services/mariadb`), the version of MySQL that `PERDURE_MYSQL` names, or
-//! the server that it names as `host:port`. It lets `root` in without a password.
+//! A real server for these tests: MariaDB (see `tests/services/mariadb`), or the MySQL version or `host:port` in
+//! `PERDURE_MYSQL`. It accepts `root` without a password.
 
 #[path = "../../../../tests/services/started.rs"]
 mod started;
@@ -22,7 +22,7 @@ use started::Started;
 pub(crate) struct Server {
     pub(crate) host: String,
     pub(crate) port: u16,
-    /// What keeps the server that these tests have started.
+    /// Keeps the server alive, if these tests started it.
     _started: Option<Started>,
 }
 
@@ -46,24 +46,24 @@ impl Server {
         format!("test_{}_{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Options for a database that is not there yet.
+    /// Options for a database that does not exist yet.
     pub(crate) fn new_database(&self) -> ServerOptions {
         let address = ServerAddress::Tcp { host: self.host.clone(), port: self.port };
         ServerOptions::new(address, self.unique(), "root")
     }
 
-    /// The same, as tests of all servers ask for it.
+    /// The same, under the name that the shared tests call.
     pub(crate) async fn new_schema(&self) -> ServerOptions {
         self.new_database()
     }
 
-    /// A connection of somebody else's.
+    /// A connection that bypasses the store.
     pub(crate) async fn connect(&self) -> MySqlConnection {
         let options = MySqlConnectOptions::new().host(&self.host).port(self.port).username("root");
         options.ssl_mode(MySqlSslMode::Disabled).connect().await.unwrap()
     }
 
-    /// A connection of somebody else's to a store's tables.
+    /// A connection to a store's tables that bypasses the store.
     pub(crate) async fn raw(&self, options: &ServerOptions) -> MySqlConnection {
         let mut conn = self.connect().await;
         run(&mut conn, &format!("USE {}", options.database)).await;

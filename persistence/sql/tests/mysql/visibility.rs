@@ -1,4 +1,4 @@
-//! Lists in MySQL, beyond what every store does.
+//! MySQL-specific visibility tests.
 
 use std::sync::Arc;
 
@@ -13,11 +13,11 @@ use crate::{
 };
 
 #[tokio::test]
-async fn closes_under_way_stay_where_the_first_page_had_them() {
+async fn closes_in_flight_keep_their_position() {
     const CLOSE: &str = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN; INSERT INTO closing () VALUES (); UPDATE visibility SET status = 2, list_time = 100, \
          closed_number = last_insert_id() WHERE workflow_id IN ('order-5', 'order-0')";
     for server in Server::all() {
-        lists::closes_under_way_stay_where_the_first_page_had_them(server, CLOSE).await;
+        lists::closes_in_flight_keep_their_position(server, CLOSE).await;
     }
 }
 
@@ -38,7 +38,7 @@ async fn a_listing_follows_a_bounded_number_of_closes() {
     lists::a_listing_follows_a_bounded_number_of_closes(Server::newest(), close).await;
 }
 
-/// MariaDB counts no reads unless it is told to, so only MySQL can fail this.
+/// MariaDB does not count reads by default, so only MySQL can fail this.
 #[tokio::test]
 async fn a_first_page_looks_at_the_closes_once_however_long_it_is() {
     const READS: &str = "SELECT CAST(coalesce(sum(count_fetch), 0) AS SIGNED) \
@@ -57,7 +57,7 @@ async fn a_first_page_looks_at_the_closes_once_however_long_it_is() {
 }
 
 #[tokio::test]
-async fn rows_that_are_larger_than_the_room_for_sorting_are_listed() {
+async fn rows_larger_than_the_sort_buffer_are_listed() {
     let store = Store::open(Server::newest().new_schema().await).await.unwrap();
     let range_id = store.acquire_shard(SHARD, "me").await.unwrap().range_id;
     let note = Payload { data: vec![7; 1 << 20].into(), ..Payload::default() };

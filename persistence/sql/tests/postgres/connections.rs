@@ -1,4 +1,4 @@
-//! Lost connections, time limits, and how connections are made.
+//! Lost connections, timeouts and connection setup.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use super::{
     servers::{under_another_name, until},
 };
 
-/// Somebody else's lock on a shard's row, so that a commit waits in the database.
+/// Locks a shard's row from another connection, so that a commit blocks in the database.
 async fn hold_shard(server: &Server, options: &ServerOptions) -> PgConnection {
     let mut conn = server.connect(&options.database).await;
     let (_, schema) = &options.attributes[0];
@@ -24,7 +24,7 @@ async fn hold_shard(server: &Server, options: &ServerOptions) -> PgConnection {
 
 /// The server process that waits for the lock.
 async fn waiting_process(holder: &mut PgConnection) -> i32 {
-    // Not `pg_stat_activity`: a transaction goes on seeing there the processes that it saw first.
+    // Avoids `pg_stat_activity`, which is frozen for the duration of a transaction.
     const WAITING: &str = "SELECT pid FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid)) LIMIT 1";
     let waiting = async || sqlx::query(WAITING).fetch_optional(&mut *holder).await.unwrap();
     until("a process waits for the lock", waiting).await.get(0)
@@ -47,7 +47,7 @@ async fn a_connection_lost_in_a_write_leaves_its_outcome_unknown() {
     sqlx::query("SELECT pg_terminate_backend($1)").bind(process).execute(&mut holder).await.unwrap();
     assert_eq!(write.await.unwrap().unwrap_err().kind, StoreErrorKind::OutcomeUnknown);
 
-    // What a shard does then: a new range id, and a look at what is there.
+    // Recover as a shard does: acquire a new range id and reload.
     sqlx::raw_sql("ROLLBACK").execute(&mut holder).await.unwrap();
     assert_eq!(store.acquire_shard(SHARD, "node").await.unwrap().range_id, 2);
     assert_eq!(store.load_execution(SHARD, &key(1)).await.unwrap().unwrap().version, 1);
@@ -55,9 +55,9 @@ async fn a_connection_lost_in_a_write_leaves_its_outcome_unknown() {
     store.close().await;
 }
 
-/// The server itself gives up in time, and then it is certain that nothing was written.
+/// The server times out first, so the write is certainly not applied.
 #[tokio::test]
-async fn a_write_that_takes_too_long_is_undone() {
+async fn a_write_that_times_out_is_rolled_back() {
     let server = Server::newest();
     let options = ServerOptions { call_timeout: Duration::from_millis(200), ..server.new_schema().await };
     let store = PostgresStore::open(options.clone()).await.unwrap();
@@ -70,7 +70,7 @@ async fn a_write_that_takes_too_long_is_undone() {
     store.close().await;
 }
 
-/// As after a restart or a failover of the server: the first call finds out, later ones are served.
+/// As after a restart or failover, the first call fails and later ones succeed.
 #[tokio::test]
 async fn connections_that_the_server_has_dropped_are_replaced() {
     const OURS: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1";
@@ -79,7 +79,7 @@ async fn connections_that_the_server_has_dropped_are_replaced() {
     let name = server.unique();
     options.attributes.push(("application_name".to_owned(), name.clone()));
     let store = Arc::new(PostgresStore::open(options).await.unwrap());
-    // Several at once, so that several connections rest afterwards.
+    // Concurrent reads leave several idle connections.
     let reads = (0..8).map(|_| {
         let store = Arc::clone(&store);
         tokio::spawn(async move { store.cluster_record("x").await })
@@ -95,13 +95,13 @@ async fn connections_that_the_server_has_dropped_are_replaced() {
     store.close().await;
 }
 
-/// A read that nobody waits for any more does not go on in the database until its time is over.
+/// An abandoned read is cancelled in the database before its timeout.
 #[tokio::test]
 async fn an_abandoned_read_ends_in_the_database_too() {
     const OURS: &str = "SELECT count(*) FROM pg_stat_activity WHERE application_name = $1 AND wait_event_type = 'Lock'";
     const WATCHES: &str = "SELECT 1 FROM pg_settings WHERE name = 'client_connection_check_interval'";
     let server = Server::newest();
-    // Before 14 a server does not look after its client while it works.
+    // Before version 14 the server does not check its client during a query.
     if sqlx::query(WATCHES).fetch_optional(&mut server.connect("postgres").await).await.unwrap().is_none() {
         return;
     }
@@ -134,7 +134,7 @@ async fn an_abandoned_read_ends_in_the_database_too() {
 
 /// The test server names a synchronous standby that never comes, and the trigger makes commits wait for it.
 #[tokio::test]
-async fn connections_stay_bounded_while_a_synchronous_standby_is_away() {
+async fn connections_stay_bounded_while_a_synchronous_standby_is_down() {
     const AWAY: &str = "CREATE FUNCTION wait_for_standby() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
          PERFORM set_config('synchronous_commit', 'on', true); RETURN NULL; END $$; \
          CREATE TRIGGER wait_for_standby AFTER INSERT ON cluster_record EXECUTE PROCEDURE wait_for_standby()";
@@ -163,7 +163,7 @@ async fn connections_stay_bounded_while_a_synchronous_standby_is_away() {
     store.close().await;
 }
 
-/// As PostgreSQL says it of its own disk.
+/// Uses PostgreSQL's error for a full disk.
 #[tokio::test]
 async fn a_full_disk_refuses_writes_and_nothing_else() {
     const FULL: &str = "CREATE FUNCTION full_disk() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
@@ -181,7 +181,7 @@ async fn a_full_disk_refuses_writes_and_nothing_else() {
         store.commit(commit(SHARD, 1, 1, Some(1))).await.unwrap_err(),
         store.acquire_shard(SHARD, "node").await.unwrap_err(),
     ] {
-        assert_eq!((refused.kind, &*refused.message), (StoreErrorKind::ReadOnly, "no room is left on its disk"));
+        assert_eq!((refused.kind, &*refused.message), (StoreErrorKind::ReadOnly, "its disk is full"));
     }
     assert_eq!(store.load_execution(SHARD, &key(1)).await.unwrap().unwrap().version, 1);
     let drop = "DROP FUNCTION full_disk() CASCADE";
@@ -190,10 +190,10 @@ async fn a_full_disk_refuses_writes_and_nothing_else() {
     store.close().await;
 }
 
-/// Some operators, and clouds when a disk is nearly full, let a server take no writes. It has all that was written, so
-/// it is read.
+/// Operators, and cloud providers when a disk is nearly full, may set a primary to read-only. It has every write, so it
+/// still serves reads.
 #[tokio::test]
-async fn a_server_that_was_told_to_take_no_writes_is_read() {
+async fn a_read_only_primary_serves_reads() {
     let server = Server::newest();
     let options = server.new_database();
     let database = options.database.clone();
@@ -207,10 +207,10 @@ async fn a_server_that_was_told_to_take_no_writes_is_read() {
     // The first call finds that its connection is gone.
     assert_eq!(store.cluster_record("x").await.unwrap_err().kind, StoreErrorKind::Unavailable);
     let refused = store.commit(commit(SHARD, 1, 1, Some(1))).await.unwrap_err();
-    assert_eq!((refused.kind, &*refused.message), (StoreErrorKind::ReadOnly, "it was told to take none"));
+    assert_eq!((refused.kind, &*refused.message), (StoreErrorKind::ReadOnly, "it is in read-only mode"));
     assert_eq!(store.load_execution(SHARD, &key(1)).await.unwrap().unwrap().version, 1);
     server.run("postgres", &format!("ALTER DATABASE {database} RESET default_transaction_read_only")).await;
-    // The connection at hand is as it was; the next one is not.
+    // The existing connection is still read-only, but the next one is not.
     assert_eq!(store.commit(commit(SHARD, 1, 1, Some(1))).await.unwrap_err().kind, StoreErrorKind::ReadOnly);
     store.commit(commit(SHARD, 1, 1, Some(1))).await.unwrap();
     store.close().await;
@@ -242,7 +242,7 @@ async fn the_password_command_is_run_for_each_connection() {
 }
 
 #[tokio::test]
-async fn a_unix_socket_will_do() {
+async fn connects_over_a_unix_socket() {
     let server = Server::newest();
     let mut conn = server.connect("postgres").await;
     let folder: String = sqlx::query("SHOW unix_socket_directories").fetch_one(&mut conn).await.unwrap().get(0);
@@ -254,7 +254,7 @@ async fn a_unix_socket_will_do() {
 }
 
 #[tokio::test]
-async fn tls_proves_who_is_who() {
+async fn tls_authenticates_both_sides() {
     const CLIENTS: &str = "SELECT client_dn FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) \
          WHERE application_name = $1 AND ssl";
     let server = Server::newest();
@@ -300,7 +300,7 @@ async fn tls_proves_who_is_who() {
 }
 
 #[tokio::test]
-async fn what_stands_against_a_connection_is_one_clear_line() {
+async fn connection_errors_are_one_clear_line() {
     let server = Server::newest();
     let refuse = async |options| {
         let error = PostgresStore::open(options).await.unwrap_err();
@@ -345,7 +345,7 @@ async fn attributes_of_temporals_drivers_are_understood() {
         ("binary_parameters", "yes"),
     ]
     .map(|(name, value)| (name.to_owned(), value.to_owned()));
-    // Nobody listens on the first host's port.
+    // Nothing listens on the first host's port.
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let address = ServerAddress::parse(&format!("{closed}, 127.0.0.1:{}", server.port), 5432).unwrap();
     let options =

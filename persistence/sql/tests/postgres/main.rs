@@ -1,5 +1,5 @@
-//! The PostgreSQL store on real servers: the contract of stores on the oldest and the newest version, and what is
-//! PostgreSQL's own.
+//! The PostgreSQL store on real servers: the conformance suite on the oldest and newest version, and
+//! PostgreSQL-specific tests.
 
 #![allow(clippy::unwrap_used)]
 

@@ -33,7 +33,7 @@ async fn pooled() -> Subject {
 perdure_persistence::conformance_suite!(pooled);
 perdure_persistence::several_nodes_suite!(pooled);
 
-/// Each caller's statement has another shape, so running somebody else's fails or counts something else.
+/// Each caller's statement has a different shape, so running another caller's fails or gives a wrong count.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn callers_never_run_each_others_statements() {
     let store = Arc::new(PostgresStore::open(through(pooler()).await).await.unwrap());

@@ -1,4 +1,4 @@
-//! Databases that are new, older, newer, or somebody else's.
+//! New, older, newer and foreign databases.
 
 use perdure_persistence::{ClusterStore, MaintenanceStore, ShardStore, StoreErrorKind};
 use perdure_persistence_sql::{PostgresStore, ServerOpenError, ServerOptions, ServerSchema};
@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 
 use super::{SHARD, Server, commit};
 
-/// Nodes that start together on an empty server: one makes the database, one its tables, all work.
+/// Nodes start together on an empty server. One creates the database, one creates the tables, and all succeed.
 async fn nodes_start_together(server: &'static Server) {
     let options = server.new_database();
     let mut nodes = JoinSet::new();
@@ -45,7 +45,7 @@ async fn a_database_may_be_made_beforehand() {
 }
 
 #[tokio::test]
-async fn somebody_elses_database_is_refused_and_left_alone() {
+async fn a_foreign_database_is_rejected_and_unchanged() {
     let server = Server::newest();
     let options = server.new_database();
     server.run("postgres", &format!("CREATE DATABASE {}", options.database)).await;
@@ -55,9 +55,9 @@ async fn somebody_elses_database_is_refused_and_left_alone() {
     assert_eq!(PostgresStore::schema(options).await.unwrap_err(), refused);
 }
 
-/// A newer build may have changed the schema so that this one still works with it, and says so.
+/// A newer schema may declare itself compatible with this build.
 #[tokio::test]
-async fn a_newer_schema_is_refused_unless_it_still_serves() {
+async fn a_newer_schema_is_rejected_unless_it_is_compatible() {
     let server = Server::newest();
     let options = server.new_database();
     PostgresStore::open(options.clone()).await.unwrap().close().await;
@@ -77,7 +77,7 @@ async fn a_newer_schema_is_refused_unless_it_still_serves() {
     assert!(matches!(refused, ServerOpenError::TooNew { found: 1001, .. }), "{refused}");
 }
 
-/// An operator may keep the right to change tables from the servers.
+/// An operator may withhold DDL privileges from the nodes.
 #[tokio::test]
 async fn a_role_without_rights_is_told_what_to_do_and_works_afterwards() {
     let server = Server::newest();
@@ -101,7 +101,7 @@ async fn a_role_without_rights_is_told_what_to_do_and_works_afterwards() {
 }
 
 #[tokio::test]
-async fn what_belongs_to_nothing_is_found_and_removed() {
+async fn orphaned_rows_are_found_and_removed() {
     let server = Server::newest();
     let options = server.new_database();
     let store = PostgresStore::open(options.clone()).await.unwrap();
@@ -119,7 +119,7 @@ async fn what_belongs_to_nothing_is_found_and_removed() {
     };
     let problems = ["item_without_run", "history_without_run", "task_without_queue", "pointer_to_nothing"];
     assert_eq!(seen(false).await, problems.map(|problem| (problem, false)));
-    // A pointer may be what a shard rests on: it stays.
+    // The pointer is not removed, because a shard may depend on it.
     assert_eq!(seen(true).await, problems.map(|problem| (problem, problem != "pointer_to_nothing")));
     assert_eq!(seen(false).await, [("pointer_to_nothing", false)]);
     store.close().await;
@@ -163,7 +163,7 @@ async fn version_1_is_upgraded_with_its_damage_and_its_roles() {
     }
 }
 
-/// The name stays and the server too, and the last commit is gone.
+/// The database name and the server stay the same, but the last commit is lost.
 #[tokio::test]
 async fn a_database_that_is_swapped_for_an_older_copy_takes_no_write_under_an_old_lease() {
     let server = Server::newest();

@@ -16,8 +16,8 @@ use sqlx::{AssertSqlSafe, Connection, PgConnection, postgres::PgConnectOptions};
 
 use started::Started;
 
-/// Oldest and newest version that are tested. `tests/services/postgres` has others; `PERDURE_POSTGRES` names one to run
-/// the tests of the newest with.
+/// The oldest and newest tested versions. `tests/services/postgres` has others, and `PERDURE_POSTGRES` selects one in
+/// place of the newest.
 const OLDEST: &str = "10";
 const NEWEST: &str = "18";
 
@@ -39,7 +39,7 @@ impl Server {
         SERVER.get_or_init(|| Self::start(&std::env::var("PERDURE_POSTGRES").unwrap_or(NEWEST.to_owned())))
     }
 
-    /// Those that every test of this crate can be run with.
+    /// The servers that every test of this crate can run on.
     #[allow(dead_code, reason = "for the tests")]
     pub(crate) fn all() -> [&'static Self; 2] {
         [Self::oldest(), Self::newest()]
@@ -50,7 +50,7 @@ impl Server {
         Self { port: started.port, started }
     }
 
-    /// A PgBouncer before version 18: see `tests/services/pgbouncer`. `None` where it cannot be had.
+    /// A PgBouncer in front of version 18; see `tests/services/pgbouncer`. `None` if it is not installed.
     #[allow(dead_code, reason = "for the tests")]
     pub(crate) fn pooler() -> Option<Self> {
         Started::find("pgbouncer", "").map(|started| Self { port: started.port, started })
@@ -68,13 +68,13 @@ impl Server {
         format!("test_{}_{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Options for a database that is not there yet.
+    /// Options for a database that does not exist yet.
     pub(crate) fn new_database(&self) -> ServerOptions {
         let address = ServerAddress::Tcp { host: "127.0.0.1".to_owned(), port: self.port };
         ServerOptions::new(address, self.unique(), "postgres")
     }
 
-    /// Options for a schema of its own in a database that all share: quicker than a database each.
+    /// Options for a new schema in a shared database, which is faster than a database per test.
     pub(crate) async fn new_schema(&self) -> ServerOptions {
         let schema = self.unique();
         self.run("postgres", &format!("CREATE SCHEMA {schema}")).await;
@@ -82,7 +82,7 @@ impl Server {
         ServerOptions { database: "postgres".to_owned(), attributes, ..self.new_database() }
     }
 
-    /// A connection of somebody else's.
+    /// A connection that bypasses the store.
     pub(crate) async fn connect(&self, database: &str) -> PgConnection {
         let options = PgConnectOptions::new().host("127.0.0.1").port(self.port).username("postgres").database(database);
         PgConnection::connect_with(&options.extra_float_digits(None)).await.unwrap()
@@ -95,7 +95,7 @@ impl Server {
         conn.close().await.unwrap();
     }
 
-    /// A connection of somebody else's to a store's tables.
+    /// A connection to a store's tables that bypasses the store.
     #[allow(dead_code, reason = "for the tests")]
     pub(crate) async fn raw(&self, options: &ServerOptions) -> PgConnection {
         let mut conn = self.connect(&options.database).await;

@@ -1,4 +1,4 @@
-//! Lists in PostgreSQL, beyond what every store does.
+//! PostgreSQL-specific visibility tests.
 
 use perdure_persistence::ShardStore;
 use perdure_persistence_sql::PostgresStore;
@@ -10,17 +10,17 @@ use crate::{
 };
 
 #[tokio::test]
-async fn closes_under_way_stay_where_the_first_page_had_them() {
+async fn closes_in_flight_keep_their_position() {
     const CLOSE: &str = "BEGIN; UPDATE visibility SET status = 2, list_time = 100, closed_number = txid_current() \
          WHERE workflow_id IN ('order-5', 'order-0')";
     for server in Server::all() {
-        lists::closes_under_way_stay_where_the_first_page_had_them(server, CLOSE).await;
+        lists::closes_in_flight_keep_their_position(server, CLOSE).await;
     }
 }
 
-/// Transactions are numbered anew where a dump was restored: what it brought had closed before.
+/// Transaction ids restart after a dump is restored. The restored runs count as closed earlier.
 #[tokio::test]
-async fn what_a_dump_brought_had_closed_before() {
+async fn restored_rows_count_as_closed_earlier() {
     let server = Server::newest();
     let options = server.new_schema().await;
     let store = PostgresStore::open(options.clone()).await.unwrap();

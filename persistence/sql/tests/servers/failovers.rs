@@ -1,4 +1,4 @@
-//! A database that turns up on another server, which may lack its last writes.
+//! Failover to another server, which may have lost the last writes.
 
 use perdure_kernel::NamespaceId;
 use perdure_persistence::{ClusterStore, ShardStore, StoreErrorKind, TaskQueueStore, task_queue::QueueKey};
@@ -6,7 +6,7 @@ use perdure_persistence::{ClusterStore, ShardStore, StoreErrorKind, TaskQueueSto
 use super::{SHARD, commit, key};
 use crate::{Server, Store, server::run};
 
-/// What a promoted replica holds: the identity of the server that it followed.
+/// Simulates a promoted replica, which holds its old primary's identity.
 const MOVED: &str = "UPDATE database_server SET identity = 'the old primary'";
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Lists, beyond what every store does.
+//! Visibility tests beyond the conformance suite.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,7 +17,7 @@ use perdure_visibility::{Names, Query};
 use super::{SHARD, commit, key};
 use crate::{Server, Store, server::run};
 
-/// Run `n`, started at `n`, as lists show it.
+/// The visibility record of run `n`, started at `n`.
 pub(crate) fn shown(n: u32, closed_at: Option<i64>) -> VisibilityRecord {
     let closed = closed_at.map(|at| ClosedRecord {
         close_time: Timestamp::from_nanos(at),
@@ -41,7 +41,7 @@ pub(crate) fn shown(n: u32, closed_at: Option<i64>) -> VisibilityRecord {
     }
 }
 
-/// A commit that shows run `n`; `expected` is the version before, if there is one.
+/// A commit with the visibility record of run `n`. `expected` is the previous version, if any.
 pub(crate) fn showing(range_id: i64, n: u32, expected: Option<i64>, record: VisibilityRecord) -> ShardCommit {
     let mut commit = commit(SHARD, range_id, n, expected);
     commit.executions[0].key = record.key.clone();
@@ -60,7 +60,7 @@ pub(crate) fn namespace() -> NamespaceId {
     key(0).business.namespace_id
 }
 
-/// Pages of two, as their ids, from `after` on.
+/// The ids of all records after `after`, read in pages of two.
 pub(crate) async fn rest(store: &Store, mut after: Option<Position>) -> Vec<String> {
     let mut ids = Vec::new();
     loop {
@@ -73,21 +73,21 @@ pub(crate) async fn rest(store: &Store, mut after: Option<Position>) -> Vec<Stri
     }
 }
 
-/// Closes commit in another order than they began. A listing sees each run once, where its first page had it, also those
-/// whose close was under way then.
+/// Closes commit out of order. A listing returns each run once, at its position as of the first page, even if its close
+/// was in flight then.
 ///
 /// `close`: begins the transaction and closes both runs.
-pub(crate) async fn closes_under_way_stay_where_the_first_page_had_them(server: &Server, close: &str) {
+pub(crate) async fn closes_in_flight_keep_their_position(server: &Server, close: &str) {
     let options = server.new_schema().await;
     let store = Store::open(options.clone()).await.unwrap();
     let range_id = store.acquire_shard(SHARD, "me").await.unwrap().range_id;
     for n in 0..6 {
         store.commit(showing(range_id, n, None, shown(n, None))).await.unwrap();
     }
-    // Another node closes the newest and the oldest, and its commit takes long.
+    // Another node closes the newest and the oldest run in a slow commit.
     let mut slow = server.raw(&options).await;
     run(&mut slow, close).await;
-    // One that began later is quicker.
+    // A later commit overtakes it.
     store.commit(showing(range_id, 3, Some(1), shown(3, Some(200)))).await.unwrap();
     let first = store.list_visibility(&namespace(), &query(""), None, 2).await.unwrap();
     run(&mut slow, "COMMIT").await;
@@ -99,7 +99,7 @@ pub(crate) async fn closes_under_way_stay_where_the_first_page_had_them(server: 
     assert_eq!(rest(&store, None).await, ["order-2", "order-1", "order-4", "order-3", "order-5", "order-0"]);
 }
 
-/// A token kept for too long is followed no more, and still leads on.
+/// A token that is too old loses its snapshot but still returns the next page.
 ///
 /// `close`: adds closed rows with these numbers, each started at 1500 and closed at 2500.
 pub(crate) async fn a_listing_follows_a_bounded_number_of_closes(
@@ -123,14 +123,14 @@ pub(crate) async fn a_listing_follows_a_bounded_number_of_closes(
     assert!(next.next.unwrap().snapshot.is_none());
 }
 
-/// Nothing that clients send keeps a commit from being written: zeros, and what no index could hold.
+/// No client input makes a commit fail, including zero bytes and values too long for an index.
 #[tokio::test]
 async fn texts_of_any_form_and_length_are_listed() {
     for server in Server::all() {
         let store = Store::open(server.new_schema().await).await.unwrap();
         let range_id = store.acquire_shard(SHARD, "me").await.unwrap().range_id;
         let mut random = SplitMix::new(5);
-        // Nothing that could be compressed.
+        // Incompressible text.
         let mut long = |length: usize| -> String {
             (0..length).map(|_| char::from(b'0' + u8::try_from(random.below(75)).unwrap())).collect()
         };

@@ -1,4 +1,4 @@
-//! What holds for the stores of all database servers. The test that has this module names its `Store` and `Server`.
+//! Tests shared by the PostgreSQL and MySQL stores. The including test crate defines `Store` and `Server`.
 
 mod failovers;
 #[path = "../../../../tests/services/faulty_ways.rs"]
@@ -19,10 +19,10 @@ use faulty_ways::{Nodes, Proxy};
 
 pub(crate) const SHARD: ShardId = ShardId(1);
 
-/// What a server does not come to within this time it never will.
+/// The timeout for any condition on a server.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Asks a server until it has the answer.
+/// Polls until `ask` returns a value.
 pub(crate) async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
     let answered = async {
         loop {
@@ -31,7 +31,7 @@ pub(crate) async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>
             }
         }
     };
-    tokio::time::timeout(PATIENCE, answered).await.unwrap_or_else(|_| panic!("waited in vain until {what}"))
+    tokio::time::timeout(PATIENCE, answered).await.unwrap_or_else(|_| panic!("timed out waiting until {what}"))
 }
 
 async fn two_nodes() -> Option<Nodes> {
@@ -43,7 +43,8 @@ async fn two_nodes() -> Option<Nodes> {
     Some(Nodes { proxy, far, near })
 }
 
-/// A way to the server that the name in its certificate, `localhost`, does not lead to. It ends with the test's runtime.
+/// Starts a proxy to the server at an address that does not match its certificate's name, `localhost`. It stops with
+/// the test's runtime.
 pub(crate) async fn under_another_name(address: &ServerAddress) -> ServerAddress {
     let (listener, server) = (TcpListener::bind("127.0.0.2:0").await.unwrap(), address.to_string());
     let address = ServerAddress::parse(&listener.local_addr().unwrap().to_string(), 0).unwrap();

@@ -24,9 +24,9 @@ async fn a_second_node_fences_the_first() {
     second.close().await;
 }
 
-/// They are read together, and each gets its own answer.
+/// The lookups are batched, and each gets its own result.
 #[tokio::test]
-async fn current_runs_are_asked_for_by_many_at_once() {
+async fn concurrent_current_run_lookups_get_their_own_results() {
     let store = Store::open(Server::newest().new_schema().await).await.unwrap();
     store.acquire_shard(SHARD, "node").await.unwrap();
     let there = [3, 70, 299];
@@ -39,8 +39,8 @@ async fn current_runs_are_asked_for_by_many_at_once() {
     store.close().await;
 }
 
-/// Shards change hands while both nodes write to all of them: what either was told is true, nobody waits for the other
-/// without end, and a shard that was lost does not take along those that share its transaction.
+/// Shards change owner while both nodes write to all of them. Every result is accurate, there is no deadlock, and a
+/// lost shard does not fail the others in its transaction.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn shards_change_hands_under_load() {
     const SHARDS: u32 = 8;

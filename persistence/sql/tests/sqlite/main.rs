@@ -1,4 +1,4 @@
-//! What is SQLite's own: opening, durability, refused files, full disks and locks of other processes.
+//! SQLite-specific tests: opening, durability, rejected files, full disks and other processes' locks.
 
 #![allow(clippy::unwrap_used)]
 
@@ -84,13 +84,13 @@ async fn everything_is_there_after_reopening() {
     assert_eq!(store.read_tasks(&queue, TaskPosition::start_of(2), 9).await.unwrap(), [task]);
     assert_eq!(store.namespace_by_name("name").await.unwrap().unwrap().id, "id".into());
     assert_eq!(store.cluster_record("shards").await.unwrap(), Some((1, Bytes::from_static(b"4"))));
-    // Numbers of runs do not start again: a run made now must not meet the rows of an older one.
+    // Run numbers are not reused, so a new run cannot collide with an older run's rows.
     store.commit(commit(2, 2, None, 100)).await.unwrap();
     assert_eq!(store.read_history(SHARD, &key(2), 1, 9, Direction::Forward, 9).await.unwrap().len(), 1);
     store.close().await;
 }
 
-/// What was acknowledged is in the files, whether or not the store was closed.
+/// Acknowledged commits are in the files, even if the store was not closed.
 #[tokio::test]
 async fn an_acknowledged_commit_survives_without_a_close() {
     let directory = TempDir::new().unwrap();
@@ -130,7 +130,7 @@ async fn files_that_are_not_ours_are_refused_and_left_alone() {
     let at = |name: &str| directory.path().join(name);
     let refuse = async |path: &Path| SqliteStore::open(SqliteOptions::file(path)).await.unwrap_err();
 
-    // As a development server of Temporal leaves it: tables, even one of this name, and no application id.
+    // Mimics Temporal's development server: tables, even one with this name, and no application id.
     let mut other = raw(&at("temporal.db")).await;
     sqlx::raw_sql("CREATE TABLE schema_version(version_partition INT, curr_version TEXT); CREATE TABLE executions(a)")
         .execute(&mut other)
@@ -179,7 +179,7 @@ async fn pragmas_are_set_and_bad_ones_refused() {
     }
 }
 
-/// The caller learns that nothing was written, and the store works again when there is room.
+/// The error says that nothing was written, and the store recovers when disk space is freed.
 #[tokio::test]
 async fn a_full_disk_refuses_writes_and_nothing_else() {
     let directory = TempDir::new().unwrap();
@@ -189,7 +189,7 @@ async fn a_full_disk_refuses_writes_and_nothing_else() {
     store.acquire_shard(SHARD, "a").await.unwrap();
     store.commit(commit(1, 1, None, 100)).await.unwrap();
     let too_much = store.commit(commit(1, 2, None, 1 << 20)).await.unwrap_err();
-    assert_eq!((too_much.kind, &*too_much.message), (StoreErrorKind::ReadOnly, "no room is left on its disk"));
+    assert_eq!((too_much.kind, &*too_much.message), (StoreErrorKind::ReadOnly, "its disk is full"));
     assert_eq!(store.load_execution(SHARD, &key(2)).await.unwrap(), None);
     assert_eq!(store.current_run(SHARD, &key(2).business).await.unwrap(), None);
     store.commit(commit(1, 1, Some(1), 100)).await.unwrap();
@@ -218,7 +218,7 @@ async fn a_lock_of_another_process_makes_writes_unavailable_but_not_reads() {
     store.close().await;
 }
 
-/// Two servers on one file would take each other's shards for ever. Who only looks is let in.
+/// Two servers on one file would steal each other's shards forever. An inspecting client is allowed.
 #[tokio::test]
 async fn a_second_server_is_refused_the_file() {
     let directory = TempDir::new().unwrap();
@@ -227,7 +227,10 @@ async fn a_second_server_is_refused_the_file() {
     let first = SqliteStore::open(impatient.clone()).await.unwrap();
     first.acquire_shard(SHARD, "a").await.unwrap();
     let refused = SqliteStore::open(impatient.clone()).await.unwrap_err().to_string();
-    assert!(refused.contains(&format!("process {} is a server on this file", std::process::id())), "{refused}");
+    assert!(
+        refused.contains(&format!("process {} already runs a server on this file", std::process::id())),
+        "{refused}"
+    );
     let reader = SqliteStore::open(SqliteOptions { alone: false, ..impatient.clone() }).await.unwrap();
     assert_eq!(reader.load_execution(SHARD, &key(1)).await.unwrap(), None);
     reader.close().await;
@@ -235,7 +238,7 @@ async fn a_second_server_is_refused_the_file() {
     SqliteStore::open(impatient).await.unwrap().close().await;
 }
 
-/// A write that the schema refuses fails alone, although it shared a transaction.
+/// A write that violates the schema fails alone, although it shared a transaction.
 #[tokio::test]
 async fn a_write_that_cannot_be_stored_does_not_fail_its_neighbours() {
     let directory = TempDir::new().unwrap();
@@ -264,7 +267,7 @@ async fn a_write_that_cannot_be_stored_does_not_fail_its_neighbours() {
 }
 
 #[tokio::test]
-async fn relaxed_stores_keep_their_promises_too() {
+async fn relaxed_durability_keeps_the_store_contract() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("perdure.db");
     let relaxed = SqliteOptions { synchronous: SqliteSynchronous::Normal, ..SqliteOptions::file(&path) };
@@ -277,7 +280,7 @@ async fn relaxed_stores_keep_their_promises_too() {
     store.close().await;
 }
 
-/// What an earlier version has written is all there, and what is written from now on is listed.
+/// Migration keeps the existing data, and new writes get visibility records.
 #[tokio::test]
 async fn a_database_of_an_earlier_version_is_brought_up_to_date() {
     let directory = TempDir::new().unwrap();
@@ -303,13 +306,13 @@ async fn a_database_of_an_earlier_version_is_brought_up_to_date() {
     assert_eq!(version, perdure_schema::SQLITE.current());
 }
 
-/// Version 1 knew no levels: what it left waits, in its order, where tasks without a priority go.
+/// Version 1 had no priority levels. Its tasks keep their order at the default level.
 #[tokio::test]
 async fn a_backlog_of_version_1_is_taken_over() {
     let directory = TempDir::new().unwrap();
     let queue = QueueKey { namespace_id: "namespace".into(), name: "orders".into(), task_type: 1 };
 
-    // How a queue is named has not changed.
+    // The encoding of queue keys has not changed.
     let present = directory.path().join("present.db");
     let store = open(&present).await;
     store.acquire_queue(&queue).await.unwrap();
@@ -347,7 +350,7 @@ async fn a_backlog_of_version_1_is_taken_over() {
 }
 
 #[tokio::test]
-async fn what_belongs_to_nothing_is_found_and_removed() {
+async fn orphaned_rows_are_found_and_removed() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("perdure.db");
     let store = open(&path).await;
@@ -378,7 +381,7 @@ async fn what_belongs_to_nothing_is_found_and_removed() {
     ];
     assert_eq!(seen(&found), problems.map(|problem| (problem, false)));
     assert_eq!(found[1].text, "2 history batches of runs that do not exist");
-    // A pointer may be what a shard rests on: it stays.
+    // The pointer is not removed, because a shard may depend on it.
     let removed = store.verify(true).await.unwrap();
     assert_eq!(seen(&removed), problems.map(|problem| (problem, problem != "pointer_to_nothing")));
     assert_eq!(seen(&store.verify(false).await.unwrap()), [("pointer_to_nothing", false)]);
@@ -386,9 +389,9 @@ async fn what_belongs_to_nothing_is_found_and_removed() {
     store.close().await;
 }
 
-/// A copy that is made while commits go on holds whole commits, and all that were acknowledged before it began.
+/// A copy taken during commits holds only whole commits, including all that were acknowledged before it began.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_is_of_one_moment() {
+async fn a_copy_is_a_consistent_snapshot() {
     const BEFORE: u32 = 50;
     let directory = TempDir::new().unwrap();
     let (path, copy) = (directory.path().join("perdure.db"), directory.path().join("copy.db"));

@@ -1,4 +1,4 @@
-//! Rows of lists and their counts, as SQLite keeps them.
+//! Visibility rows and materialized counts in SQLite.
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use crate::{SHARD, commit, key, open, raw};
 
-/// A run as lists show it.
+/// A run's visibility write.
 fn shown(n: u32, status: WorkflowExecutionStatus, type_name: &str) -> VisibilityWrite {
     let closed = (status != WorkflowExecutionStatus::Running).then(|| ClosedRecord {
         close_time: Timestamp::from_nanos(2_000 + i64::from(n)),
@@ -41,7 +41,7 @@ fn shown(n: u32, status: WorkflowExecutionStatus, type_name: &str) -> Visibility
     VisibilityWrite { record: Box::new(record), attributes_changed: true }
 }
 
-/// A commit of a run that lists show.
+/// A commit of a run with a visibility record.
 fn showing(
     range_id: i64,
     n: u32,
@@ -55,7 +55,7 @@ fn showing(
     write
 }
 
-/// Shows runs that are open, from 0 on.
+/// Writes open runs, numbered from 0.
 async fn show_open(store: &SqliteStore, runs: u32) {
     let range_id = store.acquire_shard(SHARD, "me").await.unwrap().range_id;
     for n in 0..runs {
@@ -63,9 +63,9 @@ async fn show_open(store: &SqliteStore, runs: u32) {
     }
 }
 
-/// What is kept is what counting gives, whatever was written, changed and removed.
+/// Materialized counts equal actual counts after any inserts, updates and deletes.
 #[tokio::test]
-async fn kept_counts_are_those_of_the_rows() {
+async fn materialized_counts_match_the_rows() {
     use WorkflowExecutionStatus::{Completed, Failed, Running};
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("perdure.db");
@@ -98,9 +98,9 @@ async fn kept_counts_are_those_of_the_rows() {
     store.close().await;
 }
 
-/// Counts that went wrong are found and mended.
+/// Wrong counts are found and repaired.
 #[tokio::test]
-async fn wrong_counts_are_found_and_mended() {
+async fn wrong_counts_are_found_and_repaired() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("perdure.db");
     let store = open(&path).await;
@@ -118,7 +118,7 @@ async fn wrong_counts_are_found_and_mended() {
     store.close().await;
 }
 
-/// A token kept for too long is followed no more, and still leads on.
+/// A token that is too old loses its snapshot but still returns the next page.
 #[tokio::test]
 async fn a_listing_follows_a_bounded_number_of_closes() {
     let directory = TempDir::new().unwrap();
@@ -147,7 +147,7 @@ async fn a_listing_follows_a_bounded_number_of_closes() {
     store.close().await;
 }
 
-/// A file as a version made it, with a run that is open and two that have closed, in a namespace without divisions.
+/// Creates a file of an old schema version, with one open and two closed runs in a namespace without divisions.
 async fn file_of(version: usize, path: &Path) {
     let mut conn = raw(path).await;
     for version in &perdure_schema::SQLITE.versions[..version] {
@@ -171,7 +171,7 @@ async fn file_of(version: usize, path: &Path) {
     conn.close().await.unwrap();
 }
 
-/// Counts and places are right also of what earlier versions have written, and stay so.
+/// Counts and positions of rows from earlier versions are correct, and stay correct.
 #[tokio::test]
 async fn rows_of_earlier_versions_are_counted_and_listed() {
     for version in [3, 4] {

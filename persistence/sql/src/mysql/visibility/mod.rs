@@ -1,8 +1,7 @@
-//! Visibility in MySQL: rows written by the transactions of commits, so that a list on any node sees what any node has
-//! acknowledged.
+//! Visibility in MySQL. Commit transactions write the rows, so a query on any node sees every acknowledged commit.
 //!
-//! How lists are asked for is said in [`crate::visibility`]. Nothing here is shared by the commits of different shards:
-//! counts are counted, and closes have the numbers of their transactions (see `schema/mysql`).
+//! [`crate::visibility`] builds the queries. Commits of different shards share no rows: counts are computed at query
+//! time, and a close is numbered by its transaction (see `schema/mysql`).
 
 mod read;
 mod write;
@@ -26,10 +25,10 @@ use crate::visibility::{
     typed::typed,
 };
 
-/// What [`super::maintain`] looks for in the tables of lists.
+/// The checks that [`super::maintain`] runs on the visibility tables.
 pub(super) static KINDS: &[Kind] = &[Kind {
     problem: "attribute_without_row",
-    what: "search attributes of runs that lists do not show",
+    what: "search attributes of runs that have no visibility record",
     table: "visibility_attribute",
     condition: "NOT EXISTS (SELECT 1 FROM visibility AS v WHERE v.run = t.run)",
     repair: Repair::Delete,

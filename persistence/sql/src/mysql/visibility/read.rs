@@ -1,4 +1,4 @@
-//! How MySQL is asked for lists.
+//! Visibility queries on MySQL.
 
 use perdure_persistence::{Operation, StoreError, StoreResult};
 use perdure_visibility::Scalar;
@@ -18,7 +18,7 @@ use crate::visibility::{
     value,
 };
 
-/// More closes are not under way at once: each takes a connection.
+/// An upper bound on closes in flight, since each takes a connection.
 const IN_FLIGHT_MAX: usize = 10_000;
 
 impl Database for Pool {
@@ -26,10 +26,10 @@ impl Database for Pool {
 
     const DIALECT: Dialect = Dialect::Mysql;
 
-    /// The numbers of transactions that the statement sees, as `last:step:before-after,before-after`: the last one, the
-    /// distance from one to the next, and those next to each gap; before the first one is none.
+    /// The transaction numbers visible to the statement, as `last:step:before-after,before-after`: the last number, the
+    /// increment, and the numbers on both sides of each gap. The first gap has no `before`.
     ///
-    /// As a table it is worked out once; as a subquery that names a variable, for each row of a page.
+    /// A derived table is evaluated once. A subquery that uses a variable would be evaluated for each row of a page.
     const CLOSES: &'static str = "(SELECT seen.closes FROM \
          (SELECT concat(coalesce(max(c.number), 0), ':', @@auto_increment_increment, ':', \
          coalesce(IF(count(*) * CAST(@@auto_increment_increment AS SIGNED) >= least(max(c.number), 5040), '', \
@@ -45,7 +45,7 @@ impl Database for Pool {
 
     fn closes(row: &MySqlRow, column: usize) -> sqlx::Result<Closes> {
         let closes = row.text(column)?.unwrap_or_default();
-        parse_closes(&closes).ok_or_else(|| sqlx::Error::Decode(format!("{closes:?} are no closes").into()))
+        parse_closes(&closes).ok_or_else(|| sqlx::Error::Decode(format!("{closes:?} is not a close list").into()))
     }
 
     fn unreadable(operation: Operation, error: sqlx::Error) -> StoreError {
@@ -57,7 +57,7 @@ fn bound(bind: Bind) -> Value<'static> {
     match bind {
         Bind::Column(Scalar::Keyword(text)) => value::text(text.as_bytes()).into(),
         Bind::Column(Scalar::Int(int)) => int.into(),
-        // No column holds them: see `typed`.
+        // No column has this type; see `typed`.
         Bind::Column(Scalar::Double(double)) => (double as i64).into(),
         Bind::Column(Scalar::Bool(bool)) => i64::from(bool).into(),
         Bind::Attribute(value) => value::attribute(&value).into(),
@@ -100,11 +100,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gaps_tell_what_was_under_way() {
+    fn gaps_are_closes_in_flight() {
         assert_eq!(parse_closes("0:1:"), Some(Closes { last: 0, in_flight: Vec::new() }));
         assert_eq!(parse_closes("9:1:3-5,6-9"), Some(Closes { last: 9, in_flight: vec![4, 7, 8] }));
         assert_eq!(parse_closes("36:7:8-29"), Some(Closes { last: 36, in_flight: vec![15, 22] }));
-        // Before the first there is what is not kept any more, or nothing.
+        // Numbers before the first one were pruned or never existed.
         assert_eq!(parse_closes("4:1:-3"), Some(Closes { last: 4, in_flight: vec![1, 2] }));
         assert_eq!(parse_closes("6000:1:-962"), Some(Closes { last: 6000, in_flight: vec![961] }));
         assert!(Pool::CLOSES.contains(&format!(", {CLOSINGS_KEPT})")));

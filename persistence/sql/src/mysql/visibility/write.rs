@@ -1,4 +1,4 @@
-//! What commits change of lists.
+//! Visibility writes of commits.
 
 use perdure_kernel::{ExecutionKey, VisibilityRecord};
 use perdure_persistence::shard::{ExecutionOp, ShardCommit};
@@ -13,18 +13,19 @@ use crate::{
     },
 };
 
-/// Numbers that stay in `closing`: more transactions do not overtake one that closes a run. Servers of a cluster may count
-/// in steps; this can be divided by any step up to ten, so that the number which goes is one that was given.
+/// How many numbers `closing` keeps. Fewer transactions than this can overtake one that closes a run. Clustered servers
+/// may auto-increment in steps. This value is divisible by every step up to ten, so the number to prune is one that was
+/// assigned.
 pub(super) const CLOSINGS_KEPT: i64 = 5_040;
 
-/// Takes the number of this transaction, and takes away the one that it follows at the fixed distance.
+/// Allocates this transaction's number, and prunes the one [`CLOSINGS_KEPT`] before it.
 const CLOSE: [&str; 3] = [
     "INSERT INTO closing () VALUES ()",
     "SET @closing = CAST(last_insert_id() AS SIGNED)",
     "DELETE t FROM closing AS t FORCE INDEX (PRIMARY) WHERE t.number = @closing - ?",
 ];
 
-// What comes after `closed_number` is in the order of `texts` and `numbers`.
+// The columns after `closed_number` are in the order of `texts` and `numbers`.
 static PUT: Repeated = Repeated {
     head: "INSERT INTO visibility (run, run_order, closed_number, scope, workflow_id, run_id, type_name, task_queue, \
          parent_workflow_id, parent_run_id, root_workflow_id, root_run_id, memo, attributes, archetype, start_time, \
@@ -50,7 +51,7 @@ static PUT_ATTRIBUTES: Repeated = Repeated {
 static DELETE: Repeated = by_keys!("DELETE t", "visibility", "run");
 static DELETE_ATTRIBUTES: Repeated = by_keys!("DELETE t", "visibility_attribute", "run");
 
-/// Adds what commits change of lists.
+/// Adds the commits' visibility changes to the script.
 pub(in crate::mysql) fn write(commits: &[&ShardCommit], script: &mut Script) {
     let (mut removed, mut cleared, mut shown, mut values) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for write in commits.iter().flat_map(|commit| &commit.executions) {
@@ -79,7 +80,7 @@ pub(in crate::mysql) fn write(commits: &[&ShardCommit], script: &mut Script) {
     script.repeat(&PUT_ATTRIBUTES, values.iter().map(|(run, record, row)| attribute(run, record, row)));
 }
 
-/// The removal of these runs' rows.
+/// Builds a script that deletes the rows of these runs.
 pub(super) fn removal(runs: &[ExecutionKey]) -> Script {
     let mut script = Script::transaction();
     let runs: Vec<Vec<u8>> = runs.iter().map(short_run).collect();
@@ -88,7 +89,7 @@ pub(super) fn removal(runs: &[ExecutionKey]) -> Script {
     script
 }
 
-/// Runs whose rows go, and those whose search attributes go alone.
+/// Deletes the rows of the `removed` runs, and only the search attributes of the `cleared` ones.
 fn delete(removed: &[Vec<u8>], cleared: &[Vec<u8>], script: &mut Script) {
     script.repeat(&DELETE, removed.iter().map(|run| [run.into()]));
     script.repeat(&DELETE_ATTRIBUTES, removed.iter().chain(cleared).map(|run| [run.into()]));

@@ -1,7 +1,7 @@
-//! What is counted, as statements.
+//! Builds count statements.
 //!
-//! To count is to look at all that passes, so PostgreSQL is left to choose by what it knows of the data. What a demand
-//! asks of a search attribute is put as the runs that have such a value: those it can look up, or gather and join.
+//! A count reads every matching row, so the planner chooses from its statistics. A predicate on a search attribute is
+//! expressed as the set of runs with such a value, which the planner can either probe, or collect and join.
 
 use perdure_kernel::NamespaceId;
 use perdure_visibility::{Field, Filter, Query};
@@ -14,10 +14,10 @@ use crate::visibility::{
     sql::Sql,
 };
 
-/// Demands that may become joins: planning takes the longer the more there are.
+/// Maximum predicates that may become joins. Planning time grows with their number.
 const JOINED_MAX: usize = 6;
 
-/// How all that passes is counted.
+/// Builds the statement that counts all matching rows.
 pub(super) fn all(namespace: &NamespaceId, query: &Query) -> Sql {
     let mut sql = Sql::default();
     sql.push("SELECT count(*)");
@@ -29,9 +29,9 @@ pub(super) fn all(namespace: &NamespaceId, query: &Query) -> Sql {
         } else {
             demands.into_iter().map(|filter| of_value(filter, &scope)).collect::<Option<Vec<_>>>()
         };
-        // The index of attributes tells all, without a look at the rows.
+        // The attribute index alone answers the query.
         if let Some([first, others @ ..]) = valued.as_deref() {
-            // A list may hold several of some keywords.
+            // A keyword list may match several of the keywords.
             let distinct = if first.is_single { "" } else { "DISTINCT " };
             sql.push(" FROM (SELECT ").push(distinct).push("run FROM (").append(first.runs());
             sql.push(") AS entry) AS v WHERE true");
@@ -45,7 +45,7 @@ pub(super) fn all(namespace: &NamespaceId, query: &Query) -> Sql {
     sql
 }
 
-/// ` FROM .. WHERE ..` of all that passes.
+/// ` FROM .. WHERE ..` of all matching rows.
 pub(super) fn rows(namespace: &NamespaceId, query: &Query) -> Sql {
     let Some(division) = query.division() else {
         return Passing::anywhere(Dialect::Postgres, namespace, query, Part::Counted).unsorted();
@@ -68,10 +68,10 @@ pub(super) fn rows(namespace: &NamespaceId, query: &Query) -> Sql {
     sql
 }
 
-/// The runs that have a value as a demand wants it, when that is all that it says.
+/// The access path to the runs with a matching value, if that fully answers the predicate.
 fn of_value<'q>(demand: &'q Filter, scope: &Scope) -> Option<Access<'q>> {
     match demand {
-        // Also what is other than something has a value.
+        // A negated comparison also requires a value.
         Filter::Compare { field: field @ Field::Attribute(_), .. }
         | Filter::OneOf { field: field @ Field::Attribute(_), .. }
         | Filter::Between { field: field @ Field::Attribute(_), .. }

@@ -1,8 +1,8 @@
-//! Visibility in PostgreSQL: rows written by the function that applies commits, so that a list on any node sees what
-//! any node has acknowledged.
+//! Visibility in PostgreSQL. The commit function writes the rows, so a query on any node sees every acknowledged
+//! commit.
 //!
-//! How lists are asked for is said in [`crate::visibility`]. Nothing here is shared by the commits of different shards:
-//! counts are counted, and closes have the numbers of their transactions (see `schema/postgresql/lists_v1.sql`).
+//! [`crate::visibility`] builds the queries. Commits of different shards share no rows: counts are computed at query
+//! time, and a close is numbered by its transaction (see `schema/postgresql/lists_v1.sql`).
 
 mod count;
 mod read;
@@ -23,13 +23,13 @@ use super::{
 };
 use crate::visibility as lists;
 
-/// Run when a node starts, for as long as it takes: see the function.
+/// Runs at node startup, without a timeout. See the function's comment in the schema.
 pub(super) const AT_START: &str = "SELECT perdure_lists_restored()";
 
-/// What [`super::maintain`] looks for in the tables of lists.
+/// The checks that [`super::maintain`] runs on the visibility tables.
 pub(super) static KINDS: &[Kind] = &[Kind {
     problem: "attribute_without_row",
-    what: "search attributes of runs that lists do not show",
+    what: "search attributes of runs that have no visibility record",
     rows: " FROM visibility_attribute AS a WHERE NOT EXISTS (SELECT FROM visibility AS v WHERE v.run = a.run)",
     repair: Repair::Delete,
 }];

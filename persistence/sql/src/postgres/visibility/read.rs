@@ -1,4 +1,4 @@
-//! How PostgreSQL is asked for lists.
+//! Visibility queries on PostgreSQL.
 
 use perdure_persistence::{Operation, StoreError, StoreResult};
 use perdure_visibility::Scalar;
@@ -16,13 +16,13 @@ impl Database for Pool {
 
     const DIALECT: Dialect = Dialect::Postgres;
 
-    /// The snapshot that the statement reads by, as `first:next:running,running`: the first transaction that may still
-    /// run, the next to begin, and those in between that the statement does not see.
+    /// The statement's snapshot, as `first:next:running,running`: the oldest transaction that may still be running, the
+    /// next to begin, and those in between that the statement does not see.
     const CLOSES: &'static str = "(SELECT convert_to(txid_current_snapshot()::text, 'UTF8'))";
 
     async fn read(&self, operation: Operation, sql: Sql) -> StoreResult<Vec<PgRow>> {
-        // Made of constant texts and marks; every value is bound. Planned for its values, which decide how it is best
-        // done: so it is not kept.
+        // The text consists of constants and placeholders, and every value is bound. The best plan depends on the
+        // values, so the statement is not cached.
         let query = sqlx::query(AssertSqlSafe(numbered(&sql.text))).persistent(false);
         let query = sql.values.into_iter().fold(query, |query, value| match value {
             Bind::Column(Scalar::Keyword(text)) => query.bind(value::text(text.as_bytes())),
@@ -37,7 +37,7 @@ impl Database for Pool {
 
     fn closes(row: &PgRow, column: usize) -> sqlx::Result<Closes> {
         let snapshot = row.text(column)?.unwrap_or_default();
-        parse_snapshot(&snapshot).ok_or_else(|| sqlx::Error::Decode(format!("{snapshot:?} is no snapshot").into()))
+        parse_snapshot(&snapshot).ok_or_else(|| sqlx::Error::Decode(format!("{snapshot:?} is not a snapshot").into()))
     }
 
     fn unreadable(operation: Operation, error: sqlx::Error) -> StoreError {
@@ -52,7 +52,7 @@ fn parse_snapshot(snapshot: &str) -> Option<Closes> {
     Some(Closes { last: next - 1, in_flight: running.map(|number| number.parse().ok()).collect::<Option<_>>()? })
 }
 
-/// `$1`, `$2` .. for the marks.
+/// Replaces the `?` placeholders with `$1`, `$2` and so on.
 fn numbered(text: &str) -> String {
     let mut parts = text.split('?');
     let mut numbered = parts.next().unwrap_or_default().to_owned();
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_snapshot_tells_what_it_does_not_show() {
+    fn a_snapshot_lists_transactions_in_flight() {
         assert_eq!(parse_snapshot("10:10:"), Some(Closes { last: 9, in_flight: Vec::new() }));
         assert_eq!(parse_snapshot("10:20:10,14,15"), Some(Closes { last: 19, in_flight: vec![10, 14, 15] }));
         for wrong in ["", "1", "1:x:", "1:2:3,x"] {
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_are_numbered() {
+    fn placeholders_are_numbered() {
         assert_eq!(numbered("a = ? AND b IN (?, ?)"), "a = $1 AND b IN ($2, $3)");
         assert_eq!(numbered("?"), "$1");
     }

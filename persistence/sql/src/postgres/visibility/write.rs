@@ -1,4 +1,4 @@
-//! What commits change of lists, as the one argument of `perdure_write_lists`.
+//! Encodes the visibility changes of commits as the single argument of `perdure_write_lists`.
 
 use std::fmt::Write;
 
@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// Everything that commits change of lists; `None` when it is nothing.
+/// Encodes the commits' visibility changes. `None` if there are none.
 pub(in crate::postgres) fn changes(commits: &[&ShardCommit]) -> Option<String> {
     let mut changes = Changes::default();
     for write in commits.iter().flat_map(|commit| &commit.executions) {
@@ -30,14 +30,14 @@ pub(in crate::postgres) fn changes(commits: &[&ShardCommit]) -> Option<String> {
     changes.into_json()
 }
 
-/// The removal of these runs' rows.
+/// Encodes the deletion of these runs' rows.
 pub(super) fn removal(runs: &[ExecutionKey]) -> Option<String> {
     let mut changes = Changes::default();
     runs.iter().for_each(|run| changes.remove(run));
     changes.into_json()
 }
 
-/// JSON arrays without their brackets. They hold numbers, and bytes in hexadecimal: nothing to escape.
+/// JSON arrays without their brackets. They hold only numbers and hexadecimal bytes, so nothing needs escaping.
 #[derive(Default)]
 struct Changes {
     removed: String,
@@ -97,7 +97,7 @@ impl Changes {
     }
 }
 
-/// An object of a JSON array. What is null is left out.
+/// An object in a JSON array. Null fields are omitted.
 struct Object<'a> {
     json: &'a mut String,
     is_empty: bool,
@@ -142,7 +142,7 @@ fn element(json: &mut String, value: &[u8]) {
     hex(json, value);
 }
 
-/// As PostgreSQL reads bytes, in a JSON string.
+/// Appends bytes as a JSON string in PostgreSQL's `bytea` hex format.
 fn hex(json: &mut String, bytes: &[u8]) {
     json.push_str("\"\\\\x");
     hex::push(json, bytes);

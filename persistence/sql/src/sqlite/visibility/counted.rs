@@ -1,5 +1,4 @@
-//! Counts that are kept: how many rows there are of each type, task queue and status. Whoever writes rows writes
-//! their changes of the counts in the same transaction.
+//! Materialized row counts by type, task queue and status. They are updated in the transaction that writes the rows.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +14,14 @@ static ADD: Repeated = Repeated::new(
     "(?,?,?,?,?)",
     " ON CONFLICT DO UPDATE SET number = number + excluded.number",
 );
-// What no row is of any more need not be kept.
+// Deletes counters that reached zero.
 static FORGET: Repeated = Repeated::new(
     "DELETE FROM visibility_count WHERE number = 0 AND (scope, type_name, task_queue, status) IN (VALUES ",
     "(?,?,?,?)",
     ")",
 );
 
-/// What a row is counted as.
+/// The key of the counter that a row belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Counted {
     pub(super) scope: Vec<u8>,
@@ -41,13 +40,13 @@ impl Counted {
         }
     }
 
-    /// What stays while a run goes from status to status.
+    /// The parts of the key that do not change with the run's status.
     pub(super) fn status_aside(&self) -> (&[u8], &str, &str) {
         (&self.scope, &self.type_name, &self.task_queue)
     }
 }
 
-/// Changes of the counts by a transaction.
+/// A transaction's counter deltas.
 #[derive(Debug, Default)]
 pub(super) struct CountChanges(BTreeMap<Counted, i64>);
 
@@ -70,8 +69,8 @@ impl CountChanges {
     }
 }
 
-/// ` FROM .. WHERE ..` of the counts that a query asks for, when it asks for no more than they tell. Their columns
-/// have the names of those of rows.
+/// ` FROM .. WHERE ..` over the counters, if they can answer the query. Their columns are named like those of
+/// `visibility`.
 pub(super) fn rows(namespace: &NamespaceId, query: &Query) -> Option<Sql> {
     let division = query.division()?;
     let demands = access::demands(query, division);
@@ -86,7 +85,7 @@ pub(super) fn rows(namespace: &NamespaceId, query: &Query) -> Option<Sql> {
     Some(sql)
 }
 
-/// The filter as counts tell it, when they tell all that it asks about.
+/// Rewrites the filter for the counters. `None` if it uses a field that they lack.
 fn told(filter: &Filter) -> Option<Filter> {
     let all = |filters: &[Filter]| filters.iter().map(told).collect::<Option<Vec<_>>>();
     match filter {

@@ -1,6 +1,6 @@
-//! Visibility in SQLite: rows beside those of runs, written in the same transactions; counts that are kept.
+//! Visibility in SQLite: rows written in the same transactions as runs, and materialized counts.
 //!
-//! How lists are asked for is said in [`crate::visibility`].
+//! [`crate::visibility`] builds the queries.
 
 mod counted;
 mod read;

@@ -1,4 +1,4 @@
-//! How SQLite is asked for lists; counts.
+//! Visibility queries and counts on SQLite.
 
 use perdure_kernel::NamespaceId;
 use perdure_persistence::{Operation, StoreError, StoreResult};
@@ -31,7 +31,7 @@ impl Database for Lists {
     const CLOSES: &'static str = "(SELECT last_close FROM run_sequence)";
 
     async fn read(&self, operation: Operation, sql: Sql) -> StoreResult<Vec<SqliteRow>> {
-        // Made of constant texts and marks; every value is bound.
+        // The text consists of constants and placeholders, and every value is bound.
         let query = sqlx::query(AssertSqlSafe(sql.text));
         let query = sql.values.iter().fold(query, |query, value| match value {
             Bind::Column(value) | Bind::Attribute(value) => bind(query, value),
@@ -49,7 +49,7 @@ impl Database for Lists {
     }
 }
 
-/// A value as SQLite stores it.
+/// Binds a value in SQLite's storage format.
 pub(super) fn bind<'q>(
     query: Statement<'q, Sqlite, SqliteArguments>,
     value: &Scalar,
@@ -102,7 +102,7 @@ pub(in crate::sqlite) async fn groups(
     groups::groups(lists, by, passing.unsorted()).await
 }
 
-/// By the counts that are kept.
+/// Groups by status using the materialized counts.
 async fn by_counted_status(lists: &Lists, counted: Sql) -> StoreResult<Vec<(String, u64)>> {
     let operation = Operation::CountVisibilityGroups;
     let mut sql = Sql::default();

@@ -1,4 +1,4 @@
-//! Rows of visibility that commits write, the numbers of their closes and the changes of the counts.
+//! Visibility writes of commits: rows, close numbers and counter deltas.
 
 use std::collections::HashMap;
 
@@ -22,7 +22,7 @@ static BEFORE: Repeated = Repeated::new(
     "?",
     ")",
 );
-// What does not change while a row stays is not among what is set, so that its indexes are left alone.
+// The update omits immutable columns, so that their indexes are not touched.
 static PUT: Repeated = Repeated::new(
     "INSERT OR FAIL INTO visibility(run, scope, archetype, workflow_id, run_id, type_name, task_queue, \
      parent_workflow_id, parent_run_id, root_workflow_id, root_run_id, start_time, execution_time, memo, attributes, \
@@ -43,18 +43,18 @@ static PUT_ATTRIBUTES: Repeated = Repeated::new(
 static DELETE: Repeated = Repeated::new("DELETE FROM visibility WHERE run IN (", "?", ")");
 static DELETE_ATTRIBUTES: Repeated = Repeated::new("DELETE FROM visibility_attribute WHERE run IN (", "?", ")");
 
-/// Takes as many numbers as there are closes: closes are numbered in the order in which they are written.
+/// Reserves one number per close. Closes are numbered in write order.
 const TAKE_CLOSES: &str = "UPDATE run_sequence SET last_close = last_close + ? RETURNING last_close";
 
-/// What accepted commits write.
+/// The visibility changes of accepted commits.
 #[derive(Default)]
 pub(in crate::sqlite) struct VisibilityRows<'a> {
-    /// Runs, whether they are new, and what they show.
+    /// Run number, whether the run is new, and its visibility write.
     shown: Vec<(i64, bool, &'a VisibilityWrite)>,
     removed: Vec<i64>,
 }
 
-/// What a row was before it is written.
+/// A row's state before the write.
 struct Before {
     counted: Counted,
     execution_time: i64,
@@ -78,12 +78,12 @@ struct PutAttribute {
 }
 
 impl<'a> VisibilityRows<'a> {
-    /// A run's row as it is now. `is_new`: the run has none yet.
+    /// Adds an upsert of a run's row. `is_new` means that the run has no row yet.
     pub(in crate::sqlite) fn put(&mut self, run: i64, is_new: bool, write: &'a VisibilityWrite) {
         self.shown.push((run, is_new, write));
     }
 
-    /// A run is removed, and its row with it.
+    /// Adds the deletion of a run's row.
     pub(in crate::sqlite) fn remove(&mut self, run: i64) {
         self.removed.push(run);
     }
@@ -102,7 +102,7 @@ impl<'a> VisibilityRows<'a> {
         write.record.closed.is_some() && before.is_none_or(|before| !before.is_closed)
     }
 
-    /// The number of the last close before those that are written now.
+    /// Reserves numbers for this transaction's closes, and returns the last number before them.
     async fn take_closes(&self, conn: &mut SqliteConnection, before: &HashMap<i64, Before>) -> sqlx::Result<i64> {
         let closes = self.shown.iter().filter(|(run, _, write)| Self::closes(write, before.get(run))).count();
         if closes == 0 {
@@ -155,7 +155,7 @@ impl<'a> VisibilityRows<'a> {
 }
 
 impl Before {
-    /// Whether the row can be changed where it stands: else it is written anew.
+    /// True if the row can be updated in place. Otherwise it is rewritten.
     fn stays(&self, now: &Counted, record: &VisibilityRecord) -> bool {
         self.counted.status_aside() == now.status_aside() && self.execution_time == record.execution_time.as_nanos()
     }
@@ -234,7 +234,7 @@ impl Changes<'_> {
     }
 }
 
-/// Removes rows of lists by their runs' ids.
+/// Deletes the visibility rows of these runs.
 pub(in crate::sqlite) async fn remove(conn: &mut SqliteConnection, runs: &[ExecutionKey]) -> sqlx::Result<()> {
     const RUN: &str = "SELECT run FROM visibility WHERE run_id = ? AND workflow_id = ?";
     let mut rows = VisibilityRows::default();
