@@ -1,11 +1,11 @@
-//! What a shard's restart costs on Cassandra once many workflows have gone through it: what was deleted leaves traces.
+//! Measures a shard's restart on Cassandra after many workflows have left tombstones.
 //!
 //! ```text
 //! cargo run --profile quick -p perdure-persistence-cassandra --example restart -- [workflows]
 //! ```
 //!
-//! Each workflow is made with a task and a timer, closes, and is deleted. A server is started for it (`tests/services`), or it
-//! uses that of `PERDURE_CASSANDRA`.
+//! Each workflow is created with a task and a timer, closed and deleted. The example starts a server
+//! (`tests/services`), or uses the one in `PERDURE_CASSANDRA`.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Making the driver's session from options, and what its refusal means.
+//! Builds the driver's session from options, and classifies connection errors.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -25,10 +25,10 @@ use tokio::{net::lookup_host, time::timeout};
 
 use crate::{CassandraOpenError, CassandraOptions, options::Credentials};
 
-/// How much longer than to one host connecting to the cluster may take: several may be tried.
+/// The cluster's connect timeout as a multiple of one host's, since several hosts may be tried.
 const HOSTS_TRIED: u32 = 3;
 
-/// A session with a cluster whose hosts are there.
+/// Connects to the cluster.
 pub(crate) async fn connect(options: &CassandraOptions) -> Result<Session, CassandraOpenError> {
     let server = options.server();
     let away = |reason: String| CassandraOpenError::Away { server: server.clone(), reason };
@@ -70,7 +70,7 @@ pub(crate) async fn connect(options: &CassandraOptions) -> Result<Session, Cassa
     Ok(session)
 }
 
-/// Why there is no session. The driver keeps the server's refusal of a password behind that of the host.
+/// Classifies a session error. The driver nests a rejected password inside the host's error.
 fn refusal(options: &CassandraOptions, error: &NewSessionError) -> CassandraOpenError {
     let (server, reason) = (options.server(), error.to_string());
     let user = || options.credentials.as_ref().map_or_else(|| "nobody".to_owned(), |known| known.user.clone());
@@ -88,7 +88,7 @@ fn refusal(options: &CassandraOptions, error: &NewSessionError) -> CassandraOpen
     }
 }
 
-/// The end of the driver's words, which tells what has happened. Before it they tell what the driver was about.
+/// Extracts the cause from the end of the driver's message. The text before it is only context.
 pub(crate) fn cause(reason: &str) -> String {
     let ends = ["Last connection failed with: ", "Error message: "];
     let cause = ends.iter().filter_map(|before| Some(reason.rsplit_once(before)?.1)).min_by_key(|cause| cause.len());
@@ -116,7 +116,7 @@ pub(crate) fn datacenters(session: &Session) -> BTreeMap<String, usize> {
     found
 }
 
-/// Which hosts of the cluster are used.
+/// A filter for the hosts to use.
 struct Hosts {
     datacenter: Option<String>,
     named: Option<HashSet<SocketAddr>>,
@@ -139,7 +139,7 @@ impl Hosts {
 impl HostFilter for Hosts {
     fn accept(&self, peer: &Peer) -> bool {
         let is_near = self.datacenter.is_none() || peer.datacenter == self.datacenter;
-        // One that cannot be translated was named, or was taken before.
+        // An untranslatable address was configured explicitly or accepted earlier.
         let is_named = match (&self.named, peer.address) {
             (Some(named), NodeAddr::Translatable(address)) => named.contains(&address),
             (Some(_) | None, _) => true,
@@ -148,7 +148,7 @@ impl HostFilter for Hosts {
     }
 }
 
-/// Every address that the cluster tells leads to one host.
+/// Translates every advertised address to one host.
 struct Advertised(String);
 
 #[async_trait]
@@ -161,7 +161,7 @@ impl AddressTranslator for Advertised {
     }
 }
 
-/// Tells the password to those who may know it.
+/// Sends the password only to allowed authenticators.
 struct Authenticator {
     plain: PlainTextAuthenticator,
     allowed: Vec<String>,

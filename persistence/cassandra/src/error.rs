@@ -1,11 +1,12 @@
-//! What an error of the driver means for who called.
+//! Maps driver errors to store errors.
 
 use std::error::Error;
 
 use perdure_persistence::{Operation, StoreError, StoreErrorKind};
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
 
-/// A transaction failed. Only where it was certainly not carried out that is said; a time that ran out says nothing.
+/// The error for a failed transaction. It is definite only if the transaction certainly was not applied. After a
+/// timeout the outcome is unknown.
 pub(crate) fn of_write(operation: Operation, error: &ExecutionError) -> StoreError {
     let kind = match error {
         ExecutionError::BadQuery(_) => StoreErrorKind::Corrupt,
@@ -14,7 +15,7 @@ pub(crate) fn of_write(operation: Operation, error: &ExecutionError) -> StoreErr
             StoreErrorKind::Unavailable
         }
         ExecutionError::LastAttemptError(attempt) => of_attempt(attempt),
-        // The driver may learn new kinds.
+        // The driver may add variants.
         _ => StoreErrorKind::OutcomeUnknown,
     };
     StoreError::new(kind, operation.name(), error.to_string())
@@ -27,7 +28,8 @@ fn of_attempt(error: &RequestAttemptError) -> StoreErrorKind {
             StoreErrorKind::Corrupt
         }
         RequestAttemptError::DbError(error, _) => match error {
-            // Said before anything is proposed. Of another consistency it may be said when the replicas have agreed already.
+            // Raised before the Paxos proposal. At other consistency levels it may be raised after the replicas have
+            // agreed.
             DbError::Unavailable { consistency, .. } if consistency.is_serial() => StoreErrorKind::Unavailable,
             DbError::IsBootstrapping => StoreErrorKind::Unavailable,
             DbError::SyntaxError | DbError::Invalid | DbError::Unauthorized | DbError::ConfigError => {
@@ -39,7 +41,7 @@ fn of_attempt(error: &RequestAttemptError) -> StoreErrorKind {
     }
 }
 
-/// A read failed, or a write that nothing names yet: it may be made again.
+/// The error for a failed read, or for a write that nothing references yet. Both can be retried.
 pub(crate) fn of_read(operation: Operation, error: &ExecutionError) -> StoreError {
     let kind = match of_write(operation, error).kind {
         StoreErrorKind::OutcomeUnknown => StoreErrorKind::Unavailable,
@@ -48,10 +50,10 @@ pub(crate) fn of_read(operation: Operation, error: &ExecutionError) -> StoreErro
     StoreError::new(kind, operation.name(), error.to_string())
 }
 
-/// Why a read brought nothing.
+/// Why a read failed.
 #[derive(Debug)]
 pub(crate) enum ReadError {
-    /// A host gave it up, as it does when it passes too many traces of what was deleted.
+    /// A host aborted the read, as it does after scanning too many tombstones.
     GaveUp(StoreError),
     Failed(StoreError),
 }
@@ -82,12 +84,12 @@ impl From<ReadError> for StoreError {
     }
 }
 
-/// Something was answered that cannot be what was written.
+/// The error for a response that cannot be decoded.
 pub(crate) fn unreadable(operation: Operation, error: &dyn Error) -> StoreError {
-    StoreError::new(StoreErrorKind::Corrupt, operation.name(), format!("an answer cannot be read: {error}"))
+    StoreError::new(StoreErrorKind::Corrupt, operation.name(), format!("a response cannot be decoded: {error}"))
 }
 
-/// A stored value that cannot be what was written.
+/// The error for a corrupt stored value.
 pub(crate) fn corrupt(operation: Operation, what: &str) -> StoreError {
     StoreError::new(StoreErrorKind::Corrupt, operation.name(), format!("stored {what} cannot be read"))
 }
@@ -99,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_was_certainly_not_done_is_said_to_be_undone() {
+    fn an_error_is_definite_only_if_nothing_was_applied() {
         let answer = |error| ExecutionError::LastAttemptError(RequestAttemptError::DbError(error, String::new()));
         let timeout = |write_type| DbError::WriteTimeout {
             consistency: Consistency::Serial,

@@ -1,8 +1,8 @@
-//! Histories: a partition for each run, in which events are written ahead of the transaction that names them.
+//! Histories. Each run has a partition, where events are written ahead of the transaction that references them.
 //!
-//! An *epoch* is a number that nobody else writes under: the lease, and which try of its owner. A run's rows in `state` say
-//! from which event on its history stands under which epoch, and which event is the last. So whatever a failed transaction
-//! leaves here is behind the end of its epoch, and never read. It goes with the run.
+//! An *epoch* is a number that only one writer uses: the lease's range id and its owner's attempt counter. A run's rows
+//! in `state` record the first event of each epoch and the last event overall. Events left by a failed transaction
+//! therefore lie past the end of their epoch and are never read. They are deleted with the run.
 
 use std::fmt;
 
@@ -23,17 +23,17 @@ use scylla::{
 
 use crate::{error, pool::Pool};
 
-/// Bytes of events that are written together.
+/// Bytes of events per write.
 const WRITE_BYTES: usize = 1 << 20;
 
-/// Batches of events that one answer of the database brings.
+/// Event batches per result page.
 const PAGE_BATCHES: i32 = 200;
 
 /// The statements of this table, prepared once.
 pub(crate) struct Statements {
     insert: PreparedStatement,
     delete: PreparedStatement,
-    /// The batch in which an event is, or the one before it.
+    /// Finds the batch that contains an event, or the one before it.
     holding: PreparedStatement,
     forward: PreparedStatement,
     backward: PreparedStatement,
@@ -77,7 +77,7 @@ impl Statements {
     }
 }
 
-/// Consecutive events of a run that stand under one epoch.
+/// Consecutive events of a run that were written under one epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stretch {
     pub(crate) epoch: i64,
@@ -85,7 +85,7 @@ pub(crate) struct Stretch {
     pub(crate) last_id: i64,
 }
 
-/// The parts of a history that hold events of `first..=last`, ascending. `epochs`: from which event on each counts.
+/// The stretches that hold events of `first..=last`, ascending. `epochs` gives the first event of each epoch.
 pub(crate) fn stretches(epochs: &[(i64, i64)], last_event: i64, first: i64, last: i64) -> Vec<Stretch> {
     let ends = epochs.iter().skip(1).map(|(next, _)| next - 1).chain([last_event]);
     epochs
@@ -97,7 +97,7 @@ pub(crate) fn stretches(epochs: &[(i64, i64)], last_event: i64, first: i64, last
 }
 
 impl Pool {
-    /// Writes events of a run that nothing names yet. An error says that they may be written again.
+    /// Writes a run's events before any transaction references them. A failed call can be retried.
     pub(crate) async fn write_ahead(&self, run: &[u8], epoch: i64, batches: &[HistoryBatch]) -> StoreResult<()> {
         let operation = Operation::Commit;
         let call = self.begin(operation)?;
@@ -124,7 +124,7 @@ impl Pool {
         Ok(())
     }
 
-    /// Removes everything that was ever written of a run's history.
+    /// Deletes a run's history in all epochs.
     pub(crate) async fn remove_history(&self, operation: Operation, run: &[u8]) -> StoreResult<()> {
         let call = self.begin(operation)?;
         let deleted = call.session.execute_unpaged(&call.statements.history.delete, (run,)).await;
@@ -201,7 +201,7 @@ impl Pool {
         }
     }
 
-    /// A page of the runs that have any events, whether they exist or not, and where the next one begins.
+    /// Returns a page of the runs that have events, whether or not the runs exist, and the start of the next page.
     pub(crate) async fn runs_with_history(
         &self,
         operation: Operation,
@@ -230,7 +230,7 @@ impl Pool {
         Ok(millis.saturating_mul(1000))
     }
 
-    /// When the last events of a run were written, in microseconds since 1970 by the clock of who wrote them.
+    /// When a run's last events were written, in microseconds since 1970 by the writer's clock.
     pub(crate) async fn history_written(&self, operation: Operation, run: &[u8]) -> StoreResult<Option<i64>> {
         let call = self.begin(operation)?;
         let answer = call.session.execute_unpaged(&call.statements.history.newest, (run,)).await;
@@ -245,7 +245,7 @@ impl Pool {
 enum Ask {
     /// The last batch that begins at or before an event.
     Holding(i64),
-    /// Batches that begin in a range, oldest first, at most so many.
+    /// A limited number of batches that begin in a range, oldest first.
     Forward(i64, i64, i32),
     /// The same, newest first.
     Backward(i64, i64, i32),
@@ -256,7 +256,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_history_is_read_where_it_is_named() {
+    fn only_referenced_events_are_read() {
         let epochs = [(1, 70), (21, 80), (40, 91)];
         let read = |first, last| -> Vec<(i64, i64, i64)> {
             let found = stretches(&epochs, 44, first, last);
@@ -265,7 +265,7 @@ mod tests {
         assert_eq!(read(1, i64::MAX), [(70, 1, 20), (80, 21, 39), (91, 40, 44)]);
         assert_eq!(read(20, 21), [(70, 1, 20), (80, 21, 39)]);
         assert_eq!(read(45, 50), []);
-        // What a transaction that failed had written ahead.
+        // Events written ahead by a failed transaction.
         assert_eq!(stretches(&[(1, 70)], 0, 1, 9), []);
         assert_eq!(stretches(&[], 9, 1, 9), []);
     }

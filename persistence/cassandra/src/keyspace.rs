@@ -1,4 +1,4 @@
-//! Making a keyspace, with the replicas that its operator wants.
+//! Creates a keyspace with the requested replication.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +10,13 @@ use crate::{
     schema::{TABLE_TIMEOUT, WITHOUT_TABLETS, is_there, refused},
 };
 
-/// Replicas that a data centre has unless somebody says otherwise, if it has so many hosts: with three, one may be away.
+/// Default replicas per data centre, if it has enough hosts. Three tolerate the loss of one.
 const REPLICAS: usize = 3;
 
 /// How many replicas a keyspace has, by data centre.
 pub type Replicas = BTreeMap<String, usize>;
 
-/// The replicas that the keyspace would get; `None` if it is there. Changes nothing.
+/// Returns the replicas that the keyspace would get, or `None` if it exists. Changes nothing.
 pub(crate) async fn plan(
     session: &Session,
     options: &CassandraOptions,
@@ -50,7 +50,7 @@ pub(crate) async fn plan(
     Ok(Some(replicas))
 }
 
-/// Makes it. Another may have been quicker.
+/// Creates the keyspace, unless another client already has.
 pub(crate) async fn create(
     session: &Session,
     options: &CassandraOptions,
@@ -67,12 +67,12 @@ pub(crate) async fn create(
     }
 }
 
-/// Lets a role read and write what is in it.
+/// Grants a role read and write access to the keyspace.
 pub(crate) async fn admit(session: &Session, options: &CassandraOptions, role: &str) -> Result<(), CassandraOpenError> {
     let (keyspace, role) = (options.quoted_keyspace(), role.replace('"', "\"\""));
     for right in ["SELECT", "MODIFY"] {
         match run(session, options, format!("GRANT {right} ON KEYSPACE {keyspace} TO \"{role}\"")).await {
-            // Everybody may do everything there.
+            // The cluster has no authorization, so no grant is needed.
             Err(CassandraOpenError::Failed { reason, .. }) if reason.contains("AllowAllAuthorizer") => return Ok(()),
             granted => granted?,
         }

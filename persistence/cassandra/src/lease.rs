@@ -1,4 +1,4 @@
-//! Taking the lease of a partition, whatever lives in it.
+//! Lease acquisition for any partition.
 
 use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult};
 
@@ -8,12 +8,12 @@ use crate::{
     rows::{Cells, Change, If, Row, Sees},
 };
 
-/// Times that somebody else may be quicker.
+/// Maximum attempts under contention.
 const TRIES: usize = 100;
 
-/// Raises the range id of a partition by one, and gives it with the rows of the head. Those are read afterwards, so the
-/// lease among them may be somebody else's already. `new` is the value of a lease that is not there yet; `always` replaces
-/// that of one that is.
+/// Increments a partition's range id, and returns it with the partition's head rows. Those are read afterwards, so
+/// their lease row may already be another owner's. `new` is the value of a newly created lease row. `always` replaces
+/// the value of an existing one.
 pub(crate) async fn take(
     pool: &Pool,
     operation: Operation,
@@ -35,7 +35,7 @@ pub(crate) async fn take(
             return Ok((range_id, pool.read(operation, place, (LEASE, HEAD_END), usize::MAX, Sees::Answered).await?));
         }
     }
-    let words = "others take the lease all the time";
+    let words = "other nodes keep acquiring the lease";
     Err(StoreError::new(StoreErrorKind::Unavailable, operation.name(), words))
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn version(head: &[Row], key: &[u8]) -> Option<i64> {
     head.iter().find(|row| row.key == key).map(|row| row.version)
 }
 
-/// The range id under which a partition is held now; 0 where it never was.
+/// The partition's current range id, or 0 if it was never acquired.
 pub(crate) async fn held(pool: &Pool, operation: Operation, place: &[u8]) -> StoreResult<i64> {
     Ok(pool.row(operation, place, LEASE, Sees::Decided).await?.map_or(0, |row| row.version))
 }

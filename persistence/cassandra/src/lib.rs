@@ -1,13 +1,13 @@
-//! The store on Cassandra (3.11 and newer) and ScyllaDB, for clusters of one node or many. It keeps everything but lists:
-//! those live in a store of their own, which the visibility queue of each shard feeds.
+//! The store for Cassandra (3.11 and newer) and ScyllaDB, for single- and multi-node clusters. It keeps everything
+//! except visibility, which lives in a separate store fed by each shard's visibility queue.
 //!
-//! Everything that is decided upon stands in one table, a partition for each shard and each task queue (`place` says where).
-//! Every write there is one lightweight transaction with the partition's lease as its condition (`rows`, `lease`). Events
-//! are written ahead of it, to partitions of their own (`history`), and are there once a transaction has named them.
+//! All authoritative state is in one table, with a partition per shard and per task queue (see `place`). Every write to
+//! it is one lightweight transaction, conditional on the partition's lease (`rows`, `lease`). Events are written ahead
+//! to their own partitions (`history`), and become visible once a transaction references them.
 //!
-//! Deleted rows leave traces, for ten days, that reads have to pass. So what is deleted in quantity is deleted by range, and
-//! reads begin behind it: tasks and timers at the place up to which they are done, items of a run in the generation that its
-//! version names (`shard`).
+//! Cassandra keeps a tombstone for each deleted row for ten days (`gc_grace_seconds`), and reads must scan past it.
+//! Bulk deletes therefore use range tombstones, and reads start after them: tasks and timers at their ack level, and a
+//! run's items in the generation that its version selects (`shard`).
 
 mod connect;
 mod error;
@@ -32,7 +32,7 @@ pub use options::{Agreement, CassandraOptions, Consistency, Credentials};
 pub use perdure_tls::DatabaseTls;
 pub use store::CassandraStore;
 
-/// Which schema a keyspace has, and which this build reads and writes.
+/// A keyspace's schema version, and the version that this build uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CassandraSchema {
     /// Its version; 0 for a keyspace that is empty.

@@ -1,4 +1,4 @@
-//! What belongs to nothing: histories that were written ahead for runs which then were not made.
+//! Finds orphaned histories: events written ahead for runs that were never created.
 
 use perdure_kernel::ShardId;
 use perdure_persistence::{Operation, StoreResult, maintenance::Remains};
@@ -6,7 +6,7 @@ use scylla::response::PagingState;
 
 use crate::{place, pool::Pool, rows::Sees};
 
-/// A history that was written so lately, in microseconds, may be named yet.
+/// A history younger than this, in microseconds, may still be referenced by a transaction.
 const YOUNG: i64 = 3600 * 1_000_000;
 
 pub(crate) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains>> {

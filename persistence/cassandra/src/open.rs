@@ -1,54 +1,54 @@
-//! Why a keyspace is not opened.
+//! Errors from opening a keyspace.
 
-/// Why a keyspace was not opened. The text is one line and says what to do.
+/// An error from opening a keyspace. The message is one line and gives the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CassandraOpenError {
-    /// No host answers, or not now.
+    /// No host is reachable, possibly temporarily.
     #[error("{server} does not answer ({reason}); start it, or correct hosts and port")]
     Away {
         /// The hosts.
         server: String,
-        /// What happened instead.
+        /// The cause.
         reason: String,
     },
-    /// Another node changes tables, and has not ended.
+    /// Another node holds the schema lock and has not finished.
     #[error(
-        "{holder} changes the tables of keyspace {keyspace} and does not end; if no such node runs, it is forgotten within \
+        "{holder} is still migrating keyspace {keyspace}; if that node is not running, its lock expires within \
          {minutes} minutes"
     )]
     Changing {
         /// The keyspace.
         keyspace: String,
-        /// Who it is.
+        /// The lock's holder.
         holder: String,
-        /// When it is forgotten at the latest.
+        /// Minutes until the lock expires, at most.
         minutes: i32,
     },
-    /// The server does not let the role in.
-    #[error("{server} does not let {user} in ({reason}); correct user and password")]
+    /// The server rejected the login.
+    #[error("{server} rejected the login of {user} ({reason}); correct user and password")]
     Refused {
         /// The hosts.
         server: String,
         /// The role.
         user: String,
-        /// The server's words.
+        /// The server's message.
         reason: String,
     },
-    /// TLS cannot be spoken as it is configured.
+    /// The TLS configuration is invalid.
     #[error("tls cannot be used: {reason}")]
     Tls {
         /// What is wrong.
         reason: String,
     },
-    /// The keyspace is not there.
-    #[error("{server} has no keyspace {keyspace}; make it with `perdure db create`, or correct its name")]
+    /// The keyspace does not exist.
+    #[error("{server} has no keyspace {keyspace}; create it with `perdure db create`, or correct its name")]
     NoKeyspace {
         /// The hosts.
         server: String,
         /// The keyspace.
         keyspace: String,
     },
-    /// Nobody has said in which data centres a new keyspace is to have replicas.
+    /// The cluster has several data centres, and no replication was given for the new keyspace.
     #[error(
         "{server} has several data centres ({found}); say which are to hold the data, and in how many replicas: --replicas \
          NAME=3"
@@ -59,7 +59,7 @@ pub enum CassandraOpenError {
         /// The data centres.
         found: String,
     },
-    /// A keyspace cannot have so many replicas.
+    /// The requested replica count does not fit the data centre.
     #[error(
         "data centre {datacenter} of {server} takes a replica for each of its hosts, {hosts} in all, not {replicas}; say how \
          many with --replicas"
@@ -71,20 +71,20 @@ pub enum CassandraOpenError {
         datacenter: String,
         /// The replicas that were asked for.
         replicas: usize,
-        /// The hosts that are there.
+        /// The number of hosts.
         hosts: usize,
     },
-    /// The data centre is not there.
+    /// The data centre does not exist.
     #[error("{server} has no data centre {datacenter}; it has {found}")]
     NoDatacenter {
         /// The hosts.
         server: String,
-        /// The one that was asked for.
+        /// The requested data centre.
         datacenter: String,
-        /// Those that are there.
+        /// The existing data centres.
         found: String,
     },
-    /// The role may not make tables, or not use them.
+    /// The role may not create or use the tables.
     #[error(
         "{user} may not use keyspace {keyspace} ({reason}); as an administrator: GRANT ALL ON KEYSPACE {keyspace} TO {user}"
     )]
@@ -93,13 +93,13 @@ pub enum CassandraOpenError {
         keyspace: String,
         /// The role.
         user: String,
-        /// The server's words.
+        /// The server's message.
         reason: String,
     },
     /// A keyspace that another program uses.
     #[error(
-        "keyspace {keyspace} is another program's (it has a table {table}); give Perdure a keyspace of its own: Temporal's \
-         cannot be taken over"
+        "keyspace {keyspace} belongs to another program (it has a table {table}); give Perdure a keyspace of its own: \
+         Temporal's cannot be taken over"
     )]
     Foreign {
         /// The keyspace.
@@ -107,7 +107,7 @@ pub enum CassandraOpenError {
         /// One of the tables in it.
         table: String,
     },
-    /// A keyspace that a newer build has changed beyond what this one knows.
+    /// A newer build has migrated the keyspace to an incompatible schema.
     #[error(
         "keyspace {keyspace} has schema version {found} but this build knows versions up to {known}; start a newer build"
     )]
@@ -119,12 +119,12 @@ pub enum CassandraOpenError {
         /// The newest version that this build knows.
         known: u32,
     },
-    /// A server of a version that lacks what is needed.
+    /// The server version is too old.
     #[error("{server} has version {found}; Perdure needs Cassandra 3.11 or ScyllaDB, so upgrade it or name another")]
     TooOld {
         /// The hosts.
         server: String,
-        /// Its version, in its words.
+        /// The version that the server reports.
         found: String,
     },
     /// Any other failure.
@@ -132,13 +132,13 @@ pub enum CassandraOpenError {
     Failed {
         /// The hosts.
         server: String,
-        /// The server's words, or the driver's.
+        /// The server's or driver's message.
         reason: String,
     },
 }
 
 impl CassandraOpenError {
-    /// Whether the same call may succeed later without anybody correcting anything: a start waits then.
+    /// True if the error is transient, so a retry may succeed without operator action. Startup retries such errors.
     pub fn may_pass(&self) -> bool {
         matches!(self, Self::Away { .. } | Self::Changing { .. })
     }

@@ -1,20 +1,20 @@
-//! How a store on Cassandra is opened.
+//! Options for the Cassandra store.
 
 use std::{fmt, time::Duration};
 
 use perdure_tls::DatabaseTls;
 use scylla::statement::{self, SerialConsistency};
 
-/// How many replicas answer before a read or a write counts. Fewer than half could miss what was acknowledged.
+/// The consistency level of reads and writes. Anything below a quorum could miss acknowledged writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Consistency {
-    /// More than half of those in the data centre of the host that is asked.
+    /// A majority of the replicas in the coordinator's data centre.
     LocalQuorum,
-    /// More than half of all.
+    /// A majority of all replicas.
     Quorum,
-    /// More than half in each data centre.
+    /// A majority in each data centre.
     EachQuorum,
-    /// All.
+    /// All replicas.
     All,
 }
 
@@ -29,12 +29,12 @@ impl Consistency {
     }
 }
 
-/// Whose replicas agree on a transaction.
+/// The serial consistency level of lightweight transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Agreement {
-    /// Those of one data centre. Every node of a cluster must use the same one then.
+    /// `LOCAL_SERIAL`: the replicas of one data centre. Every node of a cluster must then use the same data centre.
     Local,
-    /// Those of all data centres.
+    /// `SERIAL`: the replicas of all data centres.
     Global,
 }
 
@@ -54,14 +54,14 @@ impl Agreement {
     }
 }
 
-/// Who this side is.
+/// Login credentials.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     /// The role.
     pub user: String,
     /// Its password.
     pub password: String,
-    /// Authenticators of the server, by the names of their classes, that are told the password; empty: all.
+    /// Class names of the server authenticators that may receive the password. Empty allows all.
     pub authenticators: Vec<String>,
 }
 
@@ -75,11 +75,11 @@ impl fmt::Debug for Credentials {
 /// Options of a store on Cassandra or ScyllaDB.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CassandraOptions {
-    /// Hosts by which the others are found, with their ports: `db1.example.com:9042`.
+    /// Contact points, with ports: `db1.example.com:9042`.
     pub hosts: Vec<String>,
     /// The keyspace. It must exist: only its operator knows how many replicas it needs.
     pub keyspace: String,
-    /// Who this side is, if the server asks.
+    /// Credentials, if the server requires them.
     pub credentials: Option<Credentials>,
     /// The data centre whose hosts are used; `None`: all.
     pub datacenter: Option<String>,
@@ -89,22 +89,22 @@ pub struct CassandraOptions {
     pub connect_timeout: Duration,
     /// How long a read may take.
     pub read_timeout: Duration,
-    /// How long a write may take. Of one that takes longer the outcome is unknown.
+    /// The write timeout. A write that exceeds it has an unknown outcome.
     pub write_timeout: Duration,
-    /// How many replicas answer.
+    /// The consistency level.
     pub consistency: Consistency,
-    /// Whose replicas agree on transactions.
+    /// The serial consistency level of lightweight transactions.
     pub agreement: Agreement,
     /// Uses `hosts` alone, whatever others the cluster has.
     pub named_hosts_only: bool,
-    /// Connects to this host in place of every address that the cluster tells, such as a proxy before it.
+    /// Connects to this host instead of every address that the cluster advertises, for example to use a proxy.
     pub advertised_host: Option<String>,
-    /// TLS, if the connections are to have it.
+    /// TLS options, if TLS is enabled.
     pub tls: Option<DatabaseTls>,
 }
 
 impl CassandraOptions {
-    /// A keyspace of a cluster, with the usual bounds.
+    /// Creates options with the default limits.
     pub fn new(hosts: Vec<String>, keyspace: impl Into<String>) -> Self {
         const TIMEOUT: Duration = Duration::from_secs(10);
         Self {
@@ -124,12 +124,12 @@ impl CassandraOptions {
         }
     }
 
-    /// The cluster in a few words.
+    /// Describes the cluster for messages.
     pub(crate) fn server(&self) -> String {
         format!("Cassandra at {}", self.hosts.join(", "))
     }
 
-    /// The keyspace as statements name it.
+    /// The keyspace as a quoted CQL identifier.
     pub(crate) fn quoted_keyspace(&self) -> String {
         format!("\"{}\"", self.keyspace.replace('"', "\"\""))
     }

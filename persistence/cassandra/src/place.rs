@@ -1,4 +1,4 @@
-//! Where things stand in the table `state`: partitions, and keys that sort as their parts do.
+//! The layout of the `state` table: partition keys and order-preserving row keys.
 
 use perdure_kernel::{NamespaceId, ShardId};
 use perdure_persistence::{
@@ -12,7 +12,7 @@ use perdure_persistence::{
 /// The namespaces of the cluster.
 pub(crate) const NAMESPACES: &[u8] = b"n";
 
-/// Its records.
+/// The cluster records.
 pub(crate) const RECORDS: &[u8] = b"c";
 
 pub(crate) fn shard(shard: ShardId) -> Vec<u8> {
@@ -30,19 +30,19 @@ pub(crate) fn queue_names(namespace_id: &NamespaceId) -> Vec<u8> {
 
 // ---------------------------------------------------------------- keys of every leased partition
 
-/// The range id, which every write names. It is the first row, and never deleted while there are others: a read of it
-/// passes none that were.
+/// The range id, which every write checks. It is the first row and is never deleted while others exist, so reading it
+/// scans no tombstones.
 pub(crate) const LEASE: &[u8] = &[0, 0];
 
 // ---------------------------------------------------------------- keys of a shard
 
-/// Below this immediate tasks are finished.
+/// Immediate tasks below this level are finished.
 pub(crate) const IMMEDIATE_ACK: &[u8] = &[0, 1];
-/// Before this timers are finished.
+/// Timers before this level are finished.
 pub(crate) const TIMER_ACK: &[u8] = &[0, 2];
 /// Where reads of timers begin.
 pub(crate) const TIMER_FLOOR: &[u8] = &[0, 3];
-/// Behind all of these.
+/// The end of the head rows above.
 pub(crate) const HEAD_END: &[u8] = &[1];
 
 const RUN: u8 = 1;
@@ -50,7 +50,7 @@ const POINTER: u8 = 2;
 const IMMEDIATE: u8 = 3;
 const TIMER: u8 = 4;
 
-/// What stands behind a run's key: an epoch of its history, or an item. Its record has the key alone.
+/// The tag after a run's key: a history epoch or an item. The run's record has no tag.
 const EPOCH: u8 = 1;
 const ITEM: u8 = 2;
 
@@ -62,33 +62,33 @@ pub(crate) fn runs_end() -> Vec<u8> {
     vec![RUN + 1]
 }
 
-/// The key of the run whose record stands there.
+/// Extracts the run key from the key of a run's record.
 pub(crate) fn run_of(key: &[u8]) -> Option<&[u8]> {
     key.strip_prefix(&[RUN])
 }
 
-/// Behind everything of a run.
+/// The key after all of a run's rows.
 pub(crate) fn run_end(run: &[u8]) -> Vec<u8> {
     part(run, u8::MAX)
 }
 
-/// The epoch in which the history goes on from an event.
+/// The key of the epoch that starts at this event.
 pub(crate) fn epoch(run: &[u8], first_id: i64) -> Vec<u8> {
     joined(part(run, EPOCH), &sorted(first_id))
 }
 
-/// The event that [`epoch`] named; `None` where something else of the run stands.
+/// The inverse of [`epoch`]. `None` for the run's other rows.
 pub(crate) fn epoch_start(run: &[u8], key: &[u8]) -> Option<i64> {
     let first_id = key.strip_prefix(&*part(run, EPOCH))?;
     unsorted(first_id)
 }
 
-/// Behind record and epochs of a run, before its items.
+/// The key after a run's record and epochs, and before its items.
 pub(crate) fn epochs_end(run: &[u8]) -> Vec<u8> {
     part(run, ITEM)
 }
 
-/// Where the items of a generation begin, behind those of the one before.
+/// The first key of a generation's items, which follow the previous generation's.
 pub(crate) fn items(run: &[u8], generation: i64) -> Vec<u8> {
     joined(part(run, ITEM), &sorted(generation))
 }
@@ -97,18 +97,18 @@ pub(crate) fn item(run: &[u8], generation: i64, item: &ItemKey) -> Vec<u8> {
     joined(joined(items(run, generation), &item.kind.to_be_bytes()), item.name.as_bytes())
 }
 
-/// The item that [`item`] named; `None` where something else of the run stands.
+/// The inverse of [`item`]. `None` for the run's other rows.
 pub(crate) fn item_of(run: &[u8], generation: i64, key: &[u8]) -> Option<ItemKey> {
     let (kind, name) = key.strip_prefix(&*items(run, generation))?.split_first_chunk::<2>()?;
     Some(ItemKey { kind: u16::from_be_bytes(*kind), name: String::from_utf8(name.to_vec()).ok()? })
 }
 
-/// Where a business id points.
+/// The key of a business id's current-run pointer.
 pub(crate) fn pointer(business: &[u8]) -> Vec<u8> {
     tagged(POINTER, business)
 }
 
-/// A row of immediate tasks, by the last of them: rows before an id are finished when all of their tasks are.
+/// The key of a row of immediate tasks. It uses the last task id, so all rows below an ack level are fully finished.
 pub(crate) fn immediate(last_id: i64) -> Vec<u8> {
     tagged(IMMEDIATE, &sorted(last_id))
 }
@@ -167,7 +167,7 @@ pub(crate) fn namespace_name(name: &str) -> Vec<u8> {
     tagged(NAMESPACE_NAME, name.as_bytes())
 }
 
-/// The text behind the first byte of a key.
+/// Decodes the text after a key's tag byte.
 pub(crate) fn text(key: &[u8]) -> Option<String> {
     String::from_utf8(key.get(1..)?.to_vec()).ok()
 }
@@ -176,14 +176,14 @@ pub(crate) fn record(name: &str) -> Vec<u8> {
     tagged(RUN, name.as_bytes())
 }
 
-/// Behind every record whose name begins so: no text has this byte.
+/// The key after every record with this name prefix. UTF-8 never contains the appended byte.
 pub(crate) fn records_end(prefix: &str) -> Vec<u8> {
     joined(record(prefix), &[u8::MAX])
 }
 
 // ---------------------------------------------------------------- bytes
 
-/// The first key behind this one.
+/// The immediate successor of a key.
 pub(crate) fn after(key: &[u8]) -> Vec<u8> {
     joined(key.to_vec(), &[0])
 }
@@ -193,7 +193,7 @@ fn part(run: &[u8], kind: u8) -> Vec<u8> {
 }
 
 fn tagged(tag: u8, rest: &[u8]) -> Vec<u8> {
-    // Room for what is put behind it.
+    // Reserve capacity for a suffix.
     let mut bytes = Vec::with_capacity(rest.len() + 24);
     bytes.push(tag);
     bytes.extend(rest);
@@ -205,7 +205,7 @@ fn joined(mut bytes: Vec<u8>, rest: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// A number as bytes that sort as numbers do.
+/// Encodes a number as order-preserving bytes.
 pub(crate) fn sorted(number: i64) -> [u8; 8] {
     (number.cast_unsigned() ^ (1 << 63)).to_be_bytes()
 }

@@ -16,10 +16,10 @@ use tokio::{
 
 use crate::{CassandraOptions, history, rows};
 
-/// Calls under way at a time. What serves requests bounds them lower; this keeps a fault elsewhere from the database.
+/// Maximum calls in flight. Admission control keeps the number lower. This limit protects the database if that fails.
 const CALLS_MAX: u32 = 8192;
 
-/// How much longer than a write may take its answer is waited for when the store closes.
+/// How much longer than the write timeout `close` waits for calls in flight.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// A session with its statements, prepared once.
@@ -33,7 +33,7 @@ pub(crate) struct Statements {
     pub(crate) history: history::Statements,
 }
 
-/// What calls go through.
+/// The gate for all calls: it holds the session and limits concurrency.
 pub(crate) struct Pool {
     connected: RwLock<Option<Arc<Connected>>>,
     calls: Semaphore,
@@ -46,7 +46,7 @@ impl fmt::Debug for Pool {
     }
 }
 
-/// A call under way.
+/// A call in flight.
 pub(crate) struct Call<'a> {
     connected: Arc<Connected>,
     _permit: SemaphorePermit<'a>,
@@ -82,11 +82,11 @@ impl Pool {
         let connected = self.connected.read().unwrap_or_else(PoisonError::into_inner).clone();
         let connected = connected.ok_or_else(|| unavailable("the store is closed".to_owned()))?;
         let permit = self.calls.try_acquire();
-        let permit = permit.map_err(|_| unavailable(format!("{CALLS_MAX} calls are under way")))?;
+        let permit = permit.map_err(|_| unavailable(format!("{CALLS_MAX} calls are in flight")))?;
         Ok(Call { connected, _permit: permit })
     }
 
-    /// Waits for calls under way, for as long as one may take, then lets go of the connections. Later calls fail.
+    /// Waits up to the write timeout for calls in flight, then closes the connections. Later calls fail.
     pub(crate) async fn close(&self) {
         let connected = self.connected.write().unwrap_or_else(PoisonError::into_inner).take();
         if connected.is_some() {

@@ -1,5 +1,5 @@
-//! Task queues: a partition for each, with its lease and its backlog, and one for each namespace with the names of its
-//! queues.
+//! Task queues. Each queue has a partition with its lease and backlog. Each namespace has a partition with its queue
+//! names.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::{
     rows::{Cells, Change, If, PAGE_ROWS, Row, Sees},
 };
 
-/// Times that somebody else may be quicker to change a queue that is being removed.
+/// Maximum attempts to delete a queue that others are changing.
 const TRIES: usize = 20;
 
 pub(crate) async fn acquire(pool: &Pool, key: &QueueKey) -> StoreResult<QueueLease> {
@@ -30,19 +30,19 @@ pub(crate) async fn acquire(pool: &Pool, key: &QueueKey) -> StoreResult<QueueLea
     }
     let (range_id, head) = take(pool, operation, &place, &[], None).await?;
     if range_id == 1 {
-        // Its name may have been removed with an earlier queue since.
+        // Deleting an earlier queue may have removed the name in the meantime.
         name(pool, key).await?;
     }
     let record = head.into_iter().find(|row| row.key == LEASE).map(|row| Bytes::from(row.value));
     Ok(QueueLease { range_id, record: record.unwrap_or_default() })
 }
 
-/// Puts a queue among those of its namespace.
+/// Adds a queue to its namespace's queue names.
 async fn name(pool: &Pool, key: &QueueKey) -> StoreResult<()> {
     let operation = Operation::AcquireQueue;
     let (place, name) = (place::queue_names(&key.namespace_id), key::queue(key));
     if pool.row(operation, &place, &name, Sees::Notes).await?.is_none() {
-        // If somebody else was quicker it is there too.
+        // If the condition fails, another node has already added the name.
         pool.change(operation, &place, vec![Change::PutIf(name, If::Version(None), Cells::version(1))]).await?;
     }
     Ok(())
@@ -155,7 +155,7 @@ pub(crate) async fn delete(pool: &Pool, key: &QueueKey) -> StoreResult<()> {
     let (names, name) = (place::queue_names(&key.namespace_id), key::queue(key));
     let place = place::queue(key);
     for _ in 0..TRIES {
-        // The name goes first: who makes the queue again meanwhile writes it again.
+        // Delete the name first: a node that recreates the queue meanwhile adds it again.
         if pool.row(operation, &names, &name, Sees::Decided).await?.is_some() {
             pool.change(operation, &names, vec![Change::DeleteIf(name.clone(), If::Version(Some(1)))]).await?;
         }
@@ -170,6 +170,6 @@ pub(crate) async fn delete(pool: &Pool, key: &QueueKey) -> StoreResult<()> {
             return Ok(());
         }
     }
-    let words = "the queue is taken again all the time";
+    let words = "other nodes keep acquiring the queue";
     Err(StoreError::new(StoreErrorKind::Unavailable, operation.name(), words))
 }

@@ -1,5 +1,5 @@
-//! Namespaces and cluster records: few, rarely written, in a partition for each kind. What is read here decides what is
-//! written next, by anybody, so reads see every transaction that may have been decided.
+//! Namespaces and cluster records. They are few and rarely written, and each kind has one partition. Any node may base
+//! a write on these reads, so they use serial consistency and see every transaction that may have been decided.
 
 use bytes::Bytes;
 use perdure_kernel::NamespaceId;
@@ -12,7 +12,7 @@ use crate::{
     rows::{Cells, Change, If, Row, Sees},
 };
 
-/// Times that somebody else may be quicker to change a namespace that is being removed.
+/// Maximum attempts to delete a namespace that others are changing.
 const TRIES: usize = 20;
 
 fn refused<T>(operation: Operation, kind: StoreErrorKind, message: String) -> StoreResult<T> {
@@ -25,13 +25,13 @@ fn namespace_cells(row: &NamespaceRow, version: i64) -> Cells<'_> {
     Cells::version(version).note(row.name.as_bytes()).value(&*row.record)
 }
 
-/// Takes a name that nobody has.
+/// The change that claims an unused name.
 fn take_name(row: &NamespaceRow) -> Change<'_> {
     let holder = Cells::version(1).value(row.id.as_str().as_bytes());
     Change::PutIf(place::namespace_name(&row.name), If::Version(None), holder)
 }
 
-/// Gives back the name of a namespace.
+/// The change that releases a namespace's name.
 fn free_name(row: &NamespaceRow) -> Change<'_> {
     Change::DeleteIf(place::namespace_name(&row.name), If::Value(Some(row.id.as_str().as_bytes().into())))
 }
@@ -119,7 +119,7 @@ pub(crate) async fn delete_namespace(pool: &Pool, id: &NamespaceId) -> StoreResu
             return Ok(());
         }
     }
-    refused(operation, StoreErrorKind::Unavailable, format!("namespace {id} is changed all the time"))
+    refused(operation, StoreErrorKind::Unavailable, format!("namespace {id} keeps being changed concurrently"))
 }
 
 // ---------------------------------------------------------------- cluster records

@@ -1,4 +1,4 @@
-//! Rows of the table `state`: how they are read, and how several of one partition are changed together.
+//! Reads of the `state` table, and atomic changes to the rows of one partition.
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -29,7 +29,7 @@ use crate::{
 /// Bytes that a change holds or borrows.
 pub(crate) type Blob<'a> = Cow<'a, [u8]>;
 
-/// Rows that one answer of the database brings where a read may take several.
+/// Rows per result page of a paged read.
 pub(crate) const PAGE_ROWS: i32 = 1000;
 
 /// A row as it is read.
@@ -38,11 +38,11 @@ pub(crate) struct Row {
     pub(crate) key: Vec<u8>,
     pub(crate) version: i64,
     pub(crate) note: Vec<u8>,
-    /// Empty where it was not asked for.
+    /// Empty if it was not selected.
     pub(crate) value: Vec<u8>,
 }
 
-/// What a row is to hold. What is `None` stays as it is.
+/// The new cells of a row. `None` leaves a cell unchanged.
 #[derive(Debug, Default)]
 pub(crate) struct Cells<'a> {
     pub(crate) version: i64,
@@ -64,7 +64,7 @@ impl<'a> Cells<'a> {
     }
 }
 
-/// What must be true of a row for any change of its transaction to be made.
+/// A condition on a row. The transaction applies only if all its conditions hold.
 #[derive(Debug)]
 pub(crate) enum If<'a> {
     /// It has this version; `None`: there is no such row.
@@ -75,15 +75,15 @@ pub(crate) enum If<'a> {
 
 /// A change of a partition.
 ///
-/// Whether a deletion or a write of the same row wins within a transaction is not the same everywhere, so no transaction
-/// deletes what it writes.
+/// Databases differ on whether a delete or a write of the same row wins within a transaction, so no transaction deletes
+/// a row that it writes.
 #[derive(Debug)]
 pub(crate) enum Change<'a> {
     Put(Vec<u8>, Cells<'a>),
     PutIf(Vec<u8>, If<'a>, Cells<'a>),
     Delete(Vec<u8>),
     DeleteIf(Vec<u8>, If<'a>),
-    /// Every row from one key up to another, which stays. It costs as much as the deletion of one row.
+    /// Deletes a half-open key range. It costs as much as deleting one row.
     DeleteRange(Vec<u8>, Vec<u8>),
 }
 
@@ -103,7 +103,7 @@ pub(crate) struct Statements {
 }
 
 impl Statements {
-    /// `serial`: the consistency of reads that see every transaction which may have been decided.
+    /// `serial` is the consistency level of reads that must see every transaction that may have been decided.
     pub(crate) async fn prepare(session: &Session, keyspace: &str, serial: Consistency) -> Result<Self, PrepareError> {
         let put = format!("UPDATE {keyspace}.state SET version = ?, note = ?, value = ? WHERE place = ? AND key = ?");
         let delete = format!("DELETE FROM {keyspace}.state WHERE place = ? AND key");
@@ -203,20 +203,20 @@ impl<'a> Change<'a> {
     }
 }
 
-/// What a read has to see.
+/// The consistency that a read needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sees {
-    /// Every transaction that was answered.
+    /// Sees every acknowledged transaction.
     Answered,
     /// The same, without the rows' values.
     Notes,
-    /// Also those whose outcome was unknown: from here on they are there or will never be.
+    /// Also resolves transactions with an unknown outcome: each is either visible or will never be applied.
     Decided,
 }
 
 impl Pool {
-    /// Makes all of the changes if all of their conditions hold, and none otherwise. Says whether they were made. At least
-    /// one has a condition.
+    /// Applies all changes if all their conditions hold, and none otherwise. Returns true if they were applied. At
+    /// least one change must have a condition.
     pub(crate) async fn change(
         &self,
         operation: Operation,
@@ -226,7 +226,7 @@ impl Pool {
         let call = self.begin(operation)?;
         let mut batch = Batch::new(BatchType::Unlogged);
         batch.set_request_timeout(Some(self.write_timeout()));
-        // A second try would find what the first has changed, and say that nothing was.
+        // A retry would see the first attempt's changes and report that nothing was applied.
         batch.set_retry_policy(Some(Arc::new(FallthroughRetryPolicy)));
         let mut values = Vec::with_capacity(changes.len());
         for change in changes {
@@ -275,7 +275,7 @@ impl Pool {
         }
     }
 
-    /// The same as one state of the partition: every row is read at one moment, in one answer.
+    /// Reads a key range as a consistent snapshot, in a single unpaged response.
     pub(crate) async fn read_at_once(
         &self,
         operation: Operation,
@@ -309,7 +309,7 @@ impl Pool {
     }
 }
 
-/// Whether the database says that a transaction was applied. That is the first column, whatever others there are.
+/// Reads a transaction's `[applied]` flag, which is always the first column.
 fn applied(operation: Operation, answer: QueryResult) -> StoreResult<bool> {
     let strange = |words: String| StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), words);
     let rows = answer.into_rows_result().map_err(|error| strange(error.to_string()))?;

@@ -1,8 +1,8 @@
-//! Making the tables of a keyspace and bringing them up to date.
+//! Creates and migrates a keyspace's tables.
 //!
-//! Cassandra knows no transaction over tables, and two nodes that make one table at once may make two of one name. So whoever
-//! makes tables holds a row that says so. The table of that row has an id that every node finds by itself, and the same host
-//! makes them all.
+//! Cassandra has no transactional DDL, and two nodes that create a table concurrently may create two with the same
+//! name. A node therefore holds a lock row while it creates tables. The table of that row has a deterministic id, and
+//! one host coordinates all the DDL.
 
 use std::time::Duration;
 
@@ -20,19 +20,19 @@ use tokio::time::{Instant, sleep};
 
 use crate::{CassandraOpenError, CassandraOptions, CassandraSchema, connect::cause};
 
-/// How long the row of a node that changes tables stays if it dies, in seconds.
+/// TTL of the schema lock in seconds, in case its holder dies.
 const CHANGE_SECONDS: i32 = 600;
 
-/// How long another node's change is waited for.
+/// How long to wait for another node's schema change.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// How often it is looked at.
+/// The polling interval during that wait.
 const LOOK: Duration = Duration::from_millis(300);
 
-/// The table in which versions are noted.
+/// The table that records schema versions.
 const VERSIONS: &str = "perdure_schema";
 
-/// How long a change of a table may take until all hosts know of it.
+/// Timeout for a table change to reach schema agreement on all hosts.
 pub(crate) const TABLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// ScyllaDB 6.0 to 2025.3 give a keyspace tablets unless it has this option, and reject lightweight transactions on those.
@@ -42,13 +42,13 @@ pub(crate) const WITHOUT_TABLETS: &str = "tablets = {'enabled': false}";
 /// lightweight transaction precedes all tables that hold data.
 const TABLETS_REJECTION: &str = "not yet supported with tablets";
 
-/// What is done with one keyspace.
+/// Schema operations on one keyspace.
 struct Keyspace<'a> {
     session: &'a Session,
     options: &'a CassandraOptions,
 }
 
-/// Makes the tables, or brings them up to date, and tells what was there before.
+/// Creates or migrates the tables. Returns the schema found before.
 pub(crate) async fn bring_up_to_date(
     session: &Session,
     options: &CassandraOptions,
@@ -62,13 +62,13 @@ pub(crate) async fn bring_up_to_date(
     Ok(CassandraSchema { found, known })
 }
 
-/// Changes nothing.
+/// Returns the keyspace's schema version without changing anything.
 pub(crate) async fn look(session: &Session, options: &CassandraOptions) -> Result<CassandraSchema, CassandraOpenError> {
     let found = Keyspace { session, options }.version().await?;
     Ok(CassandraSchema { found, known: CASSANDRA.current() })
 }
 
-/// Whether the keyspace is there, on a server that can be used.
+/// Checks that the server is supported, and returns true if the keyspace exists.
 pub(crate) async fn is_there(session: &Session, options: &CassandraOptions) -> Result<bool, CassandraOpenError> {
     let keyspace = Keyspace { session, options };
     keyspace.check_server().await?;
@@ -76,7 +76,7 @@ pub(crate) async fn is_there(session: &Session, options: &CassandraOptions) -> R
 }
 
 impl Keyspace<'_> {
-    /// The version of the tables; 0 without any. Refuses what is not ours, or not to be understood.
+    /// Returns the schema version, or 0 without tables. Rejects a foreign or incompatible keyspace.
     async fn version(&self) -> Result<u32, CassandraOpenError> {
         self.check_server().await?;
         let name = self.options.keyspace.as_str();
@@ -91,7 +91,7 @@ impl Keyspace<'_> {
                 None => Ok(0),
             };
         }
-        // A table that is being made is listed before it can be read.
+        // A table that is being created is listed before it can be read.
         let since = Instant::now();
         loop {
             match self.noted_version().await {
@@ -129,7 +129,7 @@ impl Keyspace<'_> {
         if (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0)) >= (3, 11) {
             return Ok(());
         }
-        // ScyllaDB says 3.0.8, whatever its own version is.
+        // ScyllaDB always reports version 3.0.8.
         let of_scylla = "SELECT table_name FROM system_schema.tables WHERE keyspace_name = 'system' AND table_name = 'scylla_local'";
         if self.texts(of_scylla, ()).await?.is_empty() {
             return Err(CassandraOpenError::TooOld { server: self.options.server(), found: version });
@@ -146,12 +146,12 @@ impl Keyspace<'_> {
         let changed = self.change().await;
         let keyspace = self.options.quoted_keyspace();
         let ended = format!("DELETE FROM {keyspace}.{VERSIONS} WHERE name = 'change' IF holder = ?");
-        // Should this fail, the row goes by itself.
+        // If this fails, the row expires by its TTL.
         drop(self.rows(Statement::new(ended), (&holder,)).await);
         changed
     }
 
-    /// Waits until nobody else changes tables.
+    /// Takes the schema lock, waiting for any other holder.
     async fn begin_change(&self, holder: &str) -> Result<(), CassandraOpenError> {
         let keyspace = self.options.quoted_keyspace();
         let begin = format!(
@@ -169,7 +169,7 @@ impl Keyspace<'_> {
             let row = answer.first_row::<scylla::value::Row>().map_err(|error| self.failed(error))?;
             let is_ours =
                 || row.columns.iter().flatten().any(|value| value.as_text().is_some_and(|text| text == holder));
-            // One that was said to have failed may have been carried out.
+            // An attempt that was reported as failed may have been applied.
             if matches!(row.columns.first(), Some(Some(scylla::value::CqlValue::Boolean(true)))) || is_ours() {
                 return Ok(());
             }
@@ -200,7 +200,7 @@ impl Keyspace<'_> {
         Ok(())
     }
 
-    /// Runs statements that make tables, one after the other, each known to all hosts before the next.
+    /// Runs DDL statements in sequence, waiting for schema agreement after each.
     async fn make(&self, text: &str) -> Result<(), CassandraOpenError> {
         let state = self.session.get_cluster_state();
         let nodes = state.get_nodes_info().iter().filter(|node| node.is_connected());
@@ -240,7 +240,7 @@ impl Keyspace<'_> {
     }
 }
 
-/// Whether it is about a table that another node makes right now: a host lists it before it can use it.
+/// True if the error is about a table that another node is creating. A host lists a table before it can use it.
 fn is_being_made(error: &CassandraOpenError) -> bool {
     match error {
         CassandraOpenError::Failed { reason, .. } => !reason.contains(WITHOUT_TABLETS),
@@ -249,16 +249,16 @@ fn is_being_made(error: &CassandraOpenError) -> bool {
     }
 }
 
-/// The id of the table of versions in a keyspace.
+/// The deterministic id of a keyspace's version table.
 fn table_id(keyspace: &str) -> String {
     let id = digest(keyspace.as_bytes());
-    // The bits that say that this is a UUID, and of which kind.
+    // Set the UUID version and variant bits.
     let id = id & !(0xf << 76) & !(0x3 << 62) | (0x8 << 76) | (0x2 << 62);
     let part = |shift: u32, digits: u32| (id >> shift) & ((1 << (4 * digits)) - 1);
     format!("{:08x}-{:04x}-{:04x}-{:04x}-{:012x}", part(96, 8), part(80, 4), part(64, 4), part(48, 4), part(0, 12))
 }
 
-/// What a refusal of a statement means for who opens a keyspace.
+/// Classifies a statement error during opening.
 pub(crate) fn refused(options: &CassandraOptions, error: &ExecutionError) -> CassandraOpenError {
     let (server, reason) = (options.server(), cause(&error.to_string()));
     match error {

@@ -23,10 +23,10 @@ use crate::{
     queue, registry, schema, shard,
 };
 
-/// A future behind a pointer: all of the driver is compiled here, and not again in every crate that awaits it.
+/// A boxed future, so that the driver is compiled once here and not in every crate that awaits it.
 type Boxed<T> = Pin<Box<dyn Future<Output = Result<T, CassandraOpenError>> + Send>>;
 
-/// The store on Cassandra or ScyllaDB. A shard is written by the store that took it.
+/// The store on Cassandra or ScyllaDB. Only the store instance that acquired a shard can write to it.
 #[derive(Debug)]
 pub struct CassandraStore {
     pool: Pool,
@@ -34,7 +34,7 @@ pub struct CassandraStore {
 }
 
 impl CassandraStore {
-    /// Opens a keyspace, and makes its tables or brings them up to date. Any number of nodes may do so at once.
+    /// Opens a keyspace and creates or migrates its tables. Any number of nodes may do so concurrently.
     pub fn open(options: CassandraOptions) -> Boxed<Self> {
         Box::pin(async move {
             let session = connect(&options).await?;
@@ -47,28 +47,28 @@ impl CassandraStore {
         })
     }
 
-    /// Makes the tables of a keyspace, or brings them up to date, and tells what was there before.
+    /// Creates or migrates a keyspace's tables. Returns the schema found before.
     pub fn migrate(options: CassandraOptions) -> Boxed<CassandraSchema> {
         Box::pin(async move { schema::bring_up_to_date(&connect(&options).await?, &options).await })
     }
 
-    /// The replicas that [`Self::create`] would give a keyspace: `wanted`, or as many as its hosts make sensible. `None` if the
-    /// keyspace is there. Changes nothing.
+    /// Returns the replicas that [`Self::create`] would use: `wanted`, or a default based on the host count. `None` if
+    /// the keyspace exists. Changes nothing.
     pub fn replicas(options: CassandraOptions, wanted: Replicas) -> Boxed<Option<Replicas>> {
         Box::pin(async move { keyspace::plan(&connect(&options).await?, &options, &wanted).await })
     }
 
-    /// Makes an empty keyspace, unless it is there.
+    /// Creates an empty keyspace, unless it exists.
     pub fn create(options: CassandraOptions, replicas: Replicas) -> Boxed<()> {
         Box::pin(async move { keyspace::create(&connect(&options).await?, &options, &replicas).await })
     }
 
-    /// Lets `role` do in the keyspace what a node must, and no more: it reads and writes, and makes no tables.
+    /// Grants `role` only what a node needs in the keyspace: reading and writing, but not creating tables.
     pub fn admit(options: CassandraOptions, role: String) -> Boxed<()> {
         Box::pin(async move { keyspace::admit(&connect(&options).await?, &options, &role).await })
     }
 
-    /// Which schema a keyspace has. Changes nothing.
+    /// Returns the keyspace's schema version without changing anything.
     pub fn schema(options: CassandraOptions) -> Boxed<CassandraSchema> {
         Box::pin(async move { schema::look(&connect(&options).await?, &options).await })
     }
@@ -218,7 +218,7 @@ impl ClusterStore for CassandraStore {
     }
 }
 
-// Commits that bring rows of lists are refused, so there are none.
+// Commits with visibility records are rejected, so there are no records.
 
 #[async_trait]
 impl VisibilityStore for CassandraStore {

@@ -1,4 +1,4 @@
-//! Commits of shards: histories are written ahead, then one transaction makes all else true or nothing.
+//! Shard commits. Histories are written ahead, then one transaction applies everything else atomically.
 
 use std::{collections::HashMap, sync::atomic::Ordering};
 
@@ -19,7 +19,7 @@ use crate::{
     rows::{Cells, Change, If},
 };
 
-/// Runs whose histories are written, or removed, side by side.
+/// Maximum runs whose histories are written or deleted concurrently.
 const RUNS_AT_ONCE: usize = 32;
 
 const OPERATION: Operation = Operation::Commit;
@@ -28,13 +28,13 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
     let (id, range_id) = (commit.shard, commit.range_id);
     let shows = |op: &ExecutionOp| matches!(op, ExecutionOp::Put { visibility: Some(_), .. });
     if commit.executions.iter().any(|write| shows(&write.op)) {
-        let words = "Cassandra keeps no lists; give the node a store of their own for them";
+        let words = "Cassandra does not store visibility records; configure a separate visibility store";
         return Err(StoreError::new(StoreErrorKind::Corrupt, OPERATION.name(), words));
     }
     let place = place::shard(id);
     let shard = shards.get(id).ok_or_else(|| lease_lost(id, 0, range_id))?;
     let mut writing = shard.turn(OPERATION, pool.write_timeout()).await?;
-    // What is written ahead stands under the lease: who has not taken it here writes nothing.
+    // Events are written ahead under the lease, so only a lease acquired through this store may write.
     if writing.range_id != range_id {
         return Err(lease_lost(id, writing.range_id, range_id));
     }
@@ -49,7 +49,7 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
         Err(conflict) => Err(conflict),
     };
     if let Err(error) = added {
-        // A lost lease outweighs a conflict.
+        // `LeaseLost` takes precedence over `Conflict`.
         let now = held(pool, OPERATION, &place).await?;
         return Err(if now == range_id { error } else { lease_lost(id, now, range_id) });
     }
@@ -57,7 +57,7 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
     if writing.stored_floor.take() != Some(new_floor) {
         changes.list.push(Change::Put(TIMER_FLOOR.to_vec(), Cells::version(new_floor)));
     }
-    // Reads must not miss a timer that is there, whether it is known yet or not.
+    // Lower the floor first: reads must not miss a timer even while the write's outcome is unknown.
     shard.timer_floor.fetch_min(new_floor, Ordering::AcqRel);
 
     let Changes { list, histories, removed, versions } = changes;
@@ -71,7 +71,7 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
     if !pool.change(OPERATION, &place, list).await? {
         let now = held(pool, OPERATION, &place).await?;
         return Err(if now == range_id {
-            conflict("a run, or where a business id points, is not as the write expected".to_owned())
+            conflict("a run's version or a current run is not what the write expected".to_owned())
         } else {
             lease_lost(id, now, range_id)
         });
@@ -86,8 +86,8 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
     }
     let removals = stream::iter(removals).buffer_unordered(RUNS_AT_ONCE);
     for error in removals.collect::<Vec<_>>().await.into_iter().filter_map(Result::err) {
-        // Nothing names it any more; what stays is found by `verify`.
-        warn!(%error, "the history of a run that was removed is still there");
+        // Nothing references the history any more. `verify` finds what is left.
+        warn!(%error, "failed to delete the history of a deleted run");
     }
     Ok(())
 }
@@ -96,11 +96,11 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
 struct Changes<'a> {
     /// The transaction.
     list: Vec<Change<'a>>,
-    /// What is written ahead of it.
+    /// The histories written ahead of the transaction.
     histories: Vec<(&'a [u8], &'a [HistoryBatch])>,
-    /// Runs whose histories go after it.
+    /// Runs whose histories are deleted after the transaction.
     removed: Vec<&'a [u8]>,
-    /// What is known once it has been applied.
+    /// The run versions to cache once the transaction is applied.
     versions: HashMap<u128, i64>,
 }
 
@@ -132,8 +132,8 @@ impl<'a> Changes<'a> {
             ExecutionOp::Put { history, expected_version, .. } => (!history.is_empty()).then_some(*expected_version),
             ExecutionOp::Delete => None,
         };
-        // Nothing that was named is ever written over by what may fail: whoever does not go on where this owner has
-        // ended writes elsewhere.
+        // A write that may fail must never overwrite referenced events. A write that does not continue from this
+        // owner's last version therefore uses a new epoch.
         let leaves = keyed.executions().any(|(key, write)| {
             let known = writing.known.get(&shards.digest(key.run())).copied();
             appended(&write.op).is_some_and(|expected| known.is_some() && known != expected)
@@ -156,7 +156,7 @@ impl<'a> Changes<'a> {
                 ExecutionOp::Delete => {
                     self.list.push(Change::DeleteRange(place::run(key.run()), place::run_end(key.run())));
                     self.removed.push(key.run());
-                    // Should it be made again, it goes on nowhere.
+                    // If the run is recreated, it must not continue the old epoch.
                     if writing.known.contains_key(&digest) {
                         self.versions.insert(digest, i64::MIN);
                     }
@@ -166,7 +166,7 @@ impl<'a> Changes<'a> {
         Ok(())
     }
 
-    /// `epoch`: the one from which on the run's history is written, where no row says so yet.
+    /// `epoch` is the run's new history epoch, if no row records it yet.
     async fn put(
         &mut self,
         pool: &Pool,
@@ -213,7 +213,7 @@ impl<'a> Changes<'a> {
         Ok(())
     }
 
-    /// Gives from where on there are timers.
+    /// Adds the task and timer changes, and returns the new timer floor.
     fn change_tasks(&mut self, commit: &'a ShardCommit, floor: i64) -> i64 {
         if let Some(ack) = commit.immediate_ack {
             self.list.push(Change::Put(IMMEDIATE_ACK.to_vec(), Cells::version(ack)));

@@ -1,4 +1,4 @@
-//! Taking a shard.
+//! Shard acquisition.
 
 use std::sync::atomic::Ordering;
 

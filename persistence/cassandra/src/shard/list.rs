@@ -1,4 +1,4 @@
-//! Lists of a shard's runs, also of one from which very many were deleted lately.
+//! Lists a shard's runs, even across very many tombstones.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -32,7 +32,7 @@ pub(crate) async fn executions(
     let (mut stride, mut keys) = (shards.stride.last(), Vec::new());
     loop {
         let until = stride.until(&next, &end);
-        // Records have their epochs and items between them.
+        // Epoch and item rows are interleaved with the records.
         let rows = match pool.read(operation, &partition, (&next, &until), page, Sees::Notes).await {
             Err(ReadError::GaveUp(error)) => {
                 if !stride.shorten(&next) {
@@ -63,20 +63,20 @@ pub(crate) async fn executions(
     }
 }
 
-/// Strides that pass before a longer one is tried: together they cost about as much as one that a host gives up.
+/// Successful strides before a longer one is tried. Together they cost about as much as one aborted read.
 const PASSED_BEFORE_LONGER: u32 = 64;
 
-/// Strides in a row that hosts may give up.
+/// Maximum consecutive strides that hosts may abort.
 const GIVEN_UP_MAX: u32 = 40;
 
-/// How far the next read of a list goes.
+/// The key range that the next read of a listing covers.
 ///
-/// What is deleted leaves a trace for `gc_grace_seconds`, and a host gives a read up that passes some 100,000 of them,
-/// without a word on how far it came. Where they stand is unknown too, but keys that are near each other begin alike. So a
-/// stride goes to the end of the keys that begin with the same bytes as the one where it starts.
+/// A deleted row leaves a tombstone for `gc_grace_seconds`. A host aborts a read that scans about 100,000 of them, and
+/// does not report how far it got. Their positions are unknown, but nearby keys share a prefix. A stride therefore
+/// covers the remaining keys that share a prefix with its start key.
 #[derive(Debug)]
 struct Stride {
-    /// How many of the first bytes are the same; 0 where a stride goes to the end of the list.
+    /// The prefix length. 0 means that the stride runs to the end of the listing.
     same: usize,
     passed: u32,
     given_up: u32,
@@ -89,7 +89,7 @@ impl Stride {
         }
         let mut until = next[..self.same.min(next.len())].to_vec();
         until.resize(self.same, 0);
-        // The first key that does not begin so.
+        // Compute the first key without this prefix.
         while let Some(last) = until.pop() {
             if let Some(following) = last.checked_add(1) {
                 until.push(following);
@@ -99,7 +99,7 @@ impl Stride {
         end.to_vec()
     }
 
-    /// A host gave the last one up. Says whether there is any sense in a shorter one.
+    /// Shortens the stride after a host aborted a read. Returns false if retrying is pointless.
     fn shorten(&mut self, next: &[u8]) -> bool {
         self.same = if self.same < next.len() { (self.same + next.len()).div_ceil(2) } else { self.same + 1 };
         self.passed = 0;
@@ -117,7 +117,7 @@ impl Stride {
     }
 }
 
-/// The stride of the last list that was read, for the next one: their keys are alike.
+/// The stride of the last listing, reused by the next one because their keys are similar.
 #[derive(Debug, Default)]
 pub(crate) struct LastStride {
     same: AtomicUsize,
@@ -139,8 +139,8 @@ mod tests {
 
     use super::*;
 
-    /// Walks a list in which a read may pass `traces_max` of `deleted`. Says which of `kept` it found, and at what cost:
-    /// reads that passed, and reads that were given up.
+    /// Simulates a listing where a read may scan `traces_max` tombstones of `deleted`. Returns the keys of `kept` that
+    /// it found, and the numbers of successful and aborted reads.
     fn walk(kept: &BTreeSet<Vec<u8>>, deleted: &BTreeSet<Vec<u8>>, traces_max: usize) -> (Vec<Vec<u8>>, u32, u32) {
         let (mut next, end) = (vec![1], vec![2]);
         let (mut stride, mut found, mut passed, mut given_up) = (LastStride::default().last(), Vec::new(), 0, 0);
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn all_that_is_left_among_many_deleted_is_found_at_little_cost() {
+    fn rows_among_many_tombstones_are_found_cheaply() {
         let numbered = |number| format!("order-{number:07}");
         let random = |number: u64| format!("{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         for name in [&numbered as &dyn Fn(u64) -> String, &random] {
@@ -180,12 +180,12 @@ mod tests {
     }
 
     #[test]
-    fn without_many_deleted_one_read_goes_to_the_end() {
+    fn with_few_tombstones_one_read_reaches_the_end() {
         assert_eq!(walk(&BTreeSet::new(), &keys(0..10, |number| number.to_string()), 10), (Vec::new(), 1, 0));
     }
 
     #[test]
-    fn a_host_that_gives_everything_up_is_believed() {
+    fn retries_stop_if_a_host_aborts_every_read() {
         let mut stride = LastStride::default().last();
         let given_up = (1..).take_while(|_| stride.shorten(b"a key")).count();
         assert!(given_up < 100);

@@ -1,7 +1,7 @@
-//! Shards: a partition for each, in which every write is a transaction on its range id.
+//! Shards. Each has a partition, where every write is a transaction conditional on its range id.
 //!
-//! Writes of a shard take turns: two transactions on one partition would make each other start over. In production a shard
-//! has one under way anyway.
+//! A shard's writes are serialized, because concurrent transactions on one partition force each other to restart. In
+//! production a shard has only one in flight anyway.
 
 mod commit;
 mod lease;
@@ -30,21 +30,21 @@ pub(crate) use lease::acquire;
 pub(crate) use list::executions;
 pub(crate) use read::{current_run, execution, history, immediate, timers};
 
-/// Runs of a shard of which is known under which epoch their history is written. Beyond it all begin a new one.
+/// Maximum runs per shard whose history epoch is cached. Beyond this, all runs start a new epoch.
 const KNOWN_MAX: usize = 4096;
 
-/// Tries that an owner may have under one lease, as a power of two.
+/// Bits of an epoch that count an owner's attempts under one lease.
 const TRY_BITS: u32 = 24;
 
-/// Versions of a run after which what is left of its items moves on. A load reads the items of one generation, with as many
-/// traces of deleted ones as its commits have left, however old the run.
+/// Run versions per item generation. At each boundary the surviving items move to the next generation. A load reads one
+/// generation, so it scans only that generation's tombstones, however old the run is.
 const GENERATION: i64 = 512;
 
 fn generation(version: i64) -> i64 {
     version.div_euclid(GENERATION)
 }
 
-/// The shards that were taken through this store.
+/// The shards acquired through this store.
 #[derive(Debug, Default)]
 pub(crate) struct Shards {
     taken: Mutex<HashMap<ShardId, Arc<Shard>>>,
@@ -55,22 +55,22 @@ pub(crate) struct Shards {
 #[derive(Debug)]
 pub(crate) struct Shard {
     turn: Turn<Writing>,
-    /// Before this no timer is left: reads begin here, behind the traces of all that were deleted.
+    /// No timer exists before this time. Reads start here, past the tombstones of deleted timers.
     timer_floor: AtomicI64,
 }
 
-/// What the owner knows of his own writes.
+/// The owner's state for its own writes.
 #[derive(Debug, Default)]
 struct Writing {
-    /// His lease; 0 without one.
+    /// The lease's range id, or 0 without a lease.
     range_id: i64,
-    /// Grows whenever something written ahead may be left that was not named.
+    /// Incremented whenever unreferenced events may have been left behind.
     tries: i64,
-    /// A write is under way, or nobody has heard how it ended.
+    /// True if a write is in flight or its outcome is unknown.
     unsettled: bool,
-    /// What is stored of where reads of timers begin; `None` where nobody has heard.
+    /// The stored timer floor. `None` if it is unknown.
     stored_floor: Option<i64>,
-    /// Runs whose history was written under this try, with the version that they have.
+    /// The versions of the runs whose history was written in this attempt.
     known: HashMap<u128, i64>,
 }
 
@@ -80,7 +80,7 @@ impl Writing {
         self.known.clear();
     }
 
-    /// Under which history is written now.
+    /// The epoch under which history is currently written.
     fn epoch(&self) -> i64 {
         (self.range_id << TRY_BITS) | self.tries
     }
@@ -101,14 +101,14 @@ impl Shards {
         self.get(shard).map_or(i64::MIN, |shard| shard.timer_floor.load(Ordering::Acquire))
     }
 
-    /// Stands for a run in little room. Clients cannot find two that have the same.
+    /// A compact keyed hash of a run. Clients cannot construct collisions.
     fn digest(&self, run: &[u8]) -> u128 {
         self.hashers.iter().fold(0, |digest, hasher| (digest << 64) | u128::from(hasher.hash_one(run)))
     }
 }
 
 impl Shard {
-    /// Waits for its turn for as long as a write may take.
+    /// Takes the shard's write lock, waiting up to the write timeout.
     async fn turn(&self, operation: Operation, limit: Duration) -> StoreResult<MutexGuard<'_, Writing>> {
         let words = "earlier writes of the shard take too long";
         let turn = timeout(limit, self.turn.lock()).await;

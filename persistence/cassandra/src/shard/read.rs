@@ -17,19 +17,19 @@ use crate::{
     rows::{Row, Sees},
 };
 
-/// Times that a run may change while it is read.
+/// Maximum attempts to read a run that keeps changing.
 const TRIES: usize = 20;
 
 pub(crate) async fn execution(pool: &Pool, id: ShardId, key: &ExecutionKey) -> StoreResult<Option<StoredExecution>> {
     load(pool, &place::shard(id), RunKey::new(id, key).run()).await
 }
 
-/// A run as one commit left it.
+/// Loads a run as one commit left it.
 pub(super) async fn load(pool: &Pool, place: &[u8], run: &[u8]) -> StoreResult<Option<StoredExecution>> {
     let operation = Operation::LoadExecution;
     let record = place::run(run);
     for _ in 0..TRIES {
-        // Nearly every run is in its first generation: then this is all.
+        // Nearly every run is in its first generation, so this one read is usually enough.
         let mut rows = pool.read_at_once(operation, place, (&record, &place::items(run, 1))).await?.into_iter();
         let Some(head) = rows.next().filter(|row| row.key == record) else { return Ok(None) };
         let generation = generation(head.version);
@@ -82,7 +82,7 @@ pub(crate) async fn history(
     let Some(last_event) = place::unsorted(&head.note) else { return Ok(Vec::new()) };
     let epochs = epochs.iter().map(|row| Some((place::epoch_start(run, &row.key)?, row.version)));
     let epochs: Option<Vec<(i64, i64)>> = epochs.collect();
-    let epochs = epochs.ok_or_else(|| corrupt(operation, "place of a history"))?;
+    let epochs = epochs.ok_or_else(|| corrupt(operation, "history epoch"))?;
     pool.events(run, stretches(&epochs, last_event, first, last), first, last, direction, limit).await
 }
 

@@ -1,4 +1,4 @@
-//! The Cassandra store on a real server: the contract of stores, and what is Cassandra's own.
+//! The Cassandra store on a real server: the conformance suite and Cassandra-specific tests.
 
 #![allow(clippy::unwrap_used)]
 
@@ -18,7 +18,7 @@ use self::{
     server::Server,
 };
 
-/// A keyspace that goes with its test.
+/// A keyspace that is dropped with its test.
 struct Keyspace(&'static Server, String);
 
 impl Drop for Keyspace {
@@ -28,7 +28,7 @@ impl Drop for Keyspace {
 }
 
 async fn subject() -> Subject {
-    // The server's absence was told; the suite itself is tried at least.
+    // The missing server was already reported. Run the suite on the in-memory store instead.
     let Some(server) = Server::find() else { return Subject::new(Arc::new(MemoryStore::new())) };
     let options = server.new_keyspace().await;
     let keyspace = Keyspace(server, options.keyspace.clone());

@@ -1,4 +1,4 @@
-//! Opening a keyspace: what is in the way is named, with what to do.
+//! Errors from opening a keyspace name the problem and the remedy.
 
 use std::{
     fs,
@@ -39,7 +39,7 @@ async fn nodes_that_start_at_once_make_the_tables_once() {
 async fn a_missing_keyspace_is_named() {
     let Some(server) = Server::find() else { return };
     let error = refused(server.options()).await.to_string();
-    assert!(error.contains("has no keyspace test_") && error.contains("make it with `perdure db create`"), "{error}");
+    assert!(error.contains("has no keyspace test_") && error.contains("create it with `perdure db create`"), "{error}");
 }
 
 #[tokio::test]
@@ -95,7 +95,7 @@ async fn a_newer_schema_is_refused_unless_it_can_be_used() {
 }
 
 #[tokio::test]
-async fn who_may_not_come_in_is_told_so() {
+async fn login_and_permission_errors_name_the_remedy() {
     let Some(server) = Server::find() else { return };
     let mut options = server.new_keyspace().await;
     if server.certificates().is_none() {
@@ -117,8 +117,8 @@ async fn who_may_not_come_in_is_told_so() {
 }
 
 #[tokio::test]
-async fn hosts_that_are_away_and_data_centres_that_are_not_there_are_named() {
-    // Nobody listens on the port of a listener that is gone.
+async fn unreachable_hosts_and_unknown_data_centres_are_named() {
+    // Nothing listens on the port of a dropped listener.
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let away = CassandraOptions::new(vec![format!("127.0.0.1:{port}")], "x");
     let error = refused(away).await;
@@ -138,7 +138,7 @@ async fn certificates_are_checked() {
     let tls = DatabaseTls { authorities: Some(authority), verify_host: true, ..DatabaseTls::default() };
     let with = |tls: DatabaseTls| CassandraOptions { tls: Some(tls), ..server.options() };
     let is_in = |error: &CassandraOpenError| matches!(error, CassandraOpenError::NoKeyspace { .. });
-    // The certificate is that of `localhost`, and hosts are called by their addresses.
+    // The certificate is for `localhost`, but hosts are dialled by IP address.
     for (tls, expected) in [
         (DatabaseTls { server_name: Some("localhost".to_owned()), ..tls.clone() }, true),
         (DatabaseTls { verify_host: false, ..tls.clone() }, true),
@@ -152,7 +152,7 @@ async fn certificates_are_checked() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_database_that_hangs_is_waited_for_no_longer_than_agreed() {
+async fn a_hung_database_times_out() {
     const LIMIT: Duration = Duration::from_secs(3);
     let Some(server) = Server::find() else { return };
     let options = server.new_keyspace().await;

@@ -1,4 +1,4 @@
-//! What stands in partitions after failures, and after many changes.
+//! Partition contents after failures and after many changes.
 
 use bytes::Bytes;
 use perdure_kernel::{ExecutionKey, ShardId, Timestamp};
@@ -58,7 +58,7 @@ fn commit(range_id: i64, write: ExecutionWrite) -> ShardCommit {
     ShardCommit { executions: vec![write], ..ShardCommit::new(SHARD, range_id) }
 }
 
-/// What is left of a run's items moves on with its version, so that traces of deleted ones stay behind.
+/// A run's surviving items move to the next generation as its version grows, leaving the tombstones behind.
 #[tokio::test]
 async fn items_outlive_the_generations_of_their_run() {
     let Some(store) = open().await else { return };
@@ -75,7 +75,7 @@ async fn items_outlive_the_generations_of_their_run() {
     store.commit(commit(1, with_items(put(Some(512), 513), &[], &["d"]))).await.unwrap();
     store.commit(commit(1, put(Some(513), 5000))).await.unwrap();
     assert_eq!(items().await, [of("c", "512"), of("e", "512")]);
-    // Whoever is wrong about the version changes nothing, there either.
+    // A write with the wrong version changes nothing across a generation boundary either.
     let wrong = store.commit(commit(1, put(Some(513), 9000))).await;
     assert_eq!(wrong.unwrap_err().kind, StoreErrorKind::Conflict);
     assert_eq!(items().await.len(), 2);
@@ -84,9 +84,9 @@ async fn items_outlive_the_generations_of_their_run() {
     assert_eq!(items().await, []);
 }
 
-/// Whatever was written ahead of a transaction that failed, with the same lease or with the next one.
+/// Events written ahead of a failed transaction are never read, under the same lease or the next.
 #[tokio::test]
-async fn events_that_nothing_names_are_never_read() {
+async fn unreferenced_events_are_never_read() {
     let Some(store) = open().await else { return };
     store.acquire_shard(SHARD, "node").await.unwrap();
     let history = async |direction| -> Vec<Bytes> {
@@ -111,7 +111,7 @@ async fn events_that_nothing_names_are_never_read() {
     assert_eq!(middle.iter().map(|batch| batch.first_event_id).collect::<Vec<_>>(), [4, 6]);
 }
 
-/// Reads of timers begin where the last ones ended, unless somebody sets one for an earlier time.
+/// Timer reads start at the floor, which an earlier timer lowers.
 #[tokio::test]
 async fn a_timer_for_an_earlier_time_is_found() {
     let Some(store) = open().await else { return };
@@ -132,7 +132,7 @@ async fn a_timer_for_an_earlier_time_is_found() {
     assert_eq!(read().await, [3, 2]);
 }
 
-/// The tests' server gives a read up when it passes some thousand traces of what was deleted.
+/// The test server aborts a read after a few thousand tombstones.
 #[tokio::test]
 async fn runs_among_many_deleted_ones_are_listed() {
     let Some(store) = open().await else { return };

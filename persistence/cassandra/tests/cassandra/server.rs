@@ -1,5 +1,5 @@
-//! A real server for these tests (see `tests/services/cassandra`), of the version that `PERDURE_CASSANDRA` names, or the one
-//! that it names as `host:port`.
+//! A real server for these tests (see `tests/services/cassandra`). `PERDURE_CASSANDRA` selects a version or a
+//! `host:port`.
 
 #[path = "../../../../tests/services/started.rs"]
 mod started;
@@ -22,7 +22,7 @@ use started::Started;
 #[derive(Debug)]
 pub(crate) struct Server {
     pub(crate) address: String,
-    /// What keeps the server that these tests have started.
+    /// Keeps the server alive, if these tests started it.
     started: Option<Started>,
 }
 
@@ -40,7 +40,7 @@ impl Server {
         Some(fs::read_to_string(home.join("tls")).unwrap().trim().into())
     }
 
-    /// Options for a keyspace that is not there yet.
+    /// Options for a keyspace that does not exist yet.
     pub(crate) fn options(&self) -> CassandraOptions {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let name = format!("test_{}_{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
@@ -48,20 +48,20 @@ impl Server {
             |name: &str| Credentials { user: name.to_owned(), password: name.to_owned(), authenticators: Vec::new() };
         CassandraOptions {
             credentials: Some(credentials("cassandra")),
-            // The machine may be busy with anything.
+            // The machine may be under heavy load.
             read_timeout: std::time::Duration::from_secs(60),
             write_timeout: std::time::Duration::from_secs(60),
             ..CassandraOptions::new(vec![self.address.clone()], name)
         }
     }
 
-    /// Somebody else's session.
+    /// A session that bypasses the store.
     pub(crate) async fn session(&self) -> Session {
         let session = SessionBuilder::new().known_node(&self.address).user("cassandra", "cassandra");
         session.build().await.unwrap()
     }
 
-    /// Runs a statement of an administrator's. Tests have runtimes of their own, and so sessions.
+    /// Runs a statement as the administrator. Each test has its own runtime, and so its own session.
     pub(crate) async fn run(&self, statement: &str) {
         self.session().await.query_unpaged(statement, ()).await.unwrap();
     }
@@ -69,7 +69,7 @@ impl Server {
     /// Removes a keyspace. Hundreds of them would be too much for a small server.
     pub(crate) fn remove(&'static self, keyspace: String) {
         let removal = async move { self.run(&format!("DROP KEYSPACE {keyspace}")).await };
-        // A thread of its own: whoever drops something may be on a runtime.
+        // Use a new thread, because `drop` may be called inside a runtime.
         let remove = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(removal);
         std::thread::spawn(remove).join().unwrap();
     }
