@@ -1,10 +1,10 @@
-//! How long lists and counts take over many executions in Elasticsearch or OpenSearch.
+//! Measures list and count latency over many executions in Elasticsearch or OpenSearch.
 //!
 //! ```text
 //! cargo run --profile quick -p perdure-persistence-elastic --example lists -- HOST:PORT [executions]
 //! ```
 //!
-//! Fills an index, unless there is something in it, and asks what the example `visibility` asks SQL databases.
+//! Fills an index if it is empty, and runs the same queries as the SQL example `visibility`.
 
 #[path = "../../sql/examples/workload/lists.rs"]
 mod lists;
@@ -39,7 +39,7 @@ async fn main() -> Result<(), Failure> {
             store.write_visibility(batch).await?;
         }
         println!("{executions} executions written in {:.1?}", began.elapsed());
-        // Lists show them from now on, not only after a second. One more write has that done.
+        // One more write forces a refresh, so that the records are searchable immediately.
         let store = ElasticStore::open(ElasticOptions { refresh: Refresh::AtOnce, ..options }, clock).await?;
         let last = lists::records(1).map(|record| VisibilityChange::Put { record: Box::new(record), version: 2 });
         store.write_visibility(last.collect()).await?;

@@ -1,4 +1,4 @@
-//! Writes: many documents in a request, each with its version.
+//! Bulk writes of versioned documents.
 
 use bytes::Bytes;
 use http::StatusCode;
@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 
 use crate::{client::refusal, fields::Fields, record};
 
-/// Bytes of a request, unless one document alone has more. Temporal's are as long; servers take 100 MiB.
+/// Maximum bytes per request, unless one document is larger. Temporal uses the same limit; servers accept 100 MiB.
 const BYTES_MAX: usize = 16 << 20;
 
-/// Version of a run that was removed: nothing is newer.
+/// The version of a removed run. No version is higher.
 const REMOVED: i64 = i64::MAX;
 
 /// Which documents a write replaces.
@@ -27,7 +27,7 @@ pub(crate) fn deletions(runs: &[ExecutionKey]) -> Bytes {
     lines.collect::<String>().into()
 }
 
-/// Changes as the bodies of requests.
+/// Encodes changes as bulk request bodies.
 pub(crate) fn bodies(changes: &[VisibilityChange], fields: &Fields, replaces: Replaces) -> Vec<Bytes> {
     let version_type = match replaces {
         Replaces::Older => "external",
@@ -55,11 +55,11 @@ pub(crate) fn bodies(changes: &[VisibilityChange], fields: &Fields, replaces: Re
     bodies
 }
 
-/// Whether all of a request was done. A change that came too late is: what is there is newer.
+/// Checks that every item of a request succeeded. A stale change counts as success, because a newer document exists.
 pub(crate) fn done(answer: &Value) -> StoreResult<()> {
     let operation = Operation::WriteVisibility.name();
     let Some(items) = answer["items"].as_array() else {
-        return Err(StoreError::new(StoreErrorKind::OutcomeUnknown, operation, "the answer names no documents"));
+        return Err(StoreError::new(StoreErrorKind::OutcomeUnknown, operation, "the bulk response lists no documents"));
     };
     for item in items.iter().filter_map(|item| item.as_object()?.values().next()) {
         let status = item["status"].as_u64().and_then(|status| StatusCode::from_u16(status.try_into().ok()?).ok());

@@ -1,4 +1,4 @@
-//! Requests to the servers of a cluster.
+//! The HTTP client for an Elasticsearch or OpenSearch cluster.
 
 use std::{
     error::Error,
@@ -31,7 +31,7 @@ use crate::{
     signing::Signed,
 };
 
-/// Bytes of an answer that are read; a longer one counts as broken. A page of lists with large memos is the longest.
+/// Maximum response size in bytes. A larger response is an error. The largest responses are pages with large memos.
 const ANSWER_MAX: usize = 256 << 20;
 
 /// Idle connections kept for each address.
@@ -40,14 +40,14 @@ const IDLE_PER_HOST_MAX: usize = 32;
 /// How long a server may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long an answer may take. Whoever asked may have less time, and gives up before.
+/// The response timeout. A caller with a shorter deadline cancels earlier.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Sends requests to one address after the other.
+/// Sends requests to one of the configured addresses, and fails over to the next.
 pub(crate) struct Client {
     http: Http<HttpsConnector<HttpConnector>, Full<Bytes>>,
     addresses: Vec<Address>,
-    /// The next address.
+    /// The index of the current address.
     turn: AtomicUsize,
     authorization: Option<HeaderValue>,
     signing: Option<AwsSigning>,
@@ -55,37 +55,37 @@ pub(crate) struct Client {
     clock: Arc<dyn Clock>,
 }
 
-/// What a server said.
+/// A server's response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,
-    /// `Null` when it is no JSON.
+    /// `Null` if the body is not JSON.
     pub(crate) body: Value,
 }
 
-/// Why nothing is known of an answer.
+/// Why a request got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
     /// The request did not reach a server.
     Unsent(String),
-    /// It may have.
+    /// The request may have reached a server.
     Lost(String),
 }
 
-/// The form of a body.
+/// The content type of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Form {
     Json,
-    /// Lines of JSON.
+    /// Newline-delimited JSON.
     Lines,
 }
 
 impl Client {
-    /// The error says what of the options cannot be used.
+    /// Creates a client. The error names the invalid option.
     pub(crate) fn new(options: &ElasticOptions, clock: Arc<dyn Clock>) -> Result<Self, String> {
         let tls = options.tls.clone().unwrap_or_else(|| DatabaseTls { verify_host: true, ..DatabaseTls::default() });
         let needs_tls = options.addresses.iter().any(|address| address.tls);
-        // A machine may trust nobody, and need not while nothing is encrypted.
+        // The system may have no CAs, and needs none without TLS.
         let tls = if needs_tls { tls } else { DatabaseTls::default() };
         let tls = tls.config().map_err(|reason| format!("tls cannot be used: {reason}"))?;
         let mut connector = HttpConnector::new();
@@ -117,7 +117,7 @@ impl Client {
         })
     }
 
-    /// Asks the next server; one that cannot be reached is passed over. `path` begins with `/` and may have a query.
+    /// Sends a request to the current server, skipping unreachable ones. `path` starts with `/` and may have a query.
     pub(crate) async fn send(&self, method: Method, path: &str, form: Form, body: Bytes) -> Result<Answer, Failure> {
         let mut last = Failure::Unsent("there is no address".to_owned());
         for _ in &self.addresses {
@@ -131,7 +131,7 @@ impl Client {
             }
             match answer {
                 Err(failure) => {
-                    // The others go elsewhere too, unless somebody has found that out already.
+                    // Move other requests to the next address too, unless another request already has.
                     let next = turn.wrapping_add(1);
                     let _ = self.turn.compare_exchange(turn, next, Ordering::Relaxed, Ordering::Relaxed);
                     let lost = matches!(failure, Failure::Lost(_));
@@ -194,7 +194,7 @@ impl Client {
     }
 }
 
-/// The innermost cause: what the outer ones add is about this program.
+/// The root cause of an error. The outer layers only add internal context.
 fn reason(error: &(dyn Error + 'static)) -> String {
     let mut innermost = error;
     while let Some(cause) = innermost.source() {
@@ -210,7 +210,7 @@ impl Failure {
         }
     }
 
-    /// As the error of a call.
+    /// Converts the failure to a store error.
     pub(crate) fn of(self, operation: Operation) -> StoreError {
         let kind = match (&self, operation) {
             (Self::Lost(_), Operation::WriteVisibility) => StoreErrorKind::OutcomeUnknown,
@@ -221,10 +221,10 @@ impl Failure {
 }
 
 impl Answer {
-    /// What the server says went wrong, in a line.
+    /// The server's error message, in one line.
     pub(crate) fn reason(&self) -> String {
         let error = &self.body["error"];
-        // The first cause says more than what it led to.
+        // The root cause is more informative than the outer error.
         let cause = error["root_cause"].get(0).unwrap_or(error);
         match (cause["type"].as_str(), cause["reason"].as_str()) {
             (Some(kind), Some(reason)) => format!("{kind}: {reason}"),
@@ -232,7 +232,7 @@ impl Answer {
         }
     }
 
-    /// The body of an answer that says yes, or the error of a call.
+    /// Returns the body of a successful response, or else a store error.
     pub(crate) fn checked(self, operation: Operation) -> Result<Value, StoreError> {
         if self.status.is_success() {
             return Ok(self.body);
@@ -241,11 +241,11 @@ impl Answer {
     }
 }
 
-/// What a refusal means.
+/// The error kind for an HTTP error status.
 pub(crate) fn refusal(status: StatusCode, reason: &str) -> StoreErrorKind {
     match status {
         _ if reason.starts_with("cluster_block_exception") => StoreErrorKind::ReadOnly,
-        // Too much at once, somebody in between, or something that an operator corrects: a password, an index.
+        // Overload, a proxy, or something that an operator can fix, such as a password or an index.
         StatusCode::TOO_MANY_REQUESTS | StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => {
             StoreErrorKind::Unavailable
         }
@@ -263,7 +263,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusals_say_whether_to_come_again() {
+    fn errors_say_whether_to_retry() {
         for (status, kind, expected) in [
             (429, "es_rejected_execution_exception", StoreErrorKind::Unavailable),
             (403, "cluster_block_exception", StoreErrorKind::ReadOnly),

@@ -1,13 +1,15 @@
-//! What an index has: the fields of Temporal's template, and one or two for each custom search attribute.
+//! The index's fields: those of Temporal's template, and one or two for each custom search attribute.
 //!
-//! A custom attribute is a field with its name, as Temporal has it. A few fields have names with a [`MARK`], which no field
-//! of Temporal's has: what dashboards know stays as it is.
+//! A custom attribute is a field with its name, as in Temporal. Perdure's extra fields contain [`MARK`], which no
+//! Temporal field does, so existing dashboards are unaffected.
 //!
-//! - `~Attributes` and `~Archetype` are no fields but only kept: what a document says nowhere else of its record.
-//! - `Note~Words` is what filters find of the text `Note`: its words as the language of filters has them, whatever the
-//!   analyzer of `Note`.
-//! - `Due~Before1970` has the instants of the attribute `Due` that its field cannot hold, in nanoseconds.
-//! - `Amount~Int` is the field of an attribute whose name has another type already, in another namespace for example.
+//! - `~Attributes` and `~Archetype` are stored but not indexed. They hold the parts of a record that no other field
+//!   has.
+//! - `Note~Words` is what filters search for the text attribute `Note`. It holds the words as the filter language
+//!   tokenizes them, whatever analyzer `Note` has.
+//! - `Due~Before1970` holds, in nanoseconds, the values of `Due` that its date field cannot represent.
+//! - `Amount~Int` is the field of an attribute whose name is already mapped to another type, for example in another
+//!   namespace.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +18,7 @@ use perdure_proto::api::enums::IndexedValueType;
 use perdure_visibility::{Kind, attributes::Value as Held};
 use serde_json::{Map, Value, json};
 
-/// Stands in names that are not Temporal's.
+/// Marks field names that are not Temporal's.
 const MARK: char = '~';
 
 /// Holds the search attributes as they were given.
@@ -28,10 +30,10 @@ pub(crate) const ARCHETYPE: &str = "~Archetype";
 /// The namespace's id.
 pub(crate) const NAMESPACE_ID: &str = "NamespaceId";
 
-/// A word that every text has, so that an empty one is there too. No other word has a mark.
+/// A token added to every text, so that an empty text exists too. No real word contains the mark.
 pub(crate) const ANY_TEXT: &str = "~";
 
-/// Fields that Temporal reserves for all kinds of executions: name without number, how many, type.
+/// Fields that Temporal reserves for all kinds of executions: name prefix, count and type.
 const RESERVED: [(&str, u8, Kind); 7] = [
     ("TemporalBool", 2, Kind::Bool),
     ("TemporalDatetime", 2, Kind::Datetime),
@@ -42,12 +44,12 @@ const RESERVED: [(&str, u8, Kind); 7] = [
     ("TemporalKeywordList", 2, Kind::KeywordList),
 ];
 
-/// Where the value of an attribute is.
+/// The field that holds an attribute's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     /// Name of the field.
     pub(crate) field: String,
-    /// Whether the index has it. A filter finds nothing in one that it has not.
+    /// True if the index has the field. A filter on a missing field matches nothing.
     pub(crate) is_there: bool,
 }
 
@@ -68,7 +70,7 @@ impl Fields {
         self.0.get(field).map(String::as_str)
     }
 
-    /// Where values of an attribute are, as people and dashboards look for them.
+    /// The field in which users and dashboards look for an attribute.
     pub(crate) fn shown(&self, name: &str, kind: Kind) -> Place {
         let field = plain(name);
         match self.type_of(&field) {
@@ -81,7 +83,7 @@ impl Fields {
         }
     }
 
-    /// Where filters find them.
+    /// The field that filters search for an attribute.
     pub(crate) fn searched(&self, name: &str, kind: Kind) -> Place {
         match kind {
             Kind::Text => {
@@ -94,7 +96,7 @@ impl Fields {
         }
     }
 
-    /// What the index lacks to hold the value of an attribute: properties of a mapping.
+    /// The mapping properties that the index still needs to hold an attribute's value.
     pub(crate) fn lacking(&self, name: &str, kind: Kind, held: &Held) -> Map<String, Value> {
         let mut lacking = Map::new();
         if is_early(kind, held) {
@@ -118,17 +120,17 @@ impl Fields {
     }
 }
 
-/// Whether a value is an instant that fields of instants cannot hold.
+/// True if the value is a time before 1970, which date fields cannot hold.
 pub(crate) fn is_early(kind: Kind, held: &Held) -> bool {
     kind == Kind::Datetime && matches!(held, Held::Int(nanos) if *nanos < 0)
 }
 
-/// Where such instants of an attribute are. A filter finds nothing there while the index has no such field.
+/// The field for an attribute's times before 1970. A filter on it matches nothing until the index has it.
 pub(crate) fn early(name: &str) -> String {
     format!("{}{MARK}Before1970", plain(name))
 }
 
-/// A field as a mapping defines it.
+/// The mapping of a field.
 pub(crate) fn definition(kind: Kind) -> Value {
     json!({"type": match kind {
         Kind::Bool => "boolean",
@@ -140,13 +142,13 @@ pub(crate) fn definition(kind: Kind) -> Value {
     }})
 }
 
-/// Whether a field of a type can hold values of a kind. Temporal keeps floating-point numbers with four digits.
+/// True if a field of this type can hold values of this kind. Temporal stores doubles with four decimal digits.
 fn fits(kind: Kind, found: &str) -> bool {
     definition(kind)["type"] == found || (kind == Kind::Double && found == "scaled_float")
 }
 
-/// The name of the field of an attribute. What a server takes for something else, a path for example, is written as a
-/// number.
+/// The field name of an attribute. Characters that are special to the server, such as path separators, are escaped as
+/// numbers.
 fn plain(name: &str) -> String {
     let mut field = String::with_capacity(name.len());
     for (at, letter) in name.char_indices() {
@@ -159,7 +161,7 @@ fn plain(name: &str) -> String {
     field
 }
 
-/// The fields that every index has: properties of a mapping.
+/// The mapping properties of the fields that every index has.
 pub(crate) fn standard() -> Map<String, Value> {
     let typed = |name: &str, value_type: IndexedValueType| Some((name.to_owned(), definition(Kind::of(value_type)?)));
     let system = SYSTEM.iter().filter_map(|(name, value_type)| typed(name, *value_type));

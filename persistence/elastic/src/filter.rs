@@ -1,7 +1,8 @@
-//! Filters as queries.
+//! Translates filters to search queries.
 //!
-//! A filter is true, false or undecided of a record, while a query finds a document or does not. So each condition is asked
-//! for twice: what it is true of, and what it is false of; a `NOT` takes the other. Both leave out what has no value.
+//! A filter is three-valued (true, false or unknown), but a query either matches a document or does not. Each condition
+//! therefore has two translations, one for true and one for false, and `NOT` swaps them. Both exclude documents without
+//! a value.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,13 +28,13 @@ pub(crate) const STATUSES: [WorkflowExecutionStatus; 8] =
 /// A condition on documents.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Clause {
-    /// Every document passes.
+    /// Matches every document.
     All,
-    /// No document passes.
+    /// Matches no document.
     None,
     /// A value of the field is one of these.
     Terms { field: String, values: Vec<Value> },
-    /// Whatever a query finds.
+    /// An arbitrary query.
     Query(Value),
 }
 
@@ -54,7 +55,7 @@ impl Clause {
         }
     }
 
-    /// What passes all of them.
+    /// The conjunction of the clauses.
     pub(crate) fn all(clauses: impl IntoIterator<Item = Self>) -> Self {
         let mut queries = Distinct::default();
         for clause in clauses {
@@ -71,7 +72,8 @@ impl Clause {
         }
     }
 
-    /// What passes any of them. Values of one field become one condition: servers bound the number of those.
+    /// The disjunction of the clauses. Values of one field are merged into one clause, because servers limit the clause
+    /// count.
     fn any(clauses: impl IntoIterator<Item = Self>) -> Self {
         let mut terms: BTreeMap<String, Vec<Value>> = BTreeMap::new();
         let mut queries = Distinct::default();
@@ -93,7 +95,7 @@ impl Clause {
         }
     }
 
-    /// As servers take it.
+    /// The clause in the query DSL.
     pub(crate) fn query(self) -> Value {
         match self {
             Self::All => json!({"match_all": {}}),
@@ -104,7 +106,7 @@ impl Clause {
     }
 }
 
-/// Queries without those that are there already.
+/// A deduplicated list of queries.
 #[derive(Default)]
 struct Distinct {
     found: Vec<Value>,
@@ -119,12 +121,12 @@ impl Distinct {
     }
 }
 
-/// What a filter is true of; with `wanted` false, what it is false of.
+/// Matches the documents for which the filter evaluates to `wanted`.
 pub(crate) fn clause(filter: &Filter, wanted: bool, fields: &Fields) -> Clause {
     match filter {
         Filter::All(filters) | Filter::Any(filters) => {
             let clauses = filters.iter().map(|filter| clause(filter, wanted, fields));
-            // One that is false makes all of them false, as one that is true makes any of them true.
+            // By De Morgan's laws, negation swaps conjunction and disjunction.
             if matches!(filter, Filter::All(_)) == wanted { Clause::all(clauses) } else { Clause::any(clauses) }
         }
         Filter::Not(filter) => clause(filter, !wanted, fields),
@@ -171,22 +173,22 @@ pub(crate) fn clause(filter: &Filter, wanted: bool, fields: &Fields) -> Clause {
 /// A field, and how it holds its values.
 struct Target {
     field: String,
-    /// Has the instants before 1970.
+    /// The field for times before 1970.
     early: Option<String>,
     form: Form,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
-    /// A status by its name, which filters know by its number.
+    /// A status, stored by name. Filters use its number.
     Status,
     Keyword,
     Bool,
     Int,
     Double,
-    /// Since 1970.
+    /// A time from 1970 on.
     Instant,
-    /// Compared by conditions of its own.
+    /// A multi-valued field, which has its own conditions.
     Several,
 }
 
@@ -211,13 +213,13 @@ impl Target {
         Self { field, early, form }
     }
 
-    /// What has a value.
+    /// Matches documents that have a value.
     fn exists(&self) -> Clause {
         Clause::any([&self.field].into_iter().chain(&self.early).map(|field| Clause::exists(field)))
     }
 
-    /// What has a value that a condition holds of, or one that it does not hold of. Nothing where it says nothing of any
-    /// value.
+    /// Matches documents that have a value for which the condition evaluates to `wanted`. Matches nothing if the
+    /// condition is unknown for every value.
     fn decided(&self, holds: Option<Clause>, wanted: bool) -> Clause {
         match holds {
             None => Clause::None,
@@ -226,7 +228,7 @@ impl Target {
         }
     }
 
-    /// What has a value in the range; `None` when its ends are of another type.
+    /// Matches values in the range. `None` if its bounds have another type.
     fn within(&self, range: Range<'_>) -> Option<Clause> {
         let field = &*self.field;
         match self.form {
@@ -282,13 +284,13 @@ impl Target {
     }
 }
 
-/// What has a whole number in the range, of those from `least` on; `value` writes one.
+/// Matches integers in the range, where the field's minimum is `least`. `value` encodes a bound.
 fn integers(field: &str, range: Range<'_>, least: i64, value: fn(i64) -> Value) -> Option<Clause> {
     let (first, last) = range.integers()?;
     if first > last || first > i128::from(i64::MAX) || last < i128::from(least) {
         return Some(Clause::None);
     }
-    // An end beyond all numbers is none.
+    // A bound outside the integer range is dropped.
     let low = i64::try_from(first).ok().filter(|first| *first > least);
     let high = i64::try_from(last).ok();
     if low == high && low.is_some() {
@@ -299,7 +301,7 @@ fn integers(field: &str, range: Range<'_>, least: i64, value: fn(i64) -> Value) 
     Some(if ends.is_empty() { Clause::exists(field) } else { Clause::Query(json!({"range": {field: ends}})) })
 }
 
-/// An instant as the end of a range. Servers fill up the digits that one lacks, on the side that takes more in.
+/// Formats a time as a range bound. Servers pad missing digits in the direction that widens the range.
 pub(crate) fn instant(at: Timestamp) -> String {
     let text = at.to_proto().to_string();
     let (second, fraction) = text.trim_end_matches('Z').split_once('.').unwrap_or((text.trim_end_matches('Z'), ""));
@@ -321,7 +323,7 @@ mod tests {
         let custom: BTreeMap<_, _> = custom.map(|(name, of)| (name.to_owned(), of)).into();
         let query =
             Query::parse(text, &Names { custom: &custom, archetype: None }).unwrap_or_else(|error| panic!("{error}"));
-        // The first condition is the division, which the text does not name.
+        // The first condition is the implicit one on the division.
         let Some(Filter::All(filters)) = query.filter else { panic!("{text}") };
         clause(&filters[1], true, &Fields::default()).query()
     }

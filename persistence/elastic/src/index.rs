@@ -1,4 +1,4 @@
-//! The index: made, looked at, and given the fields that it lacks.
+//! Creates and inspects the index, and adds missing fields.
 
 use http::{Method, StatusCode};
 use perdure_persistence::{Operation, StoreResult};
@@ -10,33 +10,34 @@ use crate::{
     open::ElasticOpenError,
 };
 
-/// How long a server remembers removals, so that a write which was given up does not bring a run back.
+/// How long the server keeps tombstones, so that an abandoned write cannot resurrect a run.
 const REMOVED_KEPT: &str = "10m";
 
-/// The first version of Elasticsearch that has what is needed.
+/// The oldest supported Elasticsearch version.
 const OLDEST: (u64, u64) = (7, 10);
 
 /// An index that is being opened.
 pub(crate) struct Index<'a> {
     pub(crate) client: &'a Client,
     pub(crate) name: &'a str,
-    /// The addresses, for people.
+    /// The addresses, for messages.
     pub(crate) server: &'a str,
 }
 
 impl Index<'_> {
-    /// Makes the index if it is missing, and sees that it is one of Temporal's. Gives its fields.
+    /// Creates the index if it is missing, checks it against Temporal's template and returns its fields.
     pub(crate) async fn open(&self) -> Result<Fields, ElasticOpenError> {
         self.check_version().await?;
         let path = format!("/{}", self.name);
         let mut found = self.ask(Method::GET, &path, None).await?;
         if found.status == StatusCode::NOT_FOUND {
-            // Should somebody delete it, servers make it anew with the next write: as it was, if this user may say so.
+            // If the index is deleted, the next write recreates it. The template restores its mapping, if this user may
+            // install one.
             let mut template = definition();
             template["index_patterns"] = json!([self.name]);
             self.ask(Method::PUT, &format!("/_template{path}"), Some(&template)).await?;
             let made = self.ask(Method::PUT, &path, Some(&definition())).await?;
-            // Another node may have been quicker.
+            // Another node may have created it first.
             if made.status != StatusCode::BAD_REQUEST || !made.reason().starts_with("resource_already_exists") {
                 self.accepted(made)?;
             }
@@ -57,7 +58,7 @@ impl Index<'_> {
         loaded.map_err(|error| ElasticOpenError::Failed { server: self.server.to_owned(), reason: error.message })
     }
 
-    /// What the index lacks, by the names of fields and settings; `None` without an index. Changes nothing.
+    /// Returns the names of missing fields and settings, or `None` if there is no index. Changes nothing.
     pub(crate) async fn look(&self) -> Result<Option<Vec<String>>, ElasticOpenError> {
         self.check_version().await?;
         let found = self.ask(Method::GET, &format!("/{}", self.name), None).await?;
@@ -85,7 +86,7 @@ impl Index<'_> {
         }
     }
 
-    /// The standard fields that the index has not. A field of another type is an error.
+    /// The standard fields that the index lacks. A field of the wrong type is an error.
     fn lacking(&self, there: &Fields) -> Result<Map<String, Value>, ElasticOpenError> {
         let mut lacking = Map::new();
         for (field, definition) in fields::standard() {
@@ -129,19 +130,19 @@ impl Index<'_> {
     }
 }
 
-/// What an answer says of the one index that it is about: under its name, also when it was asked for by an alias.
+/// Extracts the only index from a response. It is keyed by the index's name, even if an alias was requested.
 fn only(answer: &Value) -> &Value {
     answer.as_object().and_then(|indices| indices.values().next()).unwrap_or(&Value::Null)
 }
 
-/// The fields that an index has now, asked for by `operation`.
+/// Fetches the index's current fields on behalf of `operation`.
 pub(crate) async fn load(client: &Client, index: &str, operation: Operation) -> StoreResult<Fields> {
     let answer = client.send(Method::GET, &format!("/{index}/_mapping"), Form::Json, Default::default()).await;
     let body = answer.map_err(|failure| failure.of(operation))?.checked(operation)?;
     Ok(Fields::of(&only(&body)["mappings"]["properties"]))
 }
 
-/// A new index, as Temporal's template makes it: sorted as lists are, and always ready for a search.
+/// The definition of a new index, as in Temporal's template: sorted in list order and never search-idle.
 fn definition() -> Value {
     json!({
         "settings": {"index": {

@@ -1,9 +1,9 @@
-//! Lists in Elasticsearch and OpenSearch, beside the main database.
+//! A separate visibility store in Elasticsearch or OpenSearch.
 //!
-//! An index has the fields and settings that Temporal's template gives it, so what was made for Temporal's index (dashboards,
-//! queries of one's own) works on this one, and this store works on one that Temporal has filled. `fields` says what is
-//! where, `record` makes documents of records and back, `filter` turns the filters of lists into queries: all pure. `client`
-//! speaks HTTP.
+//! The index has the fields and settings of Temporal's template. Dashboards and custom queries written for Temporal's
+//! index therefore work on this one, and this store works on an index that Temporal filled. `fields` defines the
+//! mapping, `record` converts between records and documents, and `filter` translates filters to queries. Those three
+//! are pure. `client` does the HTTP.
 
 mod bulk;
 mod client;

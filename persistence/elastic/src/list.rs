@@ -1,8 +1,8 @@
-//! Lists and counts as searches.
+//! Builds the searches for lists and counts.
 //!
-//! A listing has two sections: what was open when it began, by start, then what had closed, by close. Its token tells when
-//! the last of those closes was, so a run that closes later stays where it was. Only a close that reaches the index behind a
-//! later one, while the listing is under way, may be seen in both.
+//! A listing has two sections: the runs that were open when it began, by start time, then the closed runs, by close
+//! time. Its token holds the latest of those close times, so a run that closes later keeps its position. A run can
+//! appear in both sections only if its close is indexed after a later close, while the listing is in progress.
 
 use std::cmp::Reverse;
 
@@ -15,13 +15,13 @@ use crate::{
     filter::{self, Clause, instant},
 };
 
-/// Documents of a search: what servers give at most unless they are told otherwise.
+/// Maximum documents per search: the server's default limit.
 pub(crate) const PAGE_MAX: usize = 10_000;
 
-/// Groups of a count.
+/// Maximum groups per count.
 const GROUPS_MAX: usize = 10_000;
 
-/// A part of a listing.
+/// A section of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Section {
     /// Runs that are open, and those that have closed later than this.
@@ -30,29 +30,29 @@ pub(crate) enum Section {
     ClosedBy(Timestamp),
 }
 
-/// What lists and counts of a namespace are about.
+/// The clause for a query within a namespace.
 pub(crate) fn query(namespace: &NamespaceId, query: &Query, fields: &Fields) -> Clause {
     let namespace = Clause::Terms { field: NAMESPACE_ID.to_owned(), values: vec![namespace.as_str().into()] };
     let filter = query.filter.as_ref().map_or(Clause::All, |filter| filter::clause(filter, true, fields));
     Clause::all([namespace, filter])
 }
 
-/// The times by which the index is sorted, said as it says them: such a search ends with its last hit, where any other looks
-/// at all that pass.
+/// The index's sort order, spelled exactly as in its settings. Such a search terminates early, whereas any other visits
+/// every match.
 fn index_order() -> Value {
     let latest_first = json!({"order": "desc", "missing": "_first"});
     json!([{"CloseTime": latest_first}, {"StartTime": latest_first}])
 }
 
-/// A search for closed records by their times alone, and for one more than a page: the index has runs of one instant the
-/// other way round than lists do.
+/// A search for closed records sorted by time only. It asks for one extra hit, because the index orders runs with equal
+/// times in the opposite direction to lists.
 pub(crate) fn by_times(mut page: Value, limit: usize) -> Value {
     page["sort"] = index_order();
     page["size"] = (limit + 1).into();
     page
 }
 
-/// The page among what such a search has found; `None` if it ends within the runs of one instant.
+/// Extracts the page from the hits of such a search. `None` if the page ends among runs with equal times.
 pub(crate) fn page_by_times(mut records: Vec<VisibilityRecord>, limit: usize) -> Option<Vec<VisibilityRecord>> {
     let times = |record: &VisibilityRecord| (record.close_time(), record.start_time);
     if records.len() > limit && records.pop().as_ref().map(times) == records.last().map(times) {
@@ -74,7 +74,7 @@ pub(crate) fn newest_close(query: Clause) -> Value {
     })
 }
 
-/// A search for the records of a section behind `after`.
+/// A search for the records of a section after `after`.
 pub(crate) fn page(query: Clause, section: Section, after: Option<&SortKey>, limit: usize) -> Value {
     let until = |field: &str, at: Timestamp| Clause::Query(json!({"range": {field: {"lte": instant(at)}}}));
     let (of_section, sort) = match section {
@@ -91,7 +91,7 @@ pub(crate) fn page(query: Clause, section: Section, after: Option<&SortKey>, lim
     };
     let behind = after.map(|SortKey { close_time: Reverse(close_time), start_time: Reverse(start_time), run_id }| {
         let (start, close) = (instant(*start_time), instant(*close_time));
-        // Of those that started at one instant, and of those that closed at one.
+        // Exclude the runs already returned among those with the same start time, and with the same close time.
         let seen_run = json!({"bool": {"filter": [
             {"term": {"StartTime": start}}, {"range": {"RunId": {"lte": run_id}}},
         ]}});
@@ -118,7 +118,7 @@ pub(crate) fn page(query: Clause, section: Section, after: Option<&SortKey>, lim
     })
 }
 
-/// A search for the documents of all namespaces behind a run, by the ids of runs.
+/// A search for the documents of all namespaces after a run, ordered by run id.
 pub(crate) fn by_run(after: Option<&str>, limit: usize) -> Value {
     let behind = after.map_or_else(|| json!({"match_all": {}}), |run_id| json!({"range": {"RunId": {"gt": run_id}}}));
     json!({"size": limit, "track_total_hits": false, "query": behind, "sort": [{"RunId": "asc"}]})
@@ -143,7 +143,7 @@ pub(crate) fn groups(query: Clause, by: &GroupBy, fields: &Fields) -> Value {
     json!({"size": 0, "track_total_hits": false, "query": query.query(), "aggs": {"groups": {"terms": terms}}})
 }
 
-/// The groups that it has found, in the order of lists.
+/// Decodes the groups of a count, ordered by status number or keyword.
 pub(crate) fn counted(answer: &Value, by: &GroupBy) -> Vec<(String, u64)> {
     let buckets = answer["aggregations"]["groups"]["buckets"].as_array().into_iter().flatten();
     let group = |bucket: &Value| Some((bucket["key"].as_str()?.to_owned(), bucket["doc_count"].as_u64()?));

@@ -1,41 +1,42 @@
-//! Why an index is not opened.
+//! Errors from opening an index.
 
-/// Why an index was not opened. The text is one line and says what to do.
+/// An error from opening an index. The message is one line and gives the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ElasticOpenError {
-    /// No server answers, or not now.
+    /// No server is reachable, possibly temporarily.
     #[error("{server} does not answer ({reason}); start it, or correct url")]
     Away {
         /// The addresses.
         server: String,
-        /// What happened instead.
+        /// The cause.
         reason: String,
     },
-    /// The server does not let the user in, or not do what must be done.
+    /// The server rejected the login, or the user lacks a privilege.
     #[error(
-        "{server} refuses ({reason}); correct username and password, or let the user read, write and manage index {index}"
+        "{server} denied access ({reason}); correct username and password, or let the user read, write and \
+         manage index {index}"
     )]
     Refused {
         /// The addresses.
         server: String,
         /// The index.
         index: String,
-        /// The server's words.
+        /// The server's message.
         reason: String,
     },
-    /// Something in the options cannot be used.
+    /// An option is invalid.
     #[error("{reason}")]
     Options {
-        /// What.
+        /// The problem.
         reason: String,
     },
-    /// Whoever answers is another kind of server.
+    /// The server is neither Elasticsearch nor OpenSearch.
     #[error("{server} is neither Elasticsearch nor OpenSearch; correct url")]
     Foreign {
         /// The addresses.
         server: String,
     },
-    /// A server of a version that lacks what is needed.
+    /// The server version is too old.
     #[error("{server} is Elasticsearch {found}; Perdure needs 7.10 or OpenSearch, so upgrade it or name another")]
     TooOld {
         /// The addresses.
@@ -43,15 +44,15 @@ pub enum ElasticOpenError {
         /// Its version.
         found: String,
     },
-    /// An index that was made without Temporal's template, or for something else.
+    /// The index was created without Temporal's template, or for another purpose.
     #[error(
-        "index {index} was made without Temporal's index template (its field {field} is {found}, not {expected}); name \
-         another index, or delete this one: it is then made anew"
+        "index {index} was created without Temporal's index template (its field {field} is {found}, not {expected}); \
+         name another index, or delete this one so that it is recreated"
     )]
     OtherFields {
         /// The index.
         index: String,
-        /// The first field that is not as it should be.
+        /// The first field with the wrong type.
         field: String,
         /// Its type.
         found: String,
@@ -63,13 +64,13 @@ pub enum ElasticOpenError {
     Failed {
         /// The addresses.
         server: String,
-        /// The server's words.
+        /// The server's message.
         reason: String,
     },
 }
 
 impl ElasticOpenError {
-    /// Whether the same call may succeed later without anybody correcting anything: a start waits then.
+    /// True if the error is transient, so a retry may succeed without operator action. Startup retries such errors.
     pub fn may_pass(&self) -> bool {
         matches!(self, Self::Away { .. })
     }

@@ -1,32 +1,32 @@
-//! What a store is opened with.
+//! Options for the Elasticsearch store.
 
 use std::{fmt, time::Duration};
 
 use perdure_tls::DatabaseTls;
 
-/// Which index, where, and how to get there.
+/// The index and how to connect to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElasticOptions {
-    /// Nodes of the cluster, or what stands before them. One that does not answer is passed over.
+    /// The cluster's nodes, or a load balancer in front of them. Unreachable ones are skipped.
     pub addresses: Vec<Address>,
-    /// Name of the index, or of an alias of one. It is made if it is missing.
+    /// Name of the index or of an alias. The index is created if it is missing.
     pub index: String,
-    /// Who this is, where the server asks.
+    /// Credentials, if the server requires them.
     pub login: Option<Login>,
-    /// Signatures for Amazon's service.
+    /// Request signing for Amazon OpenSearch Service.
     pub signing: Option<AwsSigning>,
-    /// TLS of addresses with `https`. Without it the system's authorities count, and names are verified.
+    /// TLS options for `https` addresses. By default the system's CAs are trusted and host names are verified.
     pub tls: Option<DatabaseTls>,
     /// How long a connection may be idle before it is closed; `None` for as long as the server keeps it.
     pub idle_timeout: Option<Duration>,
-    /// When lists show what was written.
+    /// When writes become visible to queries.
     pub refresh: Refresh,
     /// Whether every request is logged.
     pub log_requests: bool,
 }
 
 impl ElasticOptions {
-    /// An index of servers that ask nobody who he is.
+    /// Creates options for servers without authentication.
     pub fn new(addresses: Vec<Address>, index: impl Into<String>) -> Self {
         Self {
             addresses,
@@ -40,7 +40,7 @@ impl ElasticOptions {
         }
     }
 
-    /// The addresses, for people.
+    /// The addresses, for messages.
     pub(crate) fn server(&self) -> String {
         self.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
     }
@@ -53,9 +53,9 @@ pub struct Address {
     pub tls: bool,
     /// `host:port`.
     pub host: String,
-    /// What stands before the path of every request: empty, or `/` and something without `/` at its end.
+    /// The path prefix of every request. Empty, or with a leading and no trailing `/`.
     pub prefix: String,
-    /// What is added to the query of every request, without `?`.
+    /// Parameters added to every request's query string, without `?`.
     pub query: String,
 }
 
@@ -72,12 +72,12 @@ impl fmt::Display for Address {
     }
 }
 
-/// When lists show what was written.
+/// When writes become visible to queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refresh {
-    /// As often as the index says: every second unless it was changed.
+    /// At the index's refresh interval, which is one second by default.
     Later,
-    /// At once. Costs the server much: for tests.
+    /// Immediately. This is expensive for the server and meant for tests.
     AtOnce,
 }
 
@@ -90,16 +90,16 @@ pub struct Login {
     pub password: String,
 }
 
-/// How requests are signed for Amazon's service.
+/// Request signing options for Amazon OpenSearch Service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AwsSigning {
-    /// Where the service is: `eu-central-1`.
+    /// The AWS region, such as `eu-central-1`.
     pub region: String,
-    /// Who signs.
+    /// The signing credentials.
     pub credentials: AwsCredentials,
 }
 
-/// A key of Amazon's.
+/// An AWS access key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct AwsCredentials {
     /// The key's id.

@@ -35,13 +35,13 @@ fn sort_key(by: &OrderBy, fields: &Fields) -> Value {
         field => field.name().to_owned(),
     };
     let direction = if by.descending { "desc" } else { "asc" };
-    // For a missing instant servers take the least integer, and then fail because that is before 1970.
+    // Servers substitute the least integer for a missing time, and then fail because that is before 1970.
     let missing = if by.descending && by.field.kind() == Kind::Datetime { json!(0) } else { json!("_last") };
     // An attribute that no run has had yet has no field.
     json!({name: {"order": direction, "missing": missing, "unmapped_type": definition(by.field.kind())["type"]}})
 }
 
-/// Whether the server can have given this sort value for the field.
+/// True if the server could have returned this sort value for the field.
 fn fits(field: &Field, value: &Value) -> bool {
     match (field, field.kind()) {
         (Field::ExecutionStatus, _) | (_, Kind::Keyword | Kind::KeywordList) => value.is_string() || value.is_null(),

@@ -1,4 +1,4 @@
-//! Ranges of values, as an index of numbers can be asked for them.
+//! Value ranges, converted for queries on numeric fields.
 
 use std::ops::Bound::{self, Excluded, Included, Unbounded};
 
@@ -24,7 +24,7 @@ impl<'a> Range<'a> {
         Self { low: Included(value), high: Included(value) }
     }
 
-    /// What passes a comparison, and whether it is what lies outside that does.
+    /// The range for a comparison, and whether the comparison matches its complement instead.
     pub(crate) fn of(comparison: Comparison, value: &'a Scalar) -> (Self, bool) {
         let range = match comparison {
             Comparison::Equal | Comparison::NotEqual => Self::at(value),
@@ -36,8 +36,8 @@ impl<'a> Range<'a> {
         (range, comparison == Comparison::NotEqual)
     }
 
-    /// The first and the last whole number in it; the first is behind the last where there is none. `None` when an end
-    /// is no number: nothing can be said then.
+    /// The first and last integer in the range. The first exceeds the last if the range has none. `None` if a bound is
+    /// not a number, which makes the comparison unknown.
     pub(crate) fn integers(self) -> Option<(i128, i128)> {
         let first = match self.low {
             Unbounded => i128::MIN,
@@ -52,9 +52,10 @@ impl<'a> Range<'a> {
         Some((first, last))
     }
 
-    /// Its ends as floating-point numbers between which exactly the same of those lie. `None` as above.
+    /// The floating-point bounds that enclose exactly the same floating-point numbers. `None` if a bound is not a
+    /// number.
     pub(crate) fn doubles(self) -> Option<Doubles> {
-        // Whether the nearest floating-point number to an end is within depends on which side of it that lies.
+        // The float nearest to a bound is in the range or not, depending on which side of the bound it lies.
         let end = |end: Bound<&Scalar>, inwards: std::cmp::Ordering| {
             let (scalar, included) = match end {
                 Unbounded => return Some(Unbounded),
@@ -70,7 +71,7 @@ impl<'a> Range<'a> {
                 }
                 Scalar::Keyword(_) | Scalar::Bool(_) => return None,
             };
-            // There are two zeros; one of them is kept.
+            // Normalize negative zero.
             let nearest = nearest + 0.0;
             Some(if is_within { Included(nearest) } else { Excluded(nearest) })
         };
@@ -81,12 +82,12 @@ impl<'a> Range<'a> {
     }
 }
 
-/// The least whole number that is not below it.
+/// The least integer that is not below the number.
 fn ceiling(scalar: &Scalar) -> Option<i128> {
     whole(scalar, f64::ceil)
 }
 
-/// The greatest whole number that is not above it.
+/// The greatest integer that is not above the number.
 fn floor(scalar: &Scalar) -> Option<i128> {
     whole(scalar, f64::floor)
 }
@@ -95,7 +96,7 @@ fn whole(scalar: &Scalar, round: fn(f64) -> f64) -> Option<i128> {
     match scalar {
         Scalar::Int(int) => Some(i128::from(*int)),
         Scalar::Bool(bool) => Some(i128::from(*bool)),
-        // What is beyond all whole numbers of 64 bits stays so.
+        // A value outside the 64-bit range stays outside it.
         Scalar::Double(double) => Some(round(*double) as i128),
         Scalar::Keyword(_) => None,
     }

@@ -1,7 +1,7 @@
-//! Records as documents, and documents as records.
+//! Converts between visibility records and documents.
 //!
-//! A document has Temporal's fields. Two more are kept with it (see [`crate::fields`]), so that a record comes back as it was
-//! written. Documents that Temporal wrote have none of these: their attributes are read from the fields.
+//! A document has Temporal's fields and two extra stored ones (see [`crate::fields`]), so that a record round-trips
+//! exactly. Documents written by Temporal lack those two, so their attributes are read from the fields.
 
 use std::sync::Arc;
 
@@ -25,17 +25,17 @@ use crate::{
     filter::STATUSES,
 };
 
-/// Bytes of a keyword that an index takes. A longer one is shown, but not found.
+/// Maximum bytes of an indexed keyword. A longer one is returned but not searchable.
 const KEYWORD_MAX: usize = 32_766;
 
-/// Bytes of a document's id.
+/// Maximum bytes of a document id.
 const ID_MAX: usize = 512;
 
 const MEMO: &str = "Memo";
 const MEMO_ENCODING: &str = "MemoEncoding";
 const TASK_KEY: &str = "VisibilityTaskKey";
 
-/// The id of a run's document: Temporal's, as long as that keeps runs apart.
+/// The id of a run's document. It equals Temporal's, unless that would be ambiguous.
 pub(crate) fn id(key: &ExecutionKey) -> String {
     let (workflow_id, run_id) = (&*key.business.business_id, &*key.run_id);
     let room = ID_MAX.saturating_sub(run_id.len() + 1);
@@ -105,7 +105,7 @@ fn instant(at: Timestamp) -> String {
     at.to_proto().to_string()
 }
 
-/// A value as an index takes it; `None` for what none takes.
+/// Encodes a value for the index. `None` if it cannot be indexed.
 fn indexed(kind: Kind, held: Held) -> Option<Value> {
     let fits = |keyword: &String| keyword.len() <= KEYWORD_MAX;
     Some(match held {
@@ -119,7 +119,7 @@ fn indexed(kind: Kind, held: Held) -> Option<Value> {
     })
 }
 
-/// The record of a document; `None` when it is no run's.
+/// Decodes a document. `None` if it does not describe a run.
 pub(crate) fn record(document: &Value, fields: &Fields) -> Option<VisibilityRecord> {
     let text = |name: &str| document.get(name).and_then(Value::as_str);
     let number = |name: &str| document.get(name).and_then(Value::as_i64).unwrap_or_default();
@@ -236,7 +236,7 @@ mod tests {
                 ("Customer", Kind::Keyword, Held::Keyword("c".to_owned())),
             ]
         );
-        // Written again, a dashboard finds what it found.
+        // After a rewrite, dashboards see the same fields.
         let again = document(&record, &fields);
         for (name, value) in of_temporal().as_object().unwrap() {
             assert!(name == TASK_KEY || again[name] == *value, "{name}: {}", again[name]);
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_run_is_no_record() {
+    fn foreign_documents_are_not_records() {
         for name in ["NamespaceId", "WorkflowId", "RunId", "ExecutionStatus", "StartTime"] {
             let mut document = of_temporal();
             document[name] = json!({});

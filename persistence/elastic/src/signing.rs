@@ -1,4 +1,4 @@
-//! Signatures of requests to Amazon's service: version 4 of their scheme.
+//! AWS Signature Version 4 for requests to Amazon OpenSearch Service.
 
 use std::fmt::Write;
 
@@ -7,12 +7,12 @@ use perdure_kernel::Timestamp;
 
 use crate::options::AwsSigning;
 
-/// The service as its signatures name it.
+/// The service name in signatures.
 const SERVICE: &str = "es";
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 
-/// What of a request is signed.
+/// The signed parts of a request.
 pub(crate) struct Signed<'a> {
     pub(crate) method: &'a str,
     pub(crate) host: &'a str,
@@ -24,7 +24,7 @@ pub(crate) struct Signed<'a> {
 }
 
 impl AwsSigning {
-    /// The headers that a request gets, `now` being the time of day.
+    /// The headers to add to a request. `now` is the wall-clock time.
     pub(crate) fn headers(&self, request: &Signed<'_>, now: Timestamp) -> Vec<(&'static str, String)> {
         let body = hex(digest::digest(&digest::SHA256, request.body).as_ref());
         let mut headers = vec![("host", request.host.to_owned())];
@@ -35,7 +35,7 @@ impl AwsSigning {
         }
         let authorization = self.authorization(request, &headers, &body, SERVICE);
         headers.push(("authorization", authorization));
-        // Whoever sends the request says the host.
+        // The HTTP client sets the host header.
         headers.remove(0);
         headers
     }
@@ -79,7 +79,7 @@ fn with_value(parameter: &str) -> String {
     if parameter.contains('=') { parameter.to_owned() } else { format!("{parameter}=") }
 }
 
-/// What is signed of a path is encoded once more than what is sent.
+/// The canonical path is percent-encoded a second time.
 fn encoded_again(path: &str) -> String {
     path.replace('%', "%25")
 }

@@ -34,7 +34,7 @@ use crate::{
     ordered, record,
 };
 
-/// How long writes rely on the fields as they were read. An index that was deleted and made anew lacks those of attributes.
+/// How long writes trust the cached mapping. An index that was deleted and recreated lacks the attribute fields.
 const FIELDS_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The default of `index.gc_deletes`.
@@ -43,13 +43,13 @@ const GC_DELETES_DEFAULT: Duration = Duration::from_secs(60);
 /// Servers measure that time with a clock that they advance five times a second.
 const SERVER_CLOCK_STEP: Duration = Duration::from_secs(1);
 
-/// Lists in an index of Elasticsearch or OpenSearch.
+/// A visibility store in an Elasticsearch or OpenSearch index.
 pub struct ElasticStore {
     client: Client,
     index: String,
-    /// As they were when this node last asked.
+    /// The cached mapping.
     fields: ArcSwap<Fields>,
-    /// When that was, in nanoseconds.
+    /// When the mapping was fetched, in nanoseconds.
     fields_read_at: AtomicI64,
     clock: Arc<dyn Clock>,
     refresh: Refresh,
@@ -62,11 +62,11 @@ impl fmt::Debug for ElasticStore {
 }
 
 impl ElasticStore {
-    /// Opens the index, which is made if it is missing.
+    /// Opens the index, creating it if it is missing.
     ///
     /// # Errors
     ///
-    /// It cannot be used; the error says why and what to do.
+    /// The server or the index is unusable. The error gives the cause and the remedy.
     pub async fn open(options: ElasticOptions, clock: Arc<dyn Clock>) -> Result<Self, ElasticOpenError> {
         let client = client(&options, Arc::clone(&clock))?;
         let server = options.server();
@@ -75,12 +75,12 @@ impl ElasticStore {
         Ok(Self { client, index: options.index, fields, fields_read_at, clock, refresh: options.refresh })
     }
 
-    /// What the index lacks, by the names of fields and settings: [`Self::open`] would add it. `None` without an index. Changes
-    /// nothing.
+    /// Returns the names of the missing fields and settings that [`Self::open`] would add, or `None` if there is no
+    /// index. Changes nothing.
     ///
     /// # Errors
     ///
-    /// It cannot be used; the error says why and what to do.
+    /// The server or the index is unusable. The error gives the cause and the remedy.
     pub async fn lacking(
         options: ElasticOptions,
         clock: Arc<dyn Clock>,
@@ -90,13 +90,13 @@ impl ElasticStore {
     }
 
     async fn search(&self, operation: Operation, body: &Value) -> StoreResult<Value> {
-        // Without what is in a part of the index that is away, lists would be wrong.
+        // Partial results from an index with an unavailable shard would be wrong.
         let path = format!("/{}/_search?allow_partial_search_results=false", self.index);
         let answer = self.client.send(Method::POST, &path, Form::Json, body.to_string().into()).await;
         answer.map_err(|failure| failure.of(operation))?.checked(operation)
     }
 
-    /// The fields, with those of the query if the index has them.
+    /// Returns the mapping, reloaded if the cached one lacks a field of the query.
     async fn fields_for(&self, operation: Operation, query: &Query, order: &[OrderBy]) -> StoreResult<Arc<Fields>> {
         let fields = self.fields.load_full();
         let is_there = |field: &Field| match field {
@@ -118,8 +118,8 @@ impl ElasticStore {
         Ok(fields)
     }
 
-    /// The fields, with those that the attributes need. Where the index takes no more of them, lists show an attribute but
-    /// do not find it.
+    /// Returns the mapping after adding the fields that the attributes need. If the index accepts no more fields, an
+    /// attribute is returned but not searchable.
     async fn fields_to_write(&self, changes: &[VisibilityChange]) -> StoreResult<Arc<Fields>> {
         let operation = Operation::WriteVisibility;
         let fields = self.fields.load_full();
@@ -128,7 +128,8 @@ impl ElasticStore {
             return Ok(fields);
         }
         let mut fields = self.load_fields(operation).await?;
-        // Others may add the same name with another type meanwhile: then a name of its own is lacking.
+        // Another node may add the same name with another type meanwhile. The second round then adds a type-suffixed
+        // field.
         for _ in 0..2 {
             let lacking = lacking(changes, &fields);
             if lacking.is_empty() {
@@ -140,7 +141,12 @@ impl ElasticStore {
             match added.map_err(|failure| failure.of(operation))?.checked(operation) {
                 Ok(_) => {}
                 Err(error) if error.kind == StoreErrorKind::Corrupt => {
-                    tracing::warn!(index = self.index, fields = names, reason = error.message, "fields are refused");
+                    tracing::warn!(
+                        index = self.index,
+                        fields = names,
+                        reason = error.message,
+                        "the index rejected new fields"
+                    );
                 }
                 Err(error) => return Err(error),
             }
@@ -181,17 +187,17 @@ impl ElasticStore {
     }
 }
 
-/// The client of an index that can have its name.
+/// Validates the index name and creates the client.
 fn client(options: &ElasticOptions, clock: Arc<dyn Clock>) -> Result<Client, ElasticOpenError> {
     let is_letter = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "-_.+".contains(letter);
     if options.index.is_empty() || !options.index.chars().all(is_letter) {
-        let reason = format!("{:?} is no name of an index: those have small letters, digits, - and _", options.index);
+        let reason = format!("{:?} is not a valid index name; use lower-case letters, digits, - and _", options.index);
         return Err(ElasticOpenError::Options { reason });
     }
     Client::new(options, clock).map_err(|reason| ElasticOpenError::Options { reason })
 }
 
-/// What an index lacks for the attributes of some changes.
+/// The mapping properties that the index lacks for the attributes of these changes.
 fn lacking(changes: &[VisibilityChange], fields: &Fields) -> Map<String, Value> {
     let records = changes.iter().filter_map(|change| match change {
         VisibilityChange::Put { record, .. } => Some(record),
@@ -223,7 +229,7 @@ impl VisibilityWriter for ElasticStore {
         let path = format!("/{}/_settings/index.gc_deletes?flat_settings=true", self.index);
         let answer = self.client.send(Method::GET, &path, Form::Json, Bytes::new()).await;
         let answer = answer.map_err(|failure| failure.of(operation))?.checked(operation)?;
-        // Under the name of the index, which an alias hides.
+        // The response is keyed by the index's name, which an alias hides.
         let set = answer
             .as_object()
             .into_iter()
@@ -287,7 +293,7 @@ impl VisibilityStore for ElasticStore {
                 Some(page) => page,
                 None => read(search).await?,
             };
-            // Who closed between the two searches is in both.
+            // A run that closed between the two searches is in both.
             let known: HashSet<_> = open.iter().map(|record| &record.key).collect();
             closed.retain(|record| !known.contains(&record.key));
         }
@@ -334,7 +340,7 @@ impl VisibilityStore for ElasticStore {
     }
 }
 
-/// For checks of lists by their runs. What is asked for by its id is found before searches see it.
+/// Supports checking visibility records against their runs. A get by id sees a document before searches do.
 #[async_trait]
 impl MaintenanceStore for ElasticStore {
     async fn verify(&self, _remove: bool) -> StoreResult<Vec<Remains>> {
@@ -351,7 +357,7 @@ impl MaintenanceStore for ElasticStore {
             after = last["RunId"].as_str().map(str::to_owned);
             let records: Vec<_> =
                 list::hits(&answer).filter_map(|document| record::record(document, &fields)).collect();
-            // Documents that are no runs end nothing.
+            // A page of documents that are not runs does not end the scan.
             if !records.is_empty() {
                 return Ok(records);
             }

@@ -1,4 +1,4 @@
-//! Lists in a real OpenSearch: the contract of visibility stores, and what is the index's own.
+//! The visibility store on a real OpenSearch: the conformance suite and index-specific tests.
 
 #![allow(clippy::unwrap_used)]
 
@@ -18,7 +18,7 @@ fn clock() -> Arc<dyn Clock> {
 }
 
 async fn lists() -> Arc<dyn SeparateVisibility> {
-    // The server's absence was told; the suite itself is tried at least.
+    // The missing server was already reported. Run the suite on the in-memory store instead.
     let Some(server) = Server::find() else { return Arc::new(MemoryStore::new()) };
     Arc::new(ElasticStore::open(server.options(), clock()).await.unwrap())
 }

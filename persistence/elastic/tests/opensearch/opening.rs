@@ -1,4 +1,4 @@
-//! What opening an index makes of what it finds.
+//! How opening handles existing indexes and unusable servers.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -20,7 +20,7 @@ use tokio::{
 
 use crate::{clock, server::Server};
 
-/// A request of somebody else's.
+/// Sends a request that bypasses the store.
 async fn ask(server: &Server, method: &str, path: &str, body: &Value) -> String {
     let mut connection = TcpStream::connect(&server.address).await.unwrap();
     let (host, body) = (&server.address, body.to_string());
@@ -49,7 +49,7 @@ async fn answering(status: &'static str, body: Value) -> Address {
     address
 }
 
-/// An address where nobody listens, for as long as the socket is held.
+/// An address that refuses connections for as long as the socket is held.
 fn deaf() -> (TcpSocket, Address) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -100,13 +100,13 @@ async fn an_index_without_its_template_is_refused() {
     ask(server, "POST", &format!("/{}/_doc", options.index), &document).await;
     let error = refusal(options).await.to_string();
     assert!(
-        error.contains("was made without Temporal's index template (its field ") && error.contains("delete"),
+        error.contains("was created without Temporal's index template (its field ") && error.contains("delete"),
         "{error}"
     );
 }
 
 #[tokio::test]
-async fn every_refusal_says_what_to_do() {
+async fn every_open_error_names_the_remedy() {
     let about = |number: &str| json!({"version": {"number": number}});
     for (status, body, expected) in [
         ("401 Unauthorized", json!({}), "correct username and password"),
@@ -123,10 +123,10 @@ async fn every_refusal_says_what_to_do() {
     let error = refusal(ElasticOptions::new(vec![nobody], "lists")).await;
     assert!(error.may_pass() && error.to_string().contains("start it, or correct url"), "{error}");
     let error = refusal(ElasticOptions::new(Vec::new(), "Lists/_all")).await;
-    assert!(error.to_string().contains("is no name of an index"), "{error}");
+    assert!(error.to_string().contains("is not a valid index name"), "{error}");
 }
 
-/// One that does not answer is passed over; an index that is gone is an error that may pass.
+/// The visibility record of one run, shared by the tests below.
 fn order() -> VisibilityRecord {
     VisibilityRecord {
         key: ExecutionKey::workflow(&NamespaceId::from("ns"), "order", "run"),
@@ -144,7 +144,7 @@ fn order() -> VisibilityRecord {
 }
 
 #[tokio::test]
-async fn an_index_that_was_made_anew_gets_the_fields_of_attributes_again() {
+async fn a_recreated_index_gets_its_attribute_fields_again() {
     let Some(server) = Server::find() else { return };
     let (options, time) = (server.options(), Arc::new(ManualClock::new(Timestamp::from_nanos(1))));
     let node = ElasticStore::open(options.clone(), Arc::clone(&time) as _).await.unwrap();
@@ -162,6 +162,7 @@ async fn an_index_that_was_made_anew_gets_the_fields_of_attributes_again() {
     assert!(ask(server, "GET", &format!("/{}/_mapping", options.index), &Value::Null).await.contains("Colour"));
 }
 
+/// An unreachable server is skipped, and a missing index is a transient error.
 #[tokio::test]
 async fn calls_go_to_servers_that_answer() {
     let Some(server) = Server::find() else { return };
@@ -175,7 +176,7 @@ async fn calls_go_to_servers_that_answer() {
     store.write_visibility(vec![put]).await.unwrap();
     let rows = [record];
     assert_eq!(store.list_visibility(&namespace, &query, None, 10).await.unwrap().records, rows);
-    // As checks read them.
+    // Read the rows as consistency checks do.
     let other = ExecutionKey::workflow(&namespace, "order", "other");
     let loaded = store.load_visibility(&[other, rows[0].key.clone()]).await.unwrap();
     assert_eq!(loaded, [None, Some(rows[0].clone())]);
@@ -253,7 +254,7 @@ async fn a_forgotten_document_takes_a_lower_version_after_the_time_that_the_stor
     store.write_visibility(put(1000)).await.unwrap();
     let wait = store.forget_visibility(&runs).await.unwrap();
     assert_eq!(wait, std::time::Duration::from_millis(1010));
-    // That this wait suffices is what is tested.
+    // The test is that this wait is long enough.
     tokio::time::sleep(wait).await;
     store.rewrite_visibility(put(3)).await.unwrap();
     assert_eq!(store.visibility_versions(&runs).await.unwrap(), [Some(3)]);

@@ -1,5 +1,5 @@
-//! A real server for these tests (see `tests/services/opensearch`), of the version that `PERDURE_ELASTICSEARCH` names, or the
-//! one that it names as `host:port`.
+//! A real server for these tests (see `tests/services/opensearch`). `PERDURE_ELASTICSEARCH` selects a version or a
+//! `host:port`.
 
 #[path = "../../../../tests/services/started.rs"]
 mod started;
@@ -17,7 +17,7 @@ use started::Started;
 #[derive(Debug)]
 pub(crate) struct Server {
     pub(crate) address: String,
-    /// What keeps the server that these tests have started.
+    /// Keeps the server alive, if these tests started it.
     _started: Option<Started>,
 }
 
@@ -29,7 +29,7 @@ impl Server {
         SERVER.get_or_init(|| find().map(|(address, _started)| Self { address, _started })).as_ref()
     }
 
-    /// Options for an index that is not there yet.
+    /// Options for an index that does not exist yet.
     pub(crate) fn options(&self) -> ElasticOptions {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let index = format!("test_{}_{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
