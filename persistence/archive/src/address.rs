@@ -1,34 +1,34 @@
-//! Where an archive is, as namespaces and the configuration name it: `file:///var/lib/archive`, `s3://bucket/folder`.
+//! Archive URIs, as namespaces and the configuration give them: `file:///var/lib/archive`, `s3://bucket/folder`.
 
 use crate::{ArchiveError, ArchiveErrorKind};
 
-/// Who keeps an archive.
+/// An archive's storage provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Backend {
     /// The file system.
     Files,
-    /// Amazon's S3, or what is like it.
+    /// Amazon S3 or a compatible service.
     S3,
-    /// Google's storage.
+    /// Google Cloud Storage.
     Google,
 }
 
-/// An archive's place.
+/// A parsed archive URI.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Address {
     pub(crate) backend: Backend,
     /// Empty for files.
     pub(crate) bucket: String,
-    /// For files the path; else the folder in the bucket, without slashes around it.
+    /// For files, the path. Otherwise the folder in the bucket, without leading or trailing slashes.
     pub(crate) folder: String,
 }
 
 impl Address {
-    /// Reads an address.
+    /// Parses a URI.
     ///
     /// # Errors
     ///
-    /// It is none.
+    /// The URI is invalid.
     pub(crate) fn parse(uri: &str) -> Result<Self, ArchiveError> {
         let wrong = |why: &str| ArchiveError::new(ArchiveErrorKind::Address, format!("URI is invalid: {uri:?} {why}"));
         let (scheme, rest) = uri.split_once("://").ok_or_else(|| wrong("has no scheme; write file:///folder"))?;
@@ -56,12 +56,12 @@ impl Address {
             return Err(wrong("names no folder; write it without a slash at its end, and without escapes"));
         }
         if backend == Backend::Google && folder.is_empty() {
-            return Err(wrong("needs a folder behind the bucket"));
+            return Err(wrong("needs a folder after the bucket"));
         }
         Ok(Self { backend, bucket: host.to_owned(), folder: folder.to_owned() })
     }
 
-    /// The name of something in this archive. In a bucket it begins with the folder.
+    /// The full name of an object in this archive. In a bucket it starts with the folder.
     pub(crate) fn name(&self, inner: &str) -> String {
         match self.backend {
             Backend::Files => inner.to_owned(),
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_refused() {
+    fn invalid_uris_are_rejected() {
         for uri in [
             "",
             "/var",

@@ -1,4 +1,4 @@
-//! The archives of a cluster: what the configuration says of them, and the way to each.
+//! A cluster's archives: their configuration and their clients.
 
 use std::{
     collections::BTreeMap,
@@ -21,13 +21,13 @@ use crate::{
     objects::{Cloud, Files, Objects},
 };
 
-/// Buckets that are known at once. Over it all are forgotten, and found anew.
+/// Maximum cached bucket clients. The cache is cleared when it exceeds this.
 const BUCKETS_MAX: usize = 100;
 
-/// Pages that are read at once: a history in a file is in memory as a whole.
+/// Maximum concurrent page reads. Reading from a history file loads the whole file into memory.
 const READS_MAX: usize = 16;
 
-/// Failover version of what is archived here: there is one cluster.
+/// The failover version of archived histories. It is constant because there is only one cluster.
 const VERSION: i64 = 0;
 
 /// What is archived.
@@ -35,25 +35,25 @@ const VERSION: i64 = 0;
 pub enum Subject {
     /// Histories.
     Histories,
-    /// What lists show.
+    /// Visibility records.
     Records,
 }
 
-/// Gives a variable of the environment.
+/// Looks up an environment variable.
 pub type Environment<'a> = &'a (dyn Fn(&str) -> Option<String> + Send + Sync);
 
-/// The same, to keep.
+/// An owned [`Environment`].
 pub type EnvironmentSource = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
-/// Gives the settings in force.
+/// Returns the current settings.
 pub type SettingsSource = Arc<dyn Fn() -> ArchiveSettings + Send + Sync>;
 
 /// The archives of a cluster.
 pub struct Archives {
     histories: Configured,
     records: Configured,
-    /// By the names of namespaces, the ids under which another cluster archived them. Only the operator says them: whoever
-    /// could name an id could read what is not his.
+    /// The ids under which another cluster archived namespaces, by namespace name. Only the operator can set them: a
+    /// client that could choose an id could read other namespaces' archives.
     former_ids: BTreeMap<String, String>,
     settings: SettingsSource,
     environment: EnvironmentSource,
@@ -61,19 +61,19 @@ pub struct Archives {
     reads: Semaphore,
 }
 
-/// What the configuration says.
+/// The configuration of one kind of archive.
 #[derive(Default)]
 struct Configured {
     archive: Archive,
     namespaces: NamespaceArchive,
 }
 
-/// What a namespace gets that does not say.
+/// The archival defaults for a namespace that sets none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NamespaceDefault<'a> {
-    /// Whether it is archived.
+    /// Whether archival is enabled.
     pub enabled: bool,
-    /// Where.
+    /// The archive's URI.
     pub uri: &'a str,
 }
 
@@ -84,7 +84,7 @@ impl fmt::Debug for Archives {
 }
 
 impl Archives {
-    /// The archives of a configuration.
+    /// Creates the archives from their configuration.
     pub fn new(
         archival: &Archival,
         defaults: &NamespaceDefaults,
@@ -120,7 +120,7 @@ impl Archives {
         }
     }
 
-    /// Whether closed workflows are archived now, where their namespace wants it.
+    /// True if closed workflows are currently archived for namespaces that enable it.
     pub fn writes(&self, subject: Subject) -> bool {
         if *self.configured(subject).archive.state != Some(ArchivalState::Enabled) {
             return false;
@@ -133,7 +133,7 @@ impl Archives {
         matches!(state.trim().to_ascii_lowercase().as_str(), "" | "enabled")
     }
 
-    /// Whether archives are read now.
+    /// True if reading from archives is currently enabled.
     pub fn reads(&self, subject: Subject) -> bool {
         let settings = (self.settings)();
         let read = match subject {
@@ -143,41 +143,41 @@ impl Archives {
         self.writes(subject) && read && *self.configured(subject).archive.enable_read
     }
 
-    /// Most records of a page.
+    /// Maximum records per page.
     pub fn records_max(&self) -> usize {
         (self.settings)().page_size_max
     }
 
-    /// What a namespace gets that does not say.
+    /// Returns the archival defaults for a namespace that sets none.
     pub fn namespace_default(&self, subject: Subject) -> NamespaceDefault<'_> {
         let NamespaceArchive { state, uri, .. } = &self.configured(subject).namespaces;
         NamespaceDefault { enabled: **state == Some(NamespaceArchivalState::Enabled), uri }
     }
 
-    /// Whether an archive is there and lets this server in.
+    /// Checks that an archive exists and that this server can access it.
     ///
     /// # Errors
     ///
-    /// It is not, or does not.
+    /// The archive does not exist or is not accessible.
     pub async fn check(&self, subject: Subject, uri: &str) -> Result<(), ArchiveError> {
         self.open(subject, uri)?.1.check().await
     }
 
-    /// Begins to write a history.
+    /// Starts writing a history.
     ///
     /// # Errors
     ///
-    /// The address is none, or nothing is configured for it.
+    /// The URI is invalid, or no provider is configured for its scheme.
     pub fn history_writer(&self, uri: &str, namespace: &str, run: &ArchivedRun) -> Result<HistoryWriter, ArchiveError> {
         let (address, objects) = self.open(Subject::Histories, uri)?;
         Ok(HistoryWriter::new(address, objects, namespace, run, VERSION))
     }
 
-    /// Writes what lists show of a run.
+    /// Writes a run's visibility record.
     ///
     /// # Errors
     ///
-    /// It is not there, or not under all of its names. It may be written again.
+    /// The record was not written, or not under all of its names. The call can be retried.
     pub async fn put_record(&self, uri: &str, record: &VisibilityRecord) -> Result<(), ArchiveError> {
         let (address, objects) = self.open(Subject::Records, uri)?;
         lists::put(&address, &objects, record).await
@@ -187,7 +187,7 @@ impl Archives {
     ///
     /// # Errors
     ///
-    /// There is no such history, it is damaged, or its archive does not answer.
+    /// The history does not exist or is corrupt, or the archive is unreachable.
     pub async fn history(
         &self,
         uri: &str,
@@ -207,11 +207,11 @@ impl Archives {
         }
     }
 
-    /// Finds records.
+    /// Queries visibility records.
     ///
     /// # Errors
     ///
-    /// The query is not one of this archive, a record is damaged, or the archive does not answer.
+    /// The query is invalid for this archive, a record is corrupt, or the archive is unreachable.
     pub async fn records(&self, uri: &str, query: &RecordQuery<'_>) -> Result<RecordPage, ArchiveError> {
         let (address, objects) = self.open(Subject::Records, uri)?;
         let _turn = self.reads.acquire().await;
@@ -248,7 +248,7 @@ impl Archives {
         Ok((address, objects))
     }
 
-    /// A bucket, with the connections that it has.
+    /// Returns the cached client for a bucket, or creates one.
     fn bucket(
         &self,
         subject: Subject,

@@ -1,32 +1,32 @@
-//! Why an archive did not do what it was asked.
+//! Archive errors.
 
 use std::fmt;
 
 use perdure_kernel::{ErrorKind, ServiceError};
 
-/// What went wrong, and in words. What was to be written may have been.
+/// A failed archive call. A failed write may still have been applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ArchiveError {
-    /// What it means for whoever asked.
+    /// The kind of failure.
     pub kind: ArchiveErrorKind,
-    /// For people.
+    /// A human-readable message.
     pub text: String,
 }
 
-/// What a failure means.
+/// The kinds of archive failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ArchiveErrorKind {
-    /// The address is none, or nothing is configured for it.
+    /// The URI is invalid, or no provider is configured for its scheme.
     Address,
-    /// The request itself is wrong.
+    /// The request is invalid.
     Request,
-    /// Whoever keeps the archive says no: it is not there, or not for this server. Somebody has to change that first.
+    /// The provider rejected the call: the archive does not exist or access is denied. An operator must fix that.
     Refused,
-    /// It does not answer, or not in time. Another try may succeed.
+    /// The provider is unreachable or timed out. A retry may succeed.
     Away,
-    /// What was asked for is not there.
+    /// The requested object does not exist.
     Absent,
-    /// What is there cannot be read.
+    /// The stored object cannot be decoded.
     Damaged,
 }
 

@@ -4,10 +4,10 @@ const K0: u64 = 0xc3a5_c85c_97cb_3127;
 const K1: u64 = 0xb492_b66f_be98_f273;
 const K2: u64 = 0x9ae1_6a3b_2f90_404f;
 
-/// Bytes that long texts are taken in by.
+/// Block size for long inputs, in bytes.
 const BLOCK: usize = 64;
 
-/// A text that is hashed. Reads beyond its end give 0; none of the lengths below asks for any.
+/// The input to hash. Reads past its end return 0, but none of the cases below does that.
 #[derive(Clone, Copy)]
 struct Text<'a>(&'a [u8]);
 
@@ -93,7 +93,7 @@ fn up_to_64(text: Text<'_>, length: usize) -> u64 {
     mix(one, other, factor)
 }
 
-/// What is known of a long text so far.
+/// The hash state for a long input.
 struct State {
     x: u64,
     y: u64,
@@ -102,7 +102,7 @@ struct State {
     w: (u64, u64),
 }
 
-/// Takes in half a block.
+/// Mixes in half a block.
 fn half(text: Text<'_>, at: usize, a: u64, b: u64) -> (u64, u64) {
     let last = text.long(at + 24);
     let a = a.wrapping_add(text.long(at));
@@ -112,7 +112,7 @@ fn half(text: Text<'_>, at: usize, a: u64, b: u64) -> (u64, u64) {
 }
 
 impl State {
-    /// Takes in a block. The last one weighs otherwise.
+    /// Mixes in a block. The last block uses a different factor and weight.
     fn take(&mut self, text: Text<'_>, at: usize, factor: u64, weight: u64) {
         let Self { x, y, z, v, w } = self;
         *x = x.wrapping_add(*y).wrapping_add(v.0).wrapping_add(text.long(at + 8)).rotate_right(37).wrapping_mul(factor);
@@ -150,7 +150,7 @@ mod tests {
 
     /// Values of the library that Temporal uses.
     #[test]
-    fn as_temporal_has_them() {
+    fn fingerprints_match_temporal() {
         let text = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ".repeat(4);
         for (length, expected) in EXPECTED {
             assert_eq!(fingerprint(&text[..length]), expected, "{length}");

@@ -15,10 +15,10 @@ use crate::{
     objects::{Cloud, Objects},
 };
 
-/// Bytes of events after which a part is full, as the API encodes them. Temporal's parts have about 2 MiB of JSON.
+/// A part is full at this many bytes of protobuf-encoded events. Temporal's parts have about 2 MiB of JSON.
 const PART_BYTES: usize = 1024 * 1024;
 
-/// Most parts of a history that are looked for.
+/// Maximum parts listed for one history.
 const PARTS_MAX: usize = 1000;
 
 /// Writes a run's history.
@@ -31,18 +31,18 @@ pub struct HistoryWriter {
     part: Part,
     batches: Vec<History>,
     bytes: usize,
-    /// Where a history is one file: what it has so far.
+    /// The buffered content, if the history is a single file.
     text: Vec<u8>,
 }
 
-/// Where a reader goes on.
+/// A cursor in an archived history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HistoryPlace {
     /// A part of the history.
     pub part: u32,
     /// Batches of that part that were read already.
     pub batch: usize,
-    /// The first event that is wanted.
+    /// The first event to return.
     pub event_id: i64,
 }
 
@@ -69,11 +69,11 @@ impl HistoryWriter {
         Self { address, objects, names, header, part, batches, bytes, text }
     }
 
-    /// Adds events that were written together.
+    /// Appends a batch of events.
     ///
     /// # Errors
     ///
-    /// A part that is full cannot be written. The history is to be written anew.
+    /// A full part could not be written. The caller must write the history again from the start.
     pub async fn push(&mut self, batch: History) -> Result<(), ArchiveError> {
         if self.bytes >= PART_BYTES {
             self.flush(false).await?;
@@ -133,7 +133,7 @@ impl HistoryWriter {
     }
 }
 
-/// Adds batches to a list in JSON, which is whole after each time.
+/// Appends batches to a JSON array, which is valid after every call.
 fn list(text: &mut Vec<u8>, batches: &[History]) -> Result<(), ArchiveError> {
     if text.pop().is_none() {
         text.push(b'[');
@@ -239,7 +239,7 @@ impl<'j> Batches<'j> {
         }
     }
 
-    /// Whether the part says that another follows.
+    /// True if the part's header says that another part follows.
     fn has_sequel(&self) -> bool {
         matches!(self, Self::Read(part) if part.header.as_ref().is_some_and(|header| !header.is_last))
     }

@@ -1,4 +1,4 @@
-//! What is in an archive's pieces: messages as JSON.
+//! The JSON encoding of archived objects.
 
 use std::sync::LazyLock;
 
@@ -11,11 +11,11 @@ use crate::{ArchiveError, ArchiveErrorKind};
 /// Messages that archives hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Events that were written together.
+    /// A batch of events.
     Batch,
     /// A part of a history, with a header.
     Part,
-    /// A closed workflow as lists show it.
+    /// A closed workflow's visibility record.
     Record,
 }
 
@@ -26,7 +26,7 @@ struct Tables {
     record: MessageId,
 }
 
-/// Built when something is archived or read for the first time.
+/// Built on the first read or write.
 static TABLES: LazyLock<Option<Tables>> = LazyLock::new(|| {
     let schema = Schema::new().ok()?;
     Some(Tables {
@@ -48,14 +48,14 @@ fn tables(kind: Kind) -> Result<(&'static Schema, MessageId), ArchiveError> {
     Ok((&tables.schema, message))
 }
 
-/// A message as JSON.
+/// Encodes a message as JSON.
 pub(crate) fn write(kind: Kind, message: &impl Message) -> Result<Vec<u8>, ArchiveError> {
     let (schema, id) = tables(kind)?;
     perdure_json::write(schema, id, false, &message.encode_to_vec())
         .map_err(|_| ArchiveError::new(ArchiveErrorKind::Damaged, "this cannot be written as JSON"))
 }
 
-/// A message of JSON. `name` is the piece that has it.
+/// Decodes a message from JSON. `name` is the object's name, for errors.
 pub(crate) fn read<M: Message + Default>(kind: Kind, name: &str, json: &[u8]) -> Result<M, ArchiveError> {
     let (schema, id) = tables(kind)?;
     let takes = Takes { unknown_fields: true, ..Takes::default() };
@@ -63,7 +63,7 @@ pub(crate) fn read<M: Message + Default>(kind: Kind, name: &str, json: &[u8]) ->
     M::decode(bytes.as_slice()).map_err(|error| ArchiveError::damaged(name, error))
 }
 
-/// The elements of a list, unread.
+/// Splits a JSON array into its unparsed elements.
 pub(crate) fn elements<'j>(name: &str, json: &'j [u8]) -> Result<Vec<&'j RawValue>, ArchiveError> {
     serde_json::from_slice(json).map_err(|error| ArchiveError::damaged(name, error))
 }

@@ -1,8 +1,8 @@
-//! Archives of closed workflows: their histories, and what lists show of them.
+//! Archival of closed workflows: their histories and visibility records.
 //!
-//! An archive is a folder, a bucket of S3 or one of Google's storage. Names and contents are those of Temporal's archives, so
-//! either server reads what the other wrote. [`Archives`] knows what the configuration says and the way to each archive;
-//! when something is written, and what waits for it, is decided elsewhere.
+//! An archive is a directory, an S3 bucket or a Google Cloud Storage bucket. Names and contents match Temporal's
+//! archives, so each server can read what the other wrote. [`Archives`] holds the configuration and the clients.
+//! Callers decide when to archive and what waits for it.
 
 mod address;
 mod archives;

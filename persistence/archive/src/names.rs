@@ -1,4 +1,4 @@
-//! What pieces are called.
+//! Object names in archives.
 
 use perdure_kernel::Timestamp;
 
@@ -7,7 +7,7 @@ use crate::{
     fingerprint::fingerprint,
 };
 
-/// The run that something is about.
+/// Identifies an archived run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ArchivedRun {
     /// Id of its namespace.
@@ -18,8 +18,7 @@ pub struct ArchivedRun {
     pub run_id: String,
 }
 
-/// What the parts of a history are called: `prefix`, a failover version, and, where a history has several parts, the number of
-/// one.
+/// The names of a history's parts: `prefix`, a failover version and, for multi-part histories, a part number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HistoryNames {
     pub(crate) prefix: String,
@@ -52,7 +51,7 @@ impl HistoryNames {
         }
     }
 
-    /// The part of this name; `None` if it is none of this history.
+    /// Parses a part's name. `None` if it does not belong to this history.
     pub(crate) fn part(&self, name: &str) -> Option<Part> {
         let inner = name.strip_prefix(&self.prefix)?.strip_suffix(self.suffix)?;
         match self.separator {
@@ -65,7 +64,7 @@ impl HistoryNames {
     }
 }
 
-/// A closed workflow's record, as far as names tell of it.
+/// The fields of a visibility record that appear in its names.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Listed<'a> {
     pub(crate) run: &'a ArchivedRun,
@@ -74,7 +73,7 @@ pub(crate) struct Listed<'a> {
     pub(crate) close_time: Timestamp,
 }
 
-/// By which time records are found in a bucket.
+/// The time by which records in a bucket are indexed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Time {
     /// When the workflow closed.
@@ -86,7 +85,7 @@ pub(crate) enum Time {
 impl Time {
     pub(crate) const ALL: [Self; 2] = [Self::Close, Self::Start];
 
-    /// As names have it. No timeout is meant.
+    /// The spelling in object names. Despite the word, it is not a timeout.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Close => "closeTimeout",
@@ -95,7 +94,7 @@ impl Time {
     }
 }
 
-/// By what else records are found in S3.
+/// The secondary key by which records in S3 are indexed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Index<'a> {
     /// By workflow type.
@@ -104,12 +103,12 @@ pub(crate) enum Index<'a> {
     Id(&'a str),
 }
 
-/// What all records of a kind of index begin with in S3.
+/// The prefix of the S3 index by workflow type, which holds every record.
 pub(crate) fn s3_records(address: &Address, namespace_id: &str) -> String {
     address.name(&format!("{namespace_id}/visibility/workflowTypeName/"))
 }
 
-/// What an index of S3 begins with: times follow.
+/// The prefix of an S3 index. The time follows it.
 pub(crate) fn s3_index(address: &Address, namespace_id: &str, index: Index<'_>, time: Time) -> String {
     let (kind, value) = match index {
         Index::Type(name) => ("workflowTypeName", name),
@@ -118,17 +117,17 @@ pub(crate) fn s3_index(address: &Address, namespace_id: &str, index: Index<'_>, 
     address.name(&format!("{namespace_id}/visibility/{kind}/{value}/{}/", time.name()))
 }
 
-/// What records in Google's storage begin with: times follow.
+/// The prefix of a Google Cloud Storage index. The time follows it.
 pub(crate) fn google_index(address: &Address, namespace_id: &str, time: Time) -> String {
     address.name(&format!("{namespace_id}/{}_", time.name()))
 }
 
-/// A time in seconds, as names have it.
+/// Formats a time for object names, truncated to seconds.
 pub(crate) fn second(time: Timestamp) -> String {
     perdure_proto::Timestamp { nanos: 0, ..time.to_proto() }.to_string()
 }
 
-/// What a record is called: under each of these names there is a copy.
+/// The names of a record. A copy is stored under each.
 pub(crate) fn record_names(address: &Address, listed: &Listed<'_>) -> Vec<String> {
     let Listed { run: ArchivedRun { namespace_id, workflow_id, run_id }, workflow_type, start_time, close_time } =
         *listed;

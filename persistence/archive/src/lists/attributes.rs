@@ -4,7 +4,7 @@ use perdure_proto::api::{common::Payload, enums::IndexedValueType};
 use perdure_visibility::Kind;
 use serde_json::Value;
 
-/// The text of a value: that of a text is the text itself. `None` where there is none.
+/// Formats a value as text; a string is used as is. `None` if there is no value.
 pub(super) fn text(payload: &Payload) -> Option<String> {
     match serde_json::from_slice(&payload.data).ok()? {
         Value::Null => None,
@@ -13,7 +13,7 @@ pub(super) fn text(payload: &Payload) -> Option<String> {
     }
 }
 
-/// The value of a text. Without a known type it is the first that it may be, as for Temporal.
+/// Parses a value from text. Without a known type, it takes the first type that fits, as Temporal does.
 pub(super) fn payload(text: &str, value_type: Option<IndexedValueType>) -> Payload {
     let kind = value_type.and_then(Kind::of);
     let json = || serde_json::from_str::<Value>(text).ok();
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_come_back() {
+    fn values_round_trip() {
         for (json, value_type, expected) in [
             ("\"a\"", IndexedValueType::Keyword, "a"),
             ("\"5\"", IndexedValueType::Keyword, "5"),

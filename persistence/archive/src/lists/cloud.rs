@@ -1,4 +1,4 @@
-//! Records in buckets, in the order of their names.
+//! Visibility records in buckets, in name order.
 
 use futures::{StreamExt, TryStreamExt, stream};
 
@@ -11,13 +11,13 @@ use crate::{
     objects::{Cloud, Objects},
 };
 
-/// Names that are asked for at a time.
+/// Names requested per listing call.
 const NAMES: usize = 1000;
 
-/// Most times that names are asked for, for a page. The next page goes on from there.
+/// Maximum listing calls per page. The next page continues from there.
 const LISTS_MAX: usize = 20;
 
-/// Records that are read at once.
+/// Maximum concurrent record reads.
 const READS: usize = 16;
 
 pub(super) async fn list(
@@ -40,11 +40,11 @@ pub(super) async fn list(
         let fits: Vec<&String> =
             names.iter().filter(|name| is_wanted(address.backend, name, wanted)).take(room).collect();
         let full = fits.len() == room;
-        // What is not wanted behind the last one is passed over next time.
+        // Non-matching names after the last match are skipped by the next page.
         let last = if full { fits.last().copied() } else { names.last() }.cloned();
         let reads: Vec<_> = fits.into_iter().map(|name| read(objects, name)).collect();
         let records: Vec<_> = stream::iter(reads).buffered(READS).try_collect().await?;
-        // Keys do not tell `a/b` from `a//b`.
+        // Object keys do not distinguish `a/b` from `a//b`.
         let is = |wanted: &Option<String>, found: &str| wanted.as_ref().is_none_or(|wanted| wanted == found);
         page.records.extend(records.into_iter().filter(|record| {
             is(&wanted.workflow_id, &record.workflow_id) && is(&wanted.workflow_type, &record.workflow_type_name)
@@ -58,7 +58,7 @@ pub(super) async fn list(
     Ok(page)
 }
 
-/// What the names of all records begin with that may be wanted.
+/// The common name prefix of all records that can match.
 fn prefix(address: &Address, namespace_id: &str, wanted: &Wanted) -> String {
     let (time, at) = wanted.at.as_ref().map_or((Time::Close, ""), |(time, at)| (*time, at));
     let index = match (&wanted.workflow_id, &wanted.workflow_type) {
@@ -74,10 +74,10 @@ fn prefix(address: &Address, namespace_id: &str, wanted: &Wanted) -> String {
     }
 }
 
-/// Whether a name may be that of a wanted record.
+/// True if a record with this name can match.
 fn is_wanted(backend: Backend, name: &str, wanted: &Wanted) -> bool {
     match backend {
-        // `.../closeTimeout/2026-12-22T21:30:58Z/run`: each record is there once by each of its times.
+        // `.../closeTimeout/2026-12-22T21:30:58Z/run`: each record is stored once for each of its times.
         Backend::S3 => {
             let time = wanted.at.as_ref().map_or(Time::Close, |(time, _)| *time);
             name.rsplit('/').nth(2) == Some(time.name())

@@ -1,4 +1,4 @@
-//! Records in files, the latest close first.
+//! Visibility records in files, most recently closed first.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +10,10 @@ use crate::{
     objects::{Files, Objects},
 };
 
-/// Most files that are looked into for a page. The next page goes on from there.
+/// Maximum files read per page. The next page continues from there.
 const LOOKS_MAX: usize = 10_000;
 
-/// When a workflow closed, and the fingerprint of its run: the name of its file.
+/// A record's file name: the workflow's close time and the fingerprint of its run id.
 type Name = (i64, u64);
 
 pub(super) async fn list(
@@ -44,7 +44,7 @@ pub(super) async fn list(
         left -= 1;
         let text = format!("{}_{}", name.0, name.1);
         match read(objects, &format!("{}/{text}.visibility", asked.namespace_id)).await {
-            // Somebody has cleaned up meanwhile.
+            // The file was deleted after it was listed.
             Err(error) if error.kind == ArchiveErrorKind::Absent => {}
             record => page.records.extend(Some(record?).filter(|record| wanted.matches(record))),
         }

@@ -1,4 +1,4 @@
-//! Records of closed workflows: written one by one, found by their names.
+//! Archived visibility records. Each is one object, and queries find it by its name.
 
 mod attributes;
 mod cloud;
@@ -12,7 +12,7 @@ use self::query::Wanted;
 pub use self::record::{info, record};
 use crate::{ArchiveError, address::Address, json, names, names::ArchivedRun, objects::Objects};
 
-/// Begins a place among the records of a namespace's former id. No name of an object has it.
+/// The prefix of page tokens that point into the records of a namespace's former id. No object name contains it.
 const AMONG_FORMER: char = '\0';
 
 /// A page of records.
@@ -24,16 +24,16 @@ pub struct RecordPage {
     pub next: Option<String>,
 }
 
-/// What is asked.
+/// A query for archived visibility records.
 #[derive(Clone, Copy, Debug)]
 pub struct RecordQuery<'a> {
-    /// Whose records.
+    /// The namespace's name.
     pub namespace: &'a str,
-    /// Its id.
+    /// The namespace's id.
     pub namespace_id: &'a str,
-    /// Which of them, in the language of their archive; empty for all.
+    /// The filter, in the archive's query language. Empty matches everything.
     pub query: &'a str,
-    /// Most records of a page.
+    /// Maximum records per page.
     pub size: usize,
     /// Where the last page ended.
     pub after: Option<&'a str>,
@@ -62,7 +62,7 @@ pub(crate) async fn put(address: &Address, objects: &Objects, record: &Visibilit
     Ok(())
 }
 
-/// Finds records.
+/// Returns a page of matching records.
 pub(crate) async fn list(
     address: &Address,
     objects: &Objects,
@@ -78,7 +78,7 @@ pub(crate) async fn list(
     }
 }
 
-/// Finds the records of a namespace's id, and behind them those of an id that it had before.
+/// Lists the records of a namespace's current id, then those of its former id.
 pub(crate) async fn list_with_former(
     address: &Address,
     objects: &Objects,

@@ -1,4 +1,4 @@
-//! What is asked of an archive's records. Each keeper has its own small language, which is Temporal's.
+//! Parses queries for archived records. Each provider has its own small language, as in Temporal.
 
 use perdure_kernel::Timestamp;
 use perdure_proto::{api::enums::WorkflowExecutionStatus as Status, archive::VisibilityRecord};
@@ -13,23 +13,23 @@ use crate::{
     names::{Time, second},
 };
 
-/// What a record must be.
+/// A parsed query: the conditions that a record must meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Wanted {
     pub(super) workflow_id: Option<String>,
     pub(super) run_id: Option<String>,
     pub(super) workflow_type: Option<String>,
     pub(super) status: Option<Status>,
-    /// When it closed, at the earliest and at the latest.
+    /// The bounds on the close time.
     pub(super) earliest: Option<Timestamp>,
     pub(super) latest: Option<Timestamp>,
-    /// What the name of its time begins with.
+    /// The time to search by, and the prefix that its formatted value must have.
     pub(super) at: Option<(Time, String)>,
-    /// Two conditions exclude each other.
+    /// True if two conditions contradict each other, so nothing matches.
     pub(super) nothing: bool,
 }
 
-/// What is gathered from a query before it is whole.
+/// The parser's state before the query is validated.
 #[derive(Default)]
 struct Gathered {
     wanted: Wanted,
@@ -38,7 +38,7 @@ struct Gathered {
 }
 
 impl Wanted {
-    /// Reads a query. An empty one wants everything.
+    /// Parses a query. An empty query matches everything.
     pub(super) fn read(backend: Backend, query: &str) -> Result<Self, ArchiveError> {
         if query.trim().is_empty() {
             return Ok(Self::default());
@@ -49,7 +49,7 @@ impl Wanted {
         gathered.whole(backend).map_err(ArchiveError::request)
     }
 
-    /// Whether a record is one of those.
+    /// True if a record matches.
     pub(super) fn matches(&self, record: &VisibilityRecord) -> bool {
         let is = |wanted: &Option<String>, value: &str| wanted.as_deref().is_none_or(|wanted| wanted == value);
         let closed = record.close_time.as_ref().map_or(Timestamp::EPOCH, Timestamp::from_proto);
@@ -118,7 +118,7 @@ impl Gathered {
     fn precision(&mut self, condition: &Condition) -> Result<(), String> {
         let value = text(condition)?;
         equal(condition)?;
-        // As much of `2026-12-22T21:30:58` as must agree.
+        // The length of the prefix of `2026-12-22T21:30:58` that must match.
         let letters = match value {
             "Day" => 11,
             "Hour" => 13,
@@ -160,7 +160,7 @@ impl Gathered {
     }
 }
 
-/// Takes the value that something must have. A second one excludes everything; S3 refuses it.
+/// Records an equality condition. A conflicting second value matches nothing. S3 rejects any second value.
 fn put(field: &mut Option<String>, nothing: &mut bool, backend: Backend, condition: &Condition) -> Result<(), String> {
     let value = text(condition)?;
     equal(condition)?;
@@ -186,14 +186,14 @@ fn equal(condition: &Condition) -> Result<(), String> {
     Err(format!("only operation = is support for {}", condition.name))
 }
 
-/// An instant: a text, or nanoseconds.
+/// Parses a time given as text or as nanoseconds.
 fn time(condition: &Condition) -> Result<Timestamp, String> {
     let time = match &condition.value {
         Written::Text(text) => Timestamp::from_rfc3339(text),
         Written::Number(number) => number.parse().ok().map(Timestamp::from_nanos),
     };
     let (Written::Text(shown) | Written::Number(shown)) = &condition.value;
-    time.ok_or_else(|| format!("{shown:?} is no time such as '2026-12-22T21:30:58Z'"))
+    time.ok_or_else(|| format!("{shown:?} is not a time such as '2026-12-22T21:30:58Z'"))
 }
 
 /// A status by its number or its name, in any case and with or without underscores.
@@ -220,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_keeper_has_its_language() {
+    fn each_provider_has_its_query_language() {
         let read = |backend, query| Wanted::read(backend, query).map_err(|error| error.text);
         let wanted = read(Backend::Files, "CloseTime > 5 and CloseTime < 9 and ExecutionStatus = 'timed_out'").unwrap();
         assert_eq!((wanted.earliest, wanted.latest), (Some(Timestamp::from_nanos(6)), Some(Timestamp::from_nanos(8))));
@@ -236,7 +236,7 @@ mod tests {
             (Backend::Files, "WorkflowId != 'a'", "only operation = is support for WorkflowId"),
             (Backend::Files, "WorkflowId = 5", "value 5 is not a string value"),
             (Backend::Files, "ExecutionStatus = 'Running'", "unknown workflow close status: Running"),
-            (Backend::Files, "CloseTime = 'soon'", "\"soon\" is no time such as '2026-12-22T21:30:58Z'"),
+            (Backend::Files, "CloseTime = 'soon'", "\"soon\" is not a time such as '2026-12-22T21:30:58Z'"),
             (Backend::S3, "RunId = 'a'", "unknown filter name: RunId"),
             (Backend::S3, "WorkflowId = 'a' and WorkflowId = 'a'", "can not query WorkflowId multiple times"),
             (Backend::S3, "CloseTime = 5", "WorkflowId or WorkflowType is required in query"),

@@ -1,4 +1,4 @@
-//! A closed workflow as lists show it, and as archives have it.
+//! Converts between live and archived visibility records.
 
 use perdure_kernel::{VisibilityRecord as Listed, time::nanos_to_proto};
 use perdure_proto::{
@@ -12,7 +12,7 @@ use perdure_proto::{
 
 use super::attributes;
 
-/// What an archive holds of a run. `history_uri` is the archive of its history, if it has one.
+/// Builds a run's archived record. `history_uri` is its history archive, if it has one.
 pub fn record(listed: &Listed, namespace: &str, history_uri: &str) -> VisibilityRecord {
     let attributes = listed.search_attributes.indexed_fields.iter();
     let closed = listed.closed.as_ref();
@@ -36,7 +36,7 @@ pub fn record(listed: &Listed, namespace: &str, history_uri: &str) -> Visibility
     }
 }
 
-/// What clients are told of an archived run. `value_type` knows the types of search attributes.
+/// Converts an archived record for the API. `value_type` looks up the types of search attributes.
 pub fn info(record: VisibilityRecord, value_type: impl Fn(&str) -> Option<IndexedValueType>) -> WorkflowExecutionInfo {
     let attributes = record.search_attributes.iter();
     let indexed_fields =

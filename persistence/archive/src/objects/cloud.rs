@@ -12,13 +12,13 @@ use object_store::{
 use super::{absent, fits, http::reason};
 use crate::{ArchiveError, ArchiveErrorKind};
 
-/// Most pages of one listing.
+/// Maximum pages of one listing.
 const LIST_PAGES_MAX: usize = 1000;
 
 /// A bucket.
 #[derive(Clone)]
 pub(crate) struct Cloud {
-    /// For people: `s3://name`.
+    /// The name for messages: `s3://name`.
     pub(super) name: Arc<str>,
     pub(super) objects: Arc<dyn ObjectStore>,
     pub(super) lists: Arc<dyn PaginatedListStore>,
@@ -30,7 +30,7 @@ impl fmt::Debug for Cloud {
     }
 }
 
-/// How often a request is made again at once. Whoever needs it done tries again later.
+/// The policy for immediate retries. The caller is responsible for retrying later.
 pub(super) fn retries() -> RetryConfig {
     RetryConfig { max_retries: 2, retry_timeout: Duration::from_secs(20), ..RetryConfig::default() }
 }
@@ -39,8 +39,8 @@ impl Cloud {
     pub(super) async fn put(&self, name: &str, content: Vec<u8>) -> Result<(), ArchiveError> {
         match self.objects.put(&key(name), content.into()).await {
             Ok(_) => Ok(()),
-            // An object that is to be written need not be there: the bucket is not.
-            Err(Error::NotFound { .. }) => Err(self.refuses("it is not there")),
+            // On a write, `NotFound` means that the bucket does not exist.
+            Err(Error::NotFound { .. }) => Err(self.refuses("it does not exist")),
             Err(error) => Err(self.failed(&error)),
         }
     }
@@ -54,7 +54,7 @@ impl Cloud {
         found.bytes().await.map_err(|error| self.failed(&error))
     }
 
-    /// What the keys begin with of objects whose names begin with `prefix`.
+    /// The key prefix of the objects whose names start with `prefix`.
     pub(crate) fn key_prefix(prefix: &str) -> String {
         // A path cannot end in a slash.
         let mut key = String::from(key(&format!("{prefix}0")));
@@ -62,8 +62,8 @@ impl Cloud {
         key
     }
 
-    /// Keys that begin with a [`Self::key_prefix`], in their order: those behind `after`. Fewer than `limit` are all that
-    /// there are. Each is a name of its object.
+    /// Lists the keys after `after` that start with a [`Self::key_prefix`], in order. Fewer than `limit` means that
+    /// there are no more. Each key is a valid name for its object.
     pub(crate) async fn list(
         &self,
         prefix: &str,
@@ -83,7 +83,7 @@ impl Cloud {
         let Some(first) = keys.first() else { return Ok(keys) };
         match self.objects.head(&key(first)).await {
             Ok(_) => Ok(keys),
-            // This server tells the two apart: the keys belong to another id.
+            // This server distinguishes the two, so the keys belong to another id.
             Err(Error::NotFound { .. }) => Ok(Vec::new()),
             Err(error) => Err(self.failed(&error)),
         }
@@ -105,7 +105,7 @@ impl Cloud {
                 ..PaginatedListOptions::default()
             };
             let page = match self.lists.list_paginated(Some(prefix).filter(|it| !it.is_empty()), options).await {
-                Err(Error::NotFound { .. }) => return Err(self.refuses("it is not there")),
+                Err(Error::NotFound { .. }) => return Err(self.refuses("it does not exist")),
                 page => page.map_err(|error| self.failed(&error))?,
             };
             keys.extend(page.result.objects.into_iter().map(|object| String::from(object.location)));
@@ -126,15 +126,15 @@ impl Cloud {
 
     fn failed(&self, error: &Error) -> ArchiveError {
         match error {
-            Error::PermissionDenied { .. } => self.refuses("it refuses these credentials"),
-            Error::Unauthenticated { .. } => self.refuses("it does not know these credentials"),
+            Error::PermissionDenied { .. } => self.refuses("access is denied for these credentials"),
+            Error::Unauthenticated { .. } => self.refuses("the credentials are invalid"),
             error => {
                 let why = reason(error);
                 match status(&why) {
-                    Some("401" | "403") => self.refuses("it refuses these credentials"),
-                    Some("404") => self.refuses("it is not there"),
+                    Some("401" | "403") => self.refuses("access is denied for these credentials"),
+                    Some("404") => self.refuses("it does not exist"),
                     Some(_) | None => {
-                        let text = format!("the bucket {} does not answer as it should: {why}", self.name);
+                        let text = format!("the bucket {} returned an unexpected error: {why}", self.name);
                         ArchiveError::new(ArchiveErrorKind::Away, text)
                     }
                 }
@@ -143,13 +143,13 @@ impl Cloud {
     }
 }
 
-/// The status of an answer to a listing: `object_store` tells of it in words alone.
+/// Extracts the HTTP status of a failed listing. `object_store` reports it only in the message.
 fn status(why: &str) -> Option<&str> {
     why.strip_prefix("Server returned non-2xx status code: ")?.split(' ').next()
 }
 
-/// An object's key. What an id may have in it and a path may not (`//`, `..`) is left out or escaped: runs have ids of their
-/// own, so no two of them meet.
+/// An object's key. Sequences that are valid in an id but not in a path (`//`, `..`) are dropped or escaped. Run ids
+/// are unique, so keys do not collide.
 fn key(name: &str) -> Path {
     Path::parse(name).unwrap_or_else(|_| Path::from(name))
 }

@@ -1,7 +1,7 @@
-//! Buckets, and who this server is to them.
+//! Bucket clients and their credentials.
 //!
-//! Only what the configuration or the environment names is asked: nobody looks for credentials at the addresses where clouds
-//! tell machines about themselves.
+//! Credentials come only from sources named in the configuration or the environment. Cloud instance metadata endpoints
+//! are never queried by default.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{ArchiveError, ArchiveErrorKind, Environment};
 
-/// Variables of credentials for S3, and what they mean.
+/// The environment variables for S3 credentials, and the options that they set.
 const S3_VARIABLES: [(&str, AmazonS3ConfigKey); 6] = [
     ("AWS_ACCESS_KEY_ID", AmazonS3ConfigKey::AccessKeyId),
     ("AWS_SECRET_ACCESS_KEY", AmazonS3ConfigKey::SecretAccessKey),
@@ -28,7 +28,7 @@ const S3_VARIABLES: [(&str, AmazonS3ConfigKey); 6] = [
 ];
 
 impl Cloud {
-    /// A bucket of S3.
+    /// Creates a client for an S3 bucket.
     pub(crate) fn s3(bucket: &str, config: &S3Store, environment: Environment<'_>) -> Result<Self, ArchiveError> {
         let name: Arc<str> = format!("s3://{bucket}").into();
         let has = |variables: [&str; 2]| variables.iter().all(|name| environment(name).is_some());
@@ -50,7 +50,7 @@ impl Cloud {
                 builder = builder.with_config(key, value);
             }
         }
-        // Buckets with Object Lock take nothing without a checksum. The variable is that of AWS's own SDKs.
+        // Buckets with Object Lock require a checksum. The AWS SDKs use the same variable.
         if environment("AWS_REQUEST_CHECKSUM_CALCULATION")
             .is_none_or(|when| !when.eq_ignore_ascii_case("when_required"))
         {
@@ -66,7 +66,7 @@ impl Cloud {
         Ok(Self { name, objects: Arc::clone(&store) as _, lists: store })
     }
 
-    /// A bucket of Google's storage.
+    /// Creates a client for a Google Cloud Storage bucket.
     pub(crate) fn google(bucket: &str, config: &Gstorage, environment: Environment<'_>) -> Result<Self, ArchiveError> {
         let name: Arc<str> = format!("gs://{bucket}").into();
         let given = Some(config.credentials_path.value.clone()).filter(|path| !path.is_empty());
@@ -103,14 +103,14 @@ fn host(endpoint: &str) -> &str {
     endpoint.split_once("://").map_or(endpoint, |(_, host)| host)
 }
 
-/// Whether an endpoint has a number in place of a name: no bucket can stand before it.
+/// True if an endpoint is an IP address, which cannot take a bucket subdomain.
 fn is_number(endpoint: &str) -> bool {
     let host = host(endpoint).split('/').next().unwrap_or_default();
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
     name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
 }
 
-/// An endpoint whose name begins with the bucket's.
+/// The virtual-hosted endpoint of a bucket.
 fn of_bucket(endpoint: &str, bucket: &str) -> String {
     let host = host(endpoint);
     format!("{}{bucket}.{host}", &endpoint[..endpoint.len() - host.len()])
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn buckets_stand_before_names_only() {
+    fn ip_endpoints_get_no_bucket_subdomain() {
         assert_eq!(of_bucket("https://s3.example.com:9000", "b"), "https://b.s3.example.com:9000");
         for (endpoint, number) in [
             ("http://127.0.0.1:9000", true),

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use super::{absent, fits};
 use crate::{ArchiveError, ArchiveErrorKind};
 
-/// A folder, and the rights of what is made in it.
+/// A directory, and the permissions of what is created in it.
 #[derive(Clone, Debug)]
 pub(crate) struct Files {
     pub(crate) folder: PathBuf,
@@ -42,7 +42,7 @@ impl Files {
         read.await?
     }
 
-    /// Names of the files in a folder of the archive, in no order, each offered to `take`. Nothing where there is none.
+    /// Passes each file name in a directory of the archive to `take`, in no order. A missing directory counts as empty.
     pub(crate) async fn each<T: Send + 'static>(
         &self,
         inner: &str,
@@ -70,14 +70,14 @@ impl Files {
         let look = move || match fs::metadata(folder) {
             Ok(about) if !about.is_dir() => Err(ErrorKind::NotADirectory.into()),
             Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-            // What is not there is made when it is needed.
+            // A missing directory is created on first use.
             Ok(_) | Err(_) => Ok(()),
         };
         self.work(look).await
     }
 
-    /// Writes a file beside its place and moves it there. Until then it lies in the archive's own folder, where nobody takes
-    /// it for a record.
+    /// Writes a temporary file and renames it into place. The temporary file is in the archive's root, where it cannot
+    /// be mistaken for a record.
     fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
         let path = self.folder.join(name);
         let folder = path.parent().unwrap_or(&self.folder);
@@ -91,7 +91,7 @@ impl Files {
         sync_folder(folder)
     }
 
-    /// Does what blocks on a thread where nobody waits for it.
+    /// Runs blocking file operations on a blocking thread.
     async fn work<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> io::Result<T> + Send + 'static,

@@ -1,4 +1,4 @@
-//! Requests to buckets, over our own HTTP and TLS.
+//! The HTTP client for buckets, on Perdure's own HTTP and TLS stack.
 
 use std::{error::Error, time::Duration};
 
@@ -18,18 +18,18 @@ use object_store::{
 };
 use perdure_tls::trust;
 
-/// How long a bucket may take to begin an answer.
+/// Timeout for the start of a response.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Idle connections kept for each bucket.
 const IDLE_MAX: usize = 16;
 
-/// Makes connections, and keeps them.
+/// A pooling HTTP client.
 #[derive(Clone, Debug)]
 pub(super) struct Http(Client<HttpsConnector<Tcp>, HttpRequestBody>);
 
 impl Http {
-    /// A client that trusts whom the system trusts.
+    /// Creates a client that trusts the system's CAs.
     pub(super) fn new() -> Result<Self, String> {
         let tls = trust::by_system()
             .map_err(|error| format!("tls: the system's trusted certificates cannot be read: {error}"))?;
@@ -60,7 +60,7 @@ impl HttpService for Http {
     }
 }
 
-/// The innermost cause: what the outer ones add is about this program.
+/// The root cause of an error. The outer layers only add internal context.
 pub(super) fn reason(error: &(dyn Error + 'static)) -> String {
     let mut innermost = error;
     while let Some(cause) = innermost.source() {

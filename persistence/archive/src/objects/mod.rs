@@ -1,4 +1,4 @@
-//! Named pieces of an archive, wherever they are.
+//! Object storage for archives, on any provider.
 
 mod cloud;
 mod credentials;
@@ -10,11 +10,11 @@ use bytes::Bytes;
 pub(crate) use self::{cloud::Cloud, files::Files};
 use crate::{ArchiveError, ArchiveErrorKind};
 
-/// Largest piece that is read, in bytes. A history of Temporal's is one file, and may be five times as large as JSON as in a
-/// database, where it has 50 MiB at most.
+/// Maximum size of an object that is read, in bytes. Temporal stores a history as one file, whose JSON may be five
+/// times its size in the database, which is at most 50 MiB.
 const PIECE_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
-/// What keeps the pieces.
+/// An object store.
 #[derive(Clone, Debug)]
 pub(crate) enum Objects {
     /// A folder.
@@ -24,7 +24,7 @@ pub(crate) enum Objects {
 }
 
 impl Objects {
-    /// Writes a piece, or writes it anew. It is whole or not there, and durable when this returns.
+    /// Creates or overwrites an object. The write is atomic, and durable when this returns.
     pub(crate) async fn put(&self, name: &str, content: Vec<u8>) -> Result<(), ArchiveError> {
         match self {
             Self::Files(files) => files.put(name, content).await,
@@ -32,7 +32,7 @@ impl Objects {
         }
     }
 
-    /// Reads a piece.
+    /// Reads an object.
     pub(crate) async fn get(&self, name: &str) -> Result<Bytes, ArchiveError> {
         match self {
             Self::Files(files) => files.get(name).await,
@@ -40,7 +40,7 @@ impl Objects {
         }
     }
 
-    /// Whether pieces can be written and read here at all.
+    /// Checks that objects can be written and read.
     pub(crate) async fn check(&self) -> Result<(), ArchiveError> {
         match self {
             Self::Files(files) => files.check().await,
@@ -49,7 +49,7 @@ impl Objects {
     }
 }
 
-/// Refuses a piece that is larger than any of ours.
+/// Rejects an object above the size limit.
 fn fits(name: &str, size: u64) -> Result<(), ArchiveError> {
     if size <= PIECE_BYTES_MAX {
         return Ok(());

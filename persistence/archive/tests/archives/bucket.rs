@@ -1,4 +1,4 @@
-//! A server of buckets, as far as archives need one: S3's and Google's speak alike.
+//! A minimal mock object store for both S3 and Google Cloud Storage, whose protocols are alike.
 
 use std::{
     collections::BTreeMap,
@@ -15,11 +15,11 @@ use tokio::{
 /// Objects by their path, with the bucket: `/bucket/key`.
 pub(crate) type Objects = Arc<Mutex<BTreeMap<String, Vec<u8>>>>;
 
-/// Most keys of a page. S3 may answer with fewer than were asked for, and say that more follow.
+/// Maximum keys per page. S3 may return fewer than requested and report that more follow.
 const PAGE_MAX: usize = 1;
 
-/// Serves one bucket, `archive`, at the address that is given. Another one, `closed`, refuses everybody. Under `seaweed/`, keys
-/// of objects have slashes for backslashes, as in SeaweedFS.
+/// Serves the bucket `archive` at the returned address. The bucket `closed` denies all access. Under `seaweed/`,
+/// backslashes in object keys become slashes, as in SeaweedFS.
 pub(crate) async fn serve() -> (SocketAddr, Objects) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

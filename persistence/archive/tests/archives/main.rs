@@ -1,4 +1,4 @@
-//! Archives in folders and in buckets of a server that the tests bring.
+//! Archives in directories and in the buckets of a mock server.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, missing_docs)]
 
 mod bucket;
@@ -18,7 +18,7 @@ use perdure_proto::{
     archive::VisibilityRecord,
 };
 
-/// The archives of a configuration that has all kinds, with buckets at this address.
+/// Archives with every provider configured, and buckets at this address.
 fn archives(address: &str, folder: &Path) -> Archives {
     let account = folder.join("google.json");
     let text = format!(
@@ -52,7 +52,7 @@ fn run() -> ArchivedRun {
     ArchivedRun { namespace_id: "ns".into(), workflow_id: "order 1/ü%".into(), run_id: "run".into() }
 }
 
-/// A signal with as many bytes.
+/// A signal event with a payload of `size` bytes.
 fn event(event_id: i64, size: usize) -> HistoryEvent {
     let payload = perdure_proto::api::common::Payload { data: vec![7; size].into(), ..Default::default() };
     let attributes = WorkflowExecutionSignaledEventAttributes {
@@ -97,7 +97,7 @@ fn record(number: i64, workflow_type: &str) -> VisibilityRecord {
     }
 }
 
-/// Run ids of what a query finds, page by page.
+/// The run ids that a query returns, read page by page.
 async fn found(archives: &Archives, uri: &str, query: &str, size: usize) -> Vec<String> {
     let (mut runs, mut after) = (Vec::new(), None::<String>);
     loop {
@@ -113,11 +113,11 @@ async fn found(archives: &Archives, uri: &str, query: &str, size: usize) -> Vec<
 }
 
 #[tokio::test]
-async fn histories_come_back_from_every_keeper() {
+async fn histories_round_trip_on_every_provider() {
     let ((address, _), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
     let archives = archives(&address.to_string(), folder.path());
     let files = format!("file://{}/archive", folder.path().display());
-    // Two parts where a history has parts.
+    // Large enough for two parts on providers that split histories.
     let batches: Vec<History> =
         (0..5).map(|batch| History { events: (1..=4).map(|id| event(batch * 4 + id, 70_000)).collect() }).collect();
     let expected: Vec<HistoryEvent> = batches.iter().flat_map(|batch| batch.events.clone()).collect();
@@ -134,7 +134,7 @@ async fn histories_come_back_from_every_keeper() {
         writer.finish().await.unwrap();
         assert!(all(&archives, uri, 100).await == (expected.clone(), 1), "{uri}");
         assert!(all(&archives, uri, 5).await == (expected.clone(), 3), "{uri}");
-        // Who has read the first events from the database goes on here.
+        // A reader that got the first events from the database continues here.
         let from = HistoryPlace { event_id: 19, ..HistoryPlace::default() };
         let page = archives.history(uri, "name", &run(), from, 100).await.unwrap();
         assert_eq!(page.events.iter().map(|event| event.event_id).collect::<Vec<_>>(), [19, 20]);
@@ -142,7 +142,7 @@ async fn histories_come_back_from_every_keeper() {
 }
 
 #[tokio::test]
-async fn any_id_comes_back_from_s3() {
+async fn any_id_round_trips_on_s3() {
     let ((address, _), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
     let archives = archives(&address.to_string(), folder.path());
     let ids = ["https://shop.example/order/1", "orders/1/", "orders/1", "/orders//1", "../ü%/.", "a\tb"];
@@ -163,7 +163,7 @@ async fn any_id_comes_back_from_s3() {
 }
 
 #[tokio::test]
-async fn an_id_with_backslashes_comes_back_from_seaweedfs() {
+async fn an_id_with_backslashes_round_trips_on_seaweedfs() {
     let ((address, _), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
     let archives = archives(&address.to_string(), folder.path());
     for uri in ["s3://archive/seaweed", "s3://archive/exact"] {
@@ -201,7 +201,7 @@ async fn a_history_that_lacks_a_part_is_damaged() {
 }
 
 #[tokio::test]
-async fn records_are_found_in_the_language_of_their_keeper() {
+async fn records_are_found_in_each_providers_query_language() {
     let ((address, _), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
     let archives = archives(&address.to_string(), folder.path());
     let files = format!("file://{}", folder.path().display());
@@ -235,7 +235,7 @@ async fn records_are_found_in_the_language_of_their_keeper() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_an_archive_is_said() {
+async fn archive_errors_name_the_problem() {
     let ((address, objects), folder) = (bucket::serve().await, tempfile::tempdir().unwrap());
     let archives = archives(&address.to_string(), folder.path());
     let check =
@@ -246,9 +246,9 @@ async fn what_is_wrong_with_an_archive_is_said() {
         (
             "s3://closed",
             ArchiveErrorKind::Refused,
-            "the bucket s3://closed cannot be used: it refuses these credentials",
+            "the bucket s3://closed cannot be used: access is denied for these credentials",
         ),
-        ("s3://nowhere", ArchiveErrorKind::Refused, "the bucket s3://nowhere cannot be used: it is not there"),
+        ("s3://nowhere", ArchiveErrorKind::Refused, "the bucket s3://nowhere cannot be used: it does not exist"),
         ("ftp://a", ArchiveErrorKind::Address, "unknown archiver scheme"),
     ] {
         assert_eq!(check(uri).await, Err((kind, expected.to_owned())));
@@ -264,7 +264,7 @@ async fn what_is_wrong_with_an_archive_is_said() {
 }
 
 #[tokio::test]
-async fn a_bucket_without_credentials_asks_nobody_for_them() {
+async fn a_bucket_without_credentials_fails_without_a_lookup() {
     let text = "archival: {history: {state: enabled, provider: {s3store: {region: here}, gstorage: {}}}}";
     let (config, _) = StaticConfig::read(&[text]);
     let archives = Archives::new(

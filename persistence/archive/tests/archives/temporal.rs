@@ -1,4 +1,4 @@
-//! What Temporal's own server wrote: a workflow that was started, signalled and terminated.
+//! An archive written by Temporal's server: a workflow that was started, signalled and terminated.
 
 use std::fs;
 
