@@ -1,9 +1,8 @@
--- Statements can be run again: a node may die between two of them. What notes the version is written after the last one.
+-- Statements are idempotent, because a node may die between two of them. The version is recorded after the last one.
 --
--- All state that is decided upon: a partition for each shard, each task queue, the namespaces of the cluster, its records.
--- Every write of this table is a lightweight transaction, so that the order of writes is that of their decisions, whatever
--- clocks say. Keys are bytes made by perdure_persistence_cassandra; they sort as their parts do. `note` is what is read without
--- the value.
+-- All authoritative state: one partition per shard, one per task queue, one for namespaces and one for cluster records.
+-- Every write is a lightweight transaction, so writes are ordered by consensus and not by clocks. Keys are
+-- order-preserving bytes built by perdure_persistence_cassandra. `note` can be read without the value.
 CREATE TABLE IF NOT EXISTS state (
     place   blob,
     key     blob,
@@ -13,8 +12,8 @@ CREATE TABLE IF NOT EXISTS state (
     PRIMARY KEY (place, key)
 ) WITH compaction = {'class': 'LeveledCompactionStrategy'};
 
--- Events, written ahead of the transaction that names them: what stands under an epoch that no row of the run in `state`
--- names, or behind the last event that is noted there, never happened.
+-- Events, written ahead of the transaction that references them. An event does not count if no row of its run in
+-- `state` references its epoch, or if it follows the last event recorded there.
 CREATE TABLE IF NOT EXISTS history (
     run      blob,
     epoch    bigint,

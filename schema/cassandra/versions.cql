@@ -1,8 +1,8 @@
--- The version of the schema, and the oldest version whose builds can still work with it, in the row `schema`. Whoever changes
--- tables is named in the row `change` meanwhile. Both rows are written by lightweight transactions alone.
+-- The row `schema` holds the schema version, and the oldest version whose builds are compatible with it. The row
+-- `change` is the schema lock and names its holder. Only lightweight transactions write these rows.
 --
--- In the place of $id stands one that follows from the name of the keyspace: nodes that make this table at once make the same
--- one. Whoever makes others holds the row `change`.
+-- $id is replaced by an id derived from the keyspace name, so nodes that create this table concurrently create the same
+-- one. A node holds the row `change` while it creates any other table.
 CREATE TABLE IF NOT EXISTS perdure_schema (
     name        text PRIMARY KEY,
     version     int,

@@ -1,12 +1,12 @@
 -- For MySQL 5.7 and newer, and MariaDB 10.3 and newer.
 --
--- These databases commit after each statement that makes a table, so whoever is cut off leaves a part of them. The
--- first table marks the database as ours, its row comes last, and until that is there everything may be run again.
+-- These databases commit after each DDL statement, so an interrupted run leaves some of the tables. The first table
+-- marks the database as Perdure's, and its row is written last. Until then every statement can be run again.
 --
--- Texts are bytes: they compare byte by byte, spaces at their end included, whatever collation and character set server
--- and database have. Rows are DYNAMIC, since older formats index 767 bytes at most.
+-- Texts are stored as bytes. They compare bytewise, including trailing spaces, whatever the collation and character set
+-- of the server and database. Rows are DYNAMIC, because older formats index at most 767 bytes.
 
--- The version of the schema, and the oldest version whose builds can still work with it.
+-- The schema version, and the oldest version whose builds are compatible with it.
 CREATE TABLE IF NOT EXISTS perdure_schema (
     version     INT      NOT NULL PRIMARY KEY,
     usable_from INT      NOT NULL,
@@ -21,9 +21,9 @@ CREATE TABLE IF NOT EXISTS shard (
     timer_ack     BIGINT          NOT NULL DEFAULT 0
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
 
--- Rows of a run hang on a short key that is made of its identity and its shard (perdure_persistence_sql::key): who
--- writes them knows it, so a commit looks nothing up. Keys of runs that were born together begin alike, and share pages.
--- `identity`: the whole key, which sorts as its parts do and starts with the shard.
+-- A run's rows use a short key derived from its identity and its shard (perdure_persistence::key), so a commit needs no
+-- lookup. Runs created together have keys with a common prefix, and share pages. `identity` is the full
+-- order-preserving key, which starts with the shard.
 CREATE TABLE IF NOT EXISTS execution (
     run      BINARY(20)      NOT NULL PRIMARY KEY,
     identity VARBINARY(3072) NOT NULL,
@@ -69,7 +69,7 @@ CREATE TABLE IF NOT EXISTS timer (
     PRIMARY KEY (shard, fire_at, id)
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
 
--- `identity`: namespace, name and type as bytes. Tasks hang on the number.
+-- `identity` is the namespace, name and type as bytes. Tasks refer to the queue by its number.
 CREATE TABLE IF NOT EXISTS queue (
     identity VARBINARY(3072) NOT NULL PRIMARY KEY,
     queue    BIGINT          NOT NULL AUTO_INCREMENT,
@@ -78,8 +78,8 @@ CREATE TABLE IF NOT EXISTS queue (
     KEY queue_by_number (queue)
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
 
--- Read in fair order: by priority level (0 is served first), then by pass, the number that shares a level out
--- between fairness keys, then by id.
+-- Read in fair order: by priority level (0 is served first), then by pass, which divides a level among fairness keys,
+-- then by id.
 CREATE TABLE IF NOT EXISTS queue_task (
     queue      BIGINT   NOT NULL,
     level      INT      NOT NULL,
@@ -106,12 +106,12 @@ CREATE TABLE IF NOT EXISTS cluster_record (
     record  LONGBLOB        NOT NULL
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
 
--- Visibility: a row for each run that lists show, written by the commit that changes what it shows.
+-- Visibility: one row per listed run, written by the commit that changes its record.
 --
 -- scope: the namespace's key and the division.
--- run_order: sorts the other way round than run_id. Lists sort by time from the newest and then by run id from the least;
--- these databases ignore DESC in an index, or did so long ago, and read one backward as a whole.
--- list_time: what lists sort by: the close time, or the greatest number while the run is open.
+-- run_order: sorts in the reverse order of run_id. Lists sort by time descending and then by run id ascending. These
+-- databases ignore DESC in an index, or did in older versions, and scan the whole index backward.
+-- list_time: the sort key of lists. It is the close time, or the greatest number while the run is open.
 -- closed_number: the number of the transaction that closed the run, from `closing`.
 CREATE TABLE IF NOT EXISTS visibility (
     run                    BINARY(16)      NOT NULL PRIMARY KEY,
@@ -138,8 +138,8 @@ CREATE TABLE IF NOT EXISTS visibility (
     execution_duration     BIGINT,
     state_transition_count BIGINT,
     closed_number          BIGINT,
-    -- In the order of lists, since a scan backwards reads the row of each entry that it passes: with the status and the
-    -- number of the close here, a list passes over runs by their entries. MySQL 5.7 takes no notice of DESC.
+    -- In list order, because a backward scan reads the row of every entry that it passes. The status and close number
+    -- are included so that a list can skip runs using the index alone. MySQL 5.7 ignores DESC.
     KEY visibility_by_time (scope, list_time DESC, start_time DESC, run_order DESC, status, closed_number),
     KEY visibility_by_type (scope, type_name, list_time DESC, start_time DESC, run_order DESC, status),
     KEY visibility_by_outcome (scope, status, list_time DESC, start_time DESC, run_order DESC),
@@ -150,7 +150,7 @@ CREATE TABLE IF NOT EXISTS visibility (
     KEY visibility_by_execution (scope, execution_time),
     KEY visibility_by_parent (scope, parent_workflow_id),
     KEY visibility_by_root (scope, root_workflow_id),
-    -- What has closed since a listing began is looked through for what stands behind its last page.
+    -- Finds the runs that closed after a listing began and follow its last page.
     KEY visibility_by_close (scope, closed_number, start_time),
     KEY visibility_by_duration (scope, execution_duration),
     KEY visibility_by_length (scope, history_length),
@@ -158,9 +158,9 @@ CREATE TABLE IF NOT EXISTS visibility (
     KEY visibility_by_transitions (scope, state_transition_count)
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
 
--- Search attributes, any number of them. `field` is the type's letter and the name, `value` bytes that sort as values of
--- that type do. A single value stands at position 0, keywords of a list and words of a text at theirs; a text without
--- words has one row without a value.
+-- Search attributes, any number per run. `field` is the type's letter and the name. `value` is an order-preserving
+-- encoding. A single value has position 0. The keywords of a list and the words of a text have their own positions. A
+-- text without words has one row without a value.
 CREATE TABLE IF NOT EXISTS visibility_attribute (
     run      BINARY(16)     NOT NULL,
     field    VARBINARY(300) NOT NULL,
@@ -171,10 +171,10 @@ CREATE TABLE IF NOT EXISTS visibility_attribute (
     KEY visibility_attribute_by_value (scope, field, value, run)
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
 
--- Numbers of the latest transactions that closed runs. They commit in another order than they began, and no counter
--- could number them without making commits wait for each other. So each puts its number here, and a listing keeps the
--- last number that its first page saw, and those below it that were missing: they were under way, or came to nothing.
--- Each also removes the one that stands a fixed number before it: two never touch the same row.
+-- The numbers of recent transactions that closed runs. Transactions commit out of order, and a counter would serialize
+-- commits. Instead each inserts its number here. A listing remembers the last number that its first page saw, and the
+-- missing ones below it, which were in flight or rolled back. Each transaction also deletes the number a fixed distance
+-- before its own, so no two touch the same row.
 CREATE TABLE IF NOT EXISTS closing (
     number BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;

@@ -1,12 +1,12 @@
--- Visibility: a row for each run that lists show, written by the commit that changes what it shows. Texts are bytes:
--- they compare as the server compares them, whatever the database's collation, and may hold a zero.
+-- Visibility: one row per listed run, written by the commit that changes its record. Texts are stored as bytes, so they
+-- compare as in Perdure whatever the database's collation, and may contain a zero byte.
 --
--- run: a key made of the run's whole identity. Who writes a row knows it, so nothing is looked up or counted.
+-- run: a key derived from the run's full identity, so a writer needs no lookup or counter.
 -- scope: the namespace's key and the division.
--- list_time: what lists sort by: the close time, or the greatest number while the run is open.
--- closed_number: the transaction that closed the run. Closes of different shards commit in another order than they
--- began, and no counter could number them without making commits wait for each other. But a snapshot of the database
--- tells exactly which transactions it shows, so a listing keeps that of its first page: see perdure_lists_restored.
+-- list_time: the sort key of lists. It is the close time, or the greatest number while the run is open.
+-- closed_number: the transaction that closed the run. Closes of different shards commit out of order, and a counter
+-- would serialize commits. A database snapshot says exactly which transactions it sees, so a listing keeps the snapshot
+-- of its first page. See perdure_lists_restored.
 CREATE TABLE visibility (
     run                    bytea PRIMARY KEY,
     scope                  bytea NOT NULL,
@@ -33,11 +33,11 @@ CREATE TABLE visibility (
     closed_number          bigint
 );
 
--- Every index costs each start and each close. Those in the order of lists have all of it, since PostgreSQL before 13
--- sorts everything that an index leaves unsorted.
+-- Every index adds cost to each start and close. The indexes in list order contain the whole sort key, because
+-- PostgreSQL before 13 has no incremental sort.
 CREATE INDEX visibility_by_time ON visibility (scope, list_time DESC, start_time DESC, run_id);
 CREATE INDEX visibility_by_type ON visibility (scope, type_name, list_time DESC, start_time DESC, run_id, status);
--- Small, for what is counted most.
+-- A small index for the most common counts.
 CREATE INDEX visibility_by_status ON visibility (scope, status);
 CREATE INDEX visibility_by_workflow ON visibility (scope, workflow_id);
 CREATE INDEX visibility_by_run ON visibility (run_id);
@@ -46,9 +46,9 @@ CREATE INDEX visibility_by_start ON visibility (scope, start_time);
 CREATE INDEX visibility_by_execution ON visibility (scope, execution_time);
 CREATE INDEX visibility_by_parent ON visibility (scope, parent_workflow_id) WHERE parent_workflow_id IS NOT NULL;
 CREATE INDEX visibility_by_root ON visibility (scope, root_workflow_id) WHERE root_workflow_id IS NOT NULL;
--- What has closed since a listing began is looked through for what stands behind its last page.
+-- Finds the runs that closed after a listing began and follow its last page.
 CREATE INDEX visibility_by_close ON visibility (scope, closed_number, start_time) WHERE closed_number IS NOT NULL;
--- The outcomes that are rare: neither running, completed nor continued as new.
+-- The rare statuses: anything but running, completed and continued-as-new.
 CREATE INDEX visibility_by_outcome ON visibility (scope, status, list_time DESC, start_time DESC, run_id)
     WHERE status NOT IN (1, 2, 6);
 CREATE INDEX visibility_by_duration ON visibility (scope, execution_duration) WHERE execution_duration IS NOT NULL;
@@ -57,9 +57,9 @@ CREATE INDEX visibility_by_size ON visibility (scope, history_size_bytes) WHERE 
 CREATE INDEX visibility_by_transitions ON visibility (scope, state_transition_count)
     WHERE state_transition_count IS NOT NULL;
 
--- Search attributes, any number of them. `field` is the type's letter and the name, `value` bytes that sort as values of
--- that type do. A single value stands at position 0, keywords of a list and words of a text at theirs; a text without
--- words has one row without a value.
+-- Search attributes, any number per run. `field` is the type's letter and the name. `value` is an order-preserving
+-- encoding. A single value has position 0. The keywords of a list and the words of a text have their own positions. A
+-- text without words has one row without a value.
 CREATE TABLE visibility_attribute (
     run      bytea  NOT NULL,
     field    bytea  NOT NULL,
@@ -70,8 +70,8 @@ CREATE TABLE visibility_attribute (
 );
 CREATE INDEX visibility_attribute_by_value ON visibility_attribute (scope, field, value, run);
 
--- Writes what commits change of lists. `removed`: runs whose rows go; `cleared`: runs whose search attributes go;
--- `rows`: rows as they are now, with their search attributes where those are written anew, which `valued` tells.
+-- Writes the visibility changes of commits. `removed`: runs whose rows are deleted. `cleared`: runs whose search
+-- attributes are deleted. `rows`: the new rows, with their search attributes if `valued` says that those are rewritten.
 CREATE FUNCTION perdure_write_lists(p_lists jsonb) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     IF p_lists ? 'removed' THEN
@@ -116,21 +116,20 @@ BEGIN
 END
 $$;
 
--- Transactions are numbered anew in another database server, so rows that a dump brought there may claim to have been
--- closed by transactions that are still to come. They closed before every listing that begins now. Called by each node
--- when it starts.
+-- Transaction ids restart on another database server, so rows restored from a dump may refer to future transactions.
+-- This marks them as closed before every new listing. Each node calls it at startup.
 CREATE FUNCTION perdure_lists_restored() RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
     v_scope   bytea := '';
     v_changed bigint;
     v_all     bigint := 0;
 BEGIN
-    -- One look for each scope, whatever is in it.
+    -- One index lookup per scope, however many rows it has.
     LOOP
         SELECT scope INTO v_scope FROM visibility WHERE scope > v_scope AND closed_number IS NOT NULL
             ORDER BY scope LIMIT 1;
         EXIT WHEN NOT FOUND;
-        -- By the snapshot of this statement: what it shows was written by earlier transactions, in this server.
+        -- Uses this statement's snapshot: every row that it sees was written by an earlier transaction on this server.
         UPDATE visibility SET closed_number = 0
             WHERE scope = v_scope AND closed_number >= txid_snapshot_xmax(txid_current_snapshot());
         GET DIAGNOSTICS v_changed = ROW_COUNT;

@@ -1,4 +1,4 @@
--- The version of the schema, and the oldest version whose builds can still work with it.
+-- The schema version, and the oldest version whose builds are compatible with it.
 CREATE TABLE perdure_schema (
     version     integer     PRIMARY KEY,
     usable_from integer     NOT NULL,
@@ -6,13 +6,13 @@ CREATE TABLE perdure_schema (
 );
 INSERT INTO perdure_schema(version, usable_from) VALUES (1, 1);
 
--- Keys are bytes made by perdure_persistence_sql::key: they sort as their parts do and start with the shard.
--- Text that clients choose is kept as bytes too, since PostgreSQL's text cannot hold every string.
+-- Keys are order-preserving bytes built by perdure_persistence::key, and start with the shard. Client-chosen text is
+-- stored as bytes too, because PostgreSQL's text cannot hold every string.
 --
--- Rows of a run hang on a number given in order of birth, so runs that are active together share pages. The
--- numbers come from a sequence: no commit waits for another shard's.
+-- A run's rows are keyed by a number assigned in creation order, so runs that are active together share pages. The
+-- numbers come from a sequence, so no commit waits for another shard's.
 --
--- Values are stored as they come: payloads are often compressed or encrypted already, and trying costs time.
+-- Values are not compressed: payloads are often compressed or encrypted already, and trying costs time.
 
 CREATE TABLE shard (
     shard         bigint PRIMARY KEY,
@@ -24,7 +24,7 @@ CREATE TABLE shard (
 
 CREATE SEQUENCE run_number;
 
--- Room for changed records on their pages: then no index has to know of them.
+-- Leaves free space in each page for HOT updates, which touch no index.
 CREATE TABLE execution (
     key     bytea  PRIMARY KEY,
     run     bigint NOT NULL DEFAULT nextval('run_number'),
@@ -80,8 +80,8 @@ CREATE TABLE queue (
     record   bytea  NOT NULL
 );
 
--- Read in fair order: by priority level (0 is served first), then by pass, the number that shares a level out
--- between fairness keys, then by id.
+-- Read in fair order: by priority level (0 is served first), then by pass, which divides a level among fairness keys,
+-- then by id.
 CREATE TABLE queue_task (
     queue      bigint  NOT NULL,
     level      integer NOT NULL,
@@ -108,15 +108,15 @@ CREATE TABLE cluster_record (
     record  bytea  NOT NULL
 );
 
--- Writes the commits of several shards, all or none. A precondition that does not hold is an error: PD001 where
--- a lease is lost, PD002 where something is not as the commit expects it.
+-- Writes the commits of several shards atomically. A failed precondition raises an error: PD001 for a lost lease, PD002
+-- for a conflict.
 --
--- Shards come in ascending order, one commit each: they are locked in that order, before anything is read. What is
--- read after that is read anew for each statement (read committed), so it is what the last owner of the lock left.
+-- Shards arrive in ascending order with one commit each, and are locked in that order before anything is read. Each
+-- later statement takes a new snapshot (read committed), so it sees what the lock's previous holder wrote.
 --
--- Runs are named by their place: first those that change, then those that are new, counted from 1. Plans are kept while
--- tables grow, so they may do nothing but look rows up by an index, one by one: that also marks entries of deleted rows,
--- which the next scan then skips.
+-- Runs are referenced by their 1-based index: first the updated runs, then the new ones. Cached plans outlive table
+-- growth, so they must only do index lookups, row by row. That also marks the entries of deleted rows as dead, so the
+-- next scan skips them.
 CREATE FUNCTION perdure_commit(
     p_shards bigint[], p_range_ids bigint[], p_immediate_acks bigint[], p_timer_acks bigint[],
     p_keys bytea[], p_expected bigint[], p_versions bigint[], p_records bytea[],
@@ -246,7 +246,7 @@ BEGIN
     END IF;
 END $$;
 
--- The number of a queue that is held under a range id, locked; PD001 if it is not.
+-- Locks a queue and returns its number. Raises PD001 if the range id does not match.
 CREATE FUNCTION perdure_held_queue(p_key bytea, p_range_id bigint) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
     held record;
@@ -272,7 +272,7 @@ BEGIN
             created_at = excluded.created_at, expires_at = excluded.expires_at, task = excluded.task;
 END $$;
 
--- Deletes, of each level named, the tasks up to and including that place.
+-- For each given level, deletes the tasks up to and including the given position.
 CREATE FUNCTION perdure_ack_tasks(
     p_key bytea, p_range_id bigint, p_levels integer[], p_passes bigint[], p_ids bigint[]
 ) RETURNS void LANGUAGE plpgsql SET enable_bitmapscan TO off AS $$
@@ -292,8 +292,8 @@ BEGIN
     DELETE FROM queue_task WHERE queue = gone;
 END $$;
 
--- A plan made for the values at hand is never better here, and making it costs more than it takes to run. Versions
--- before 12 find that out by themselves.
+-- A custom plan is never better here, and planning costs more than execution. Versions before 12 work that out
+-- themselves.
 DO $$
 BEGIN
     IF current_setting('server_version_num')::integer >= 120000 THEN

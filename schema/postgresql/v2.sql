@@ -1,9 +1,11 @@
--- Builds of version 1 go on working: they neither read nor write what is added here.
+-- Builds of version 1 stay compatible: they neither read nor write what is added here.
 INSERT INTO perdure_schema(version, usable_from) VALUES (2, 1);
 
--- No two runs, and no two queues, share a number, whatever state the sequence is in. On a large table, make the first index
--- beforehand without blocking writes: CREATE UNIQUE INDEX CONCURRENTLY execution_by_run ON execution (run).
--- Numbers that are shared already are left out, so that a damaged database still opens; `perdure db check` reports them.
+-- Keeps run and queue numbers unique, whatever state the sequence is in. On a large table, create the first index
+-- beforehand without blocking writes:
+-- CREATE UNIQUE INDEX CONCURRENTLY execution_by_run ON execution (run).
+-- Numbers that are already duplicated are excluded, so that a damaged database still opens. `perdure db check` reports
+-- them.
 DO $$
 DECLARE
     t      record;
@@ -21,7 +23,7 @@ BEGIN
     END LOOP;
 END $$;
 
--- Logical replication and some restores copy rows, and leave the sequence behind them.
+-- Logical replication and some restores copy rows without advancing the sequence.
 CREATE FUNCTION perdure_repair_run_number() RETURNS bigint LANGUAGE sql AS $$
     SELECT setval('run_number', used.highest)
     FROM (SELECT greatest((SELECT max(run) FROM execution), (SELECT max(run) FROM history), (SELECT max(run) FROM item),
@@ -29,7 +31,7 @@ CREATE FUNCTION perdure_repair_run_number() RETURNS bigint LANGUAGE sql AS $$
     WHERE used.highest > run_number.last_value - (NOT run_number.is_called)::integer
 $$;
 
--- The server under which the leases were given out. Its one row is written by the first node that opens the database.
+-- The server that issued the leases. The first node to open the database writes the single row.
 CREATE TABLE database_server (
     id       integer PRIMARY KEY CHECK (id = 1),
     identity text    NOT NULL
@@ -42,13 +44,14 @@ BEGIN
         (SELECT oid FROM pg_database WHERE datname = current_database()), 'shard'::regclass::oid);
 END $$;
 
--- Every write under a lease has this as its condition.
+-- The precondition of every leased write.
 CREATE FUNCTION perdure_server_is_known() RETURNS boolean LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN EXISTS (SELECT FROM database_server WHERE id = 1 AND identity = perdure_server_identity());
 END $$;
 
--- Notes this server. If another was noted, every lease is revoked: its holder may remember writes that this one lacks.
+-- Records this server's identity. If it changed, revokes every lease: its holder may have cached writes that this
+-- server lost.
 CREATE FUNCTION perdure_adopt_server(p_range_id_gap bigint) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     v_identity text := perdure_server_identity();
@@ -64,7 +67,7 @@ BEGIN
     RETURN v_identity;
 END $$;
 
--- Roles that `perdure db create` has admitted get what they need now.
+-- Grants the new privileges to the roles that `perdure db create` set up.
 DO $$
 DECLARE
     grantee text;

@@ -1,18 +1,18 @@
--- Keys are blobs made by perdure_persistence_sql::key: they sort as their parts do and start with the
--- shard, so one index serves look-ups and listings.
+-- Keys are order-preserving blobs built by perdure_persistence::key, and start with the shard, so one index serves
+-- lookups and listings.
 --
--- Rows of a run hang on a number given in order of birth. Runs that are active together then share
--- pages, and a commit dirties few of them whatever the ids look like.
+-- A run's rows are keyed by a number assigned in creation order. Runs that are active together then share pages, and a
+-- commit dirties few of them whatever the ids look like.
 --
--- Tables that are written many rows at a time have no constraints on their columns of values: a statement
--- that may fail half-way makes SQLite copy every page before it touches it.
+-- Tables written many rows at a time have no constraints on their value columns. If a statement may fail halfway,
+-- SQLite journals every page before changing it.
 
 CREATE TABLE schema_version (
     version    INTEGER PRIMARY KEY,
     applied_at INTEGER NOT NULL DEFAULT (unixepoch())
 );
 
--- Numbers for runs are taken in blocks, so that making a run costs no write here.
+-- Run numbers are reserved in blocks, so creating a run needs no write here.
 CREATE TABLE run_sequence (
     only_row INTEGER PRIMARY KEY CHECK (only_row = 1),
     next_run INTEGER NOT NULL

@@ -1,6 +1,5 @@
--- Visibility: a row for each run that lists show, under the run's number. `scope` is the namespace's key
--- and the division. `list_time` is what lists sort by: the close time, or the greatest number while the run
--- is open.
+-- Visibility: one row per listed run, keyed by the run's number. `scope` is the namespace's key and the division.
+-- `list_time` is the sort key of lists: the close time, or the greatest number while the run is open.
 CREATE TABLE visibility (
     run                    INTEGER PRIMARY KEY,
     scope                  BLOB,
@@ -26,8 +25,8 @@ CREATE TABLE visibility (
     state_transition_count INTEGER
 );
 
--- Every index costs each start and most cost each close. Those in the order of lists hold what is asked
--- for most, so that a page or a count needs no row it does not show.
+-- Every index adds cost to each start, and most to each close. The indexes in list order cover the most common filters,
+-- so a page or a count reads no row that it does not return.
 CREATE INDEX visibility_by_time ON visibility (scope, list_time DESC, start_time DESC, status);
 CREATE INDEX visibility_by_type ON visibility (scope, type_name, list_time DESC, start_time DESC, status);
 CREATE INDEX visibility_by_workflow ON visibility (scope, workflow_id);
@@ -35,13 +34,13 @@ CREATE INDEX visibility_by_run ON visibility (run_id);
 CREATE INDEX visibility_by_queue ON visibility (scope, task_queue);
 CREATE INDEX visibility_by_parent ON visibility (scope, parent_workflow_id) WHERE parent_workflow_id IS NOT NULL;
 CREATE INDEX visibility_by_root ON visibility (scope, root_workflow_id) WHERE root_workflow_id IS NOT NULL;
--- The outcomes that are rare: neither running, completed nor continued as new.
+-- The rare statuses: anything but running, completed and continued-as-new.
 CREATE INDEX visibility_by_outcome ON visibility (scope, status, list_time DESC, start_time DESC)
     WHERE status NOT IN (1, 2, 6);
 
--- Search attributes, any number of them. `field` is the type's letter and the name. A single value stands
--- at position 0, keywords of a list and words of a text at theirs; a text without words has one row without
--- a value.
+-- Search attributes, any number per run. `field` is the type's letter and the name. A single value has position 0. The
+-- keywords of a list and the words of a text have their own positions. A text without words has one row without a
+-- value.
 CREATE TABLE visibility_attribute (
     run      INTEGER NOT NULL,
     field    TEXT    NOT NULL,

@@ -1,5 +1,5 @@
--- Backlogs are read in fair order: by priority level (0 is served first), then by pass, the number that shares
--- a level out between fairness keys, then by id. Tasks written by earlier versions keep their order at the default level.
+-- Backlogs are read in fair order: by priority level (0 is served first), then by pass, which divides a level among
+-- fairness keys, then by id. Tasks written by earlier versions keep their order at the default level.
 
 CREATE TABLE queue_task (
     queue      INTEGER NOT NULL,

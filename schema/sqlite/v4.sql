@@ -1,10 +1,10 @@
--- Which closes a listing that goes on has not seen: runs are numbered in the order in which their closes were
--- written. Runs that closed under an earlier version have no number: they closed before every listing.
+-- Closes are numbered in write order, so a listing can find the runs that closed after it began. Runs that closed under
+-- an earlier version have no number and count as closed before every listing.
 ALTER TABLE visibility ADD COLUMN closed_number INTEGER;
 CREATE INDEX visibility_by_close ON visibility (closed_number) WHERE closed_number IS NOT NULL;
 
--- How many rows there are of each kind, kept by the triggers below: counts that ask for no more than these columns
--- say are sums over few rows.
+-- Materialized row counts, maintained by the triggers below. A count that filters only on these columns sums a few
+-- rows.
 CREATE TABLE visibility_count (
     scope      BLOB    NOT NULL,
     type_name  TEXT    NOT NULL,

@@ -1,16 +1,15 @@
-//! Versioned database schemas, embedded as data. No drivers: whoever owns a connection applies them.
+//! Versioned database schemas, embedded as data. This crate has no drivers: the stores apply the schemas.
 
-/// A schema and how it came to be.
+/// A schema and its migrations.
 #[derive(Clone, Copy, Debug)]
 pub struct Schema {
-    /// Marks a database file as ours where the database has a place for such a mark (SQLite's
-    /// `application_id`).
+    /// Marks a database file as Perdure's, if the database supports that (SQLite's `application_id`).
     pub application_id: i32,
-    /// Every version, ascending from 1 without gaps. Published versions never change.
+    /// Every version, ascending from 1 without gaps. The statements of published versions never change.
     pub versions: &'static [SchemaVersion],
 }
 
-/// The step from the version before to this one.
+/// The migration from the previous version to this one.
 #[derive(Clone, Copy, Debug)]
 pub struct SchemaVersion {
     /// Number of the version.
@@ -43,8 +42,8 @@ pub const SQLITE: Schema = Schema {
     ],
 };
 
-/// The PostgreSQL schema. Each version notes itself in `perdure_schema`, with the oldest version whose builds go on
-/// working beside it; nothing else marks a database as ours.
+/// The PostgreSQL schema. Each version records itself in `perdure_schema`, with the oldest version whose builds stay
+/// compatible. Only that table marks a database as Perdure's.
 pub const POSTGRESQL: Schema = Schema {
     application_id: 0,
     versions: &[
@@ -56,8 +55,8 @@ pub const POSTGRESQL: Schema = Schema {
     ],
 };
 
-/// The schema of MySQL and MariaDB. Each version notes itself as that of PostgreSQL does. These databases commit after each
-/// statement that makes a table, so all statements of a version can be run again, and the last one notes it.
+/// The schema of MySQL and MariaDB. Each version records itself, as on PostgreSQL. These databases commit after each
+/// DDL statement, so every statement is idempotent and the last one records the version.
 pub const MYSQL: Schema = Schema {
     application_id: 0,
     versions: &[
@@ -66,12 +65,12 @@ pub const MYSQL: Schema = Schema {
     ],
 };
 
-/// The schema of Cassandra and ScyllaDB. These databases make one table at a time, so all statements of a version can be run
-/// again, and whoever runs them notes the version in the table of [`CASSANDRA_VERSIONS`].
+/// The schema of Cassandra and ScyllaDB. These databases create one table at a time, so every statement is idempotent.
+/// The store records the version in the table of [`CASSANDRA_VERSIONS`].
 pub const CASSANDRA: Schema =
     Schema { application_id: 0, versions: &[SchemaVersion { number: 1, sql: include_str!("../cassandra/v1.cql") }] };
 
-/// Makes the table in which Cassandra's versions are noted.
+/// Creates the table that records Cassandra's schema version.
 pub const CASSANDRA_VERSIONS: &str = include_str!("../cassandra/versions.cql");
 
 #[cfg(test)]
