@@ -1,9 +1,9 @@
-//! What must hold of a stored run, for checks of a whole database.
+//! Consistency checks of a stored run, used to check a whole database.
 //!
-//! A check reads a run's record and items ([`expect`]), then looks for what these say must be there too: the
-//! pointer of the id, the history, the wake-up, the row of lists ([`Expected::compare`]). Whoever reads sees one
-//! moment after another, so on a running server a difference counts only when the record has the same version
-//! before and after.
+//! A check derives from a run's record and items ([`expect`]) what else must be stored: the current-run pointer, the
+//! history, the wake-up timer and the visibility record. It then compares that with what it finds
+//! ([`Expected::compare`]). The reads are not atomic, so on a running server a mismatch counts only if the record's
+//! version is the same before and after them.
 
 use std::{fmt, time::Duration};
 
@@ -18,70 +18,70 @@ use crate::{
     workflow::{NewTask, visibility_record},
 };
 
-/// What a run's record says must be stored beside it.
+/// The data that a run's record implies must also be stored.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expected {
-    /// Whether it has not closed; `None` where its archetype does not say.
+    /// Whether the run is open; `None` if its archetype does not report a status.
     pub is_open: Option<bool>,
     /// Id of the last event of its history; `None` for archetypes without one.
     pub last_event_id: Option<i64>,
-    /// Its row of lists; `None` for archetypes that are not listed.
+    /// The visibility record; `None` for archetypes without one.
     pub shown: Option<VisibilityRecord>,
-    /// When it waits for something next, if it does.
+    /// The next deadline, if any.
     pub due: Option<Timestamp>,
-    /// Its wake-up's row in the timer queue, as the record names it.
+    /// The key of the wake-up timer in the timer queue, according to the record.
     pub wake: Option<(Timestamp, i64)>,
 }
 
-/// What was found beside a run's record.
+/// The data that was actually found for a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Found {
-    /// The run that the id points to.
+    /// The id's current run.
     pub current: Option<String>,
     /// First and last event ids of the history's batches, in order; `None` when it was not read.
     pub history: Option<Vec<(i64, i64)>>,
-    /// The row of lists.
+    /// The visibility record.
     pub shown: Option<VisibilityRecord>,
-    /// Whether the timer queue holds the wake-up that the record names.
+    /// Whether the timer queue contains the wake-up timer that the record names.
     pub wake_is_there: bool,
 }
 
-/// Something that does not hold.
+/// An inconsistency in a stored run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Problem {
     /// The record or an item cannot be read.
     Unreadable(String),
     /// The server does not know the run's archetype.
     UnknownArchetype(u16),
-    /// The run is open, but its id points elsewhere.
+    /// The run is open but is not its id's current run.
     NotCurrent {
-        /// The run it points to; `None` for nothing.
+        /// The current run, if there is one.
         current: Option<String>,
     },
-    /// An event id is missing, or stands there twice.
+    /// An event id is missing or duplicated.
     HistoryBroken {
-        /// The event that should come next.
+        /// The expected next event id.
         expected: i64,
-        /// The event that does.
+        /// The actual next event id.
         found: i64,
     },
     /// The history ends too early or too late.
     HistoryEnd {
         /// Id of the last event according to the record.
         expected: i64,
-        /// Id of the last event there is; 0 for none.
+        /// Id of the last stored event; 0 for none.
         found: i64,
     },
-    /// Lists do not show the run.
+    /// The visibility record is missing.
     NotShown,
-    /// Lists show the run otherwise than it is.
+    /// The visibility record does not match the run.
     ShownWrongly {
         /// The first field that differs.
         field: &'static str,
     },
-    /// Lists show a run of an archetype that is not listed.
+    /// A visibility record exists although the archetype has none.
     ShownInVain,
-    /// The run waits for something, but nothing will wake it.
+    /// The run has a deadline but no wake-up timer.
     NotWoken,
 }
 
@@ -101,7 +101,7 @@ impl Problem {
         }
     }
 
-    /// Whether the run's shard can set it right from the record.
+    /// Whether the run's shard can repair the problem from the record.
     pub fn is_repairable(&self) -> bool {
         match self {
             Self::NotShown | Self::ShownWrongly { .. } | Self::NotWoken => true,
@@ -120,30 +120,30 @@ impl fmt::Display for Problem {
         match self {
             Self::Unreadable(why) => write!(f, "its stored state cannot be read: {why}"),
             Self::UnknownArchetype(number) => write!(f, "archetype {number} is not known to this server"),
-            Self::NotCurrent { current: None } => write!(f, "it is open, but its id points to no run"),
-            Self::NotCurrent { current: Some(run_id) } => write!(f, "it is open, but its id points to run {run_id}"),
+            Self::NotCurrent { current: None } => write!(f, "it is open, but its id has no current run"),
+            Self::NotCurrent { current: Some(run_id) } => write!(f, "it is open, but the current run is {run_id}"),
             Self::HistoryBroken { expected, found } => {
-                write!(f, "its history goes on with event {found} where event {expected} belongs")
+                write!(f, "its history is not contiguous: expected event {expected}, found {found}")
             }
             Self::HistoryEnd { expected, found } => {
-                write!(f, "its history ends with event {found}, its state with event {expected}")
+                write!(f, "its history ends at event {found}, but its state expects event {expected}")
             }
-            Self::NotShown => write!(f, "lists do not show it"),
-            Self::ShownWrongly { field } => write!(f, "lists show another {field}"),
-            Self::ShownInVain => write!(f, "lists show it, but runs of its kind are not listed"),
-            Self::NotWoken => write!(f, "it waits, but nothing will wake it"),
+            Self::NotShown => write!(f, "its visibility record is missing"),
+            Self::ShownWrongly { field } => write!(f, "its visibility record has the wrong {field}"),
+            Self::ShownInVain => write!(f, "it has a visibility record, but its archetype uses none"),
+            Self::NotWoken => write!(f, "it has a deadline, but no timer to wake it"),
         }
     }
 }
 
-/// How long a wake-up that is due may take: until then its row may be on its way, or gone already.
+/// Grace period for a wake-up that is due. During it, the timer row may be not yet written or already deleted.
 const WAKE_GRACE: Duration = Duration::from_secs(60);
 
-/// What a stored run says must be there.
+/// Derives from a stored run what else must be stored.
 ///
 /// # Errors
 ///
-/// The one problem with a record that says nothing.
+/// The record is unreadable or its archetype is unknown.
 pub fn expect(
     registry: &Registry,
     key: &ExecutionKey,
@@ -199,7 +199,7 @@ fn row(at: i64, id: i64) -> Option<(Timestamp, i64)> {
 }
 
 impl Expected {
-    /// Every way in which what was found differs.
+    /// Returns every mismatch between the expected and the found data.
     pub fn compare(&self, found: &Found, run_id: &str, now: Timestamp) -> Vec<Problem> {
         let mut problems = Vec::new();
         if self.is_open == Some(true) && found.current.as_deref() != Some(run_id) {
@@ -216,7 +216,7 @@ impl Expected {
                 differing_field(expected, found).map(|field| Problem::ShownWrongly { field })
             }
         });
-        // What is just due may be at work right now: the record is written when that is over.
+        // A deadline that just passed may be in progress: the record is written only afterwards.
         let is_settled = |at: Timestamp| at > now || at + WAKE_GRACE < now;
         if let Some(due) = self.due.filter(|due| is_settled(*due)) {
             let is_woken = match self.wake {
@@ -242,8 +242,8 @@ fn history_problem(last: i64, batches: &[(i64, i64)]) -> Option<Problem> {
     (next != last + 1).then_some(Problem::HistoryEnd { expected: last, found: next - 1 })
 }
 
-/// The first field of a row that is not as it should be. What may change after a close without a new row
-/// (transitions of callbacks) is not compared.
+/// The first field of a visibility record that differs. The state transition count is not compared, because callbacks
+/// increase it after the close without rewriting the record.
 fn differing_field(expected: &VisibilityRecord, found: &VisibilityRecord) -> Option<&'static str> {
     let closed = |record: &VisibilityRecord| {
         record.closed.map(|closed| (closed.close_time, closed.history_length, closed.execution_duration))
@@ -294,7 +294,7 @@ mod tests {
         }
     }
 
-    /// An open run that waits for something in a minute, and all that belongs to it.
+    /// A consistent open run with a deadline in one minute.
     fn whole() -> (Expected, Found) {
         let due = NOW + Duration::from_secs(60);
         let expected = Expected {
@@ -321,14 +321,14 @@ mod tests {
     }
 
     #[test]
-    fn a_run_with_all_that_belongs_to_it_is_well() {
+    fn a_consistent_run_has_no_problems() {
         check(|_, _| {}, &[]);
         check(|_, found| found.history = None, &[]);
         check(|expected, found| (expected.is_open, found.current) = (Some(false), None), &[]);
     }
 
     #[test]
-    fn an_open_run_is_the_one_that_its_id_points_to() {
+    fn an_open_run_must_be_current() {
         let current = Some("other".to_owned());
         check(|_, found| found.current = None, &[Problem::NotCurrent { current: None }]);
         check(|_, found| found.current.clone_from(&current), &[Problem::NotCurrent { current: current.clone() }]);
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_show_a_run_as_it_is() {
+    fn the_visibility_record_must_match_the_run() {
         check(|_, found| found.shown = None, &[Problem::NotShown]);
         check(|expected, _| expected.shown = None, &[Problem::ShownInVain]);
         let wrong = |change: fn(&mut VisibilityRecord), field| {
@@ -365,7 +365,7 @@ mod tests {
             },
             "memo",
         );
-        // Transitions after the close write no row.
+        // Transitions after the close do not rewrite the visibility record.
         let closed = |transitions| ClosedRecord {
             close_time: NOW,
             history_length: 5,
@@ -383,14 +383,14 @@ mod tests {
     }
 
     #[test]
-    fn whatever_waits_is_woken() {
+    fn every_deadline_needs_a_timer() {
         let wrong = [Problem::NotWoken];
         check(|_, found| found.wake_is_there = false, &wrong);
         check(|expected, _| expected.wake = None, &wrong);
         check(|expected, _| expected.wake = Some((NOW + Duration::from_secs(61), 7)), &wrong);
-        // An earlier wake-up looks again.
+        // An earlier timer is fine: the run re-arms it when it fires.
         check(|expected, _| expected.wake = Some((NOW + Duration::from_secs(1), 7)), &[]);
-        // What is just due is at work; what has been due for long is not.
+        // A deadline that just passed may be in progress; a long overdue one is a problem.
         let at_work = |seconds| {
             move |expected: &mut Expected, found: &mut Found| {
                 let due = NOW - Duration::from_secs(seconds);

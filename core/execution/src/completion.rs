@@ -1,4 +1,4 @@
-//! What those who wait for an execution from outside the cluster are told of its end.
+//! The completion of an execution, as delivered to callbacks outside the cluster.
 
 use perdure_kernel::Timestamp;
 use perdure_proto::api::{
@@ -7,30 +7,30 @@ use perdure_proto::api::{
     history::history_event::Attributes,
 };
 
-/// The end of an execution, as a completion callback tells it. It may go to anybody, so it says what came of
-/// the execution and nothing of why somebody ended it.
+/// The payload of a completion callback. The receiver can be anyone, so it includes the outcome but not an operator's
+/// reason for ending the execution.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Completion {
     /// When the execution started.
     pub start_time: Timestamp,
     /// When it closed.
     pub close_time: Timestamp,
-    /// Where the receiver finds the execution.
+    /// A link to the execution.
     pub link: Source,
-    /// What came of it.
+    /// The execution's outcome.
     pub outcome: Outcome,
 }
 
 /// The execution that a completion is about.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Source {
-    /// A workflow, by the event that the callback came with.
+    /// A workflow, identified by the event that attached the callback.
     Workflow(link::WorkflowEvent),
     /// A standalone activity.
     Activity(link::Activity),
 }
 
-/// What came of an execution.
+/// The outcome of an execution.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
     /// It succeeded, with the first of its results.
@@ -42,12 +42,12 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Success with the first of several results: there is room for one.
+    /// A success with the first result payload. A completion can carry only one.
     pub fn success(result: Option<&Payloads>) -> Self {
         Self::Succeeded(result.and_then(|result| result.payloads.first().cloned()))
     }
 
-    /// The outcome that an event closing a workflow tells; `None` for events that do not end a chain of runs.
+    /// The outcome for a workflow's close event; `None` for events that do not end a chain of runs.
     pub fn of_close(attributes: &Attributes) -> Option<Self> {
         let failure = |message: &str, info| {
             Box::new(Failure { message: message.to_owned(), failure_info: Some(info), ..Default::default() })

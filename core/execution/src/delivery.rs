@@ -1,7 +1,7 @@
-//! The delivery of a completion callback, for every archetype that has them.
+//! Completion callback delivery, shared by all archetypes that have callbacks.
 //!
-//! A callback stands by until its trigger, is then scheduled, and backs off between attempts until it has succeeded or failed
-//! for good.
+//! A callback is on standby until it is triggered. It is then scheduled, and retried with backoff until it succeeds or
+//! fails permanently.
 
 use perdure_kernel::{Timestamp, backoff};
 use perdure_proto::{
@@ -17,10 +17,10 @@ use crate::{
     workflow::{CallbackId, NewTask, callbacks::Delivery},
 };
 
-/// Share of a backoff that jitter may take away.
+/// The fraction of a backoff that jitter may subtract.
 const RETRY_JITTER: f64 = 0.2;
 
-/// Bytes kept of an attempt's error.
+/// Maximum stored length of an attempt's error, in bytes.
 const FAILURE_TEXT_MAX: usize = 4096;
 
 /// Marks a callback as scheduled, and returns the task for its next attempt.
@@ -30,12 +30,12 @@ pub(crate) fn schedule(id: &CallbackId, progress: &mut CallbackProgress) -> NewT
     NewTask::Callback(DeliverCallback { request_id: id.request_id.clone(), index: id.index, attempt: progress.attempt })
 }
 
-/// Whether the attempt that follows `attempts` others is in flight.
+/// Whether the callback is in flight and has `attempts` completed attempts.
 pub(crate) fn is_in_flight(progress: &CallbackProgress, attempts: i32) -> bool {
     progress.state() == CallbackState::Scheduled && progress.attempt == attempts
 }
 
-/// The progress after the attempt that followed `attempts` others has ended.
+/// The progress after an attempt ends. `attempts` counts the attempts before it.
 pub(crate) fn after_attempt(attempts: i32, delivery: Delivery, now: Timestamp, env: &mut Env<'_>) -> CallbackProgress {
     let mut progress =
         CallbackProgress { attempt: attempts + 1, last_attempt_complete_time: now.as_nanos(), ..Default::default() };

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use perdure_kernel::{Limits, Namespace, Random, Timestamp};
 
-/// The world as a machine sees it, frozen for one decision.
+/// A machine's environment, fixed for the duration of one decision.
 pub struct Env<'a> {
-    /// The present instant.
+    /// The current time.
     pub now: Timestamp,
     /// The execution's namespace with its limits.
     pub namespace: &'a Namespace,
@@ -15,12 +15,12 @@ pub struct Env<'a> {
 }
 
 impl Env<'_> {
-    /// Limits in force.
+    /// The effective limits.
     pub fn limits(&self) -> &Limits {
         &self.namespace.limits
     }
 
-    /// A fresh run id. Those of runs that begin together stand together, which every store likes.
+    /// A new run id. Ids are time-ordered, which gives every store better index locality.
     pub fn run_id(&mut self) -> String {
         self.random.timed_uuid(self.now)
     }
@@ -31,13 +31,13 @@ impl Env<'_> {
         self.now + self.namespace.retention + jitter
     }
 
-    /// When an execution is archived that closes now.
+    /// When to archive an execution that closes now.
     pub(crate) fn archive_time(&mut self) -> Timestamp {
         let delay = self.up_to(self.limits().archive_delay_max.min(self.namespace.retention));
         self.now + delay
     }
 
-    /// Some time, shorter than `most`.
+    /// A random duration shorter than `most`.
     pub(crate) fn up_to(&mut self, most: Duration) -> Duration {
         Duration::from_nanos(self.random.below(u64::try_from(most.as_nanos()).unwrap_or(u64::MAX)))
     }

@@ -1,4 +1,4 @@
-//! Failures that the server makes, and how much of a client's it keeps.
+//! Server-generated failures, and truncation of client failures.
 
 use perdure_proto::api::{
     enums::TimeoutType,
@@ -6,17 +6,17 @@ use perdure_proto::api::{
 };
 use prost::Message;
 
-/// What stands for a failure that is too large to be kept.
+/// The message that replaces an oversized failure.
 const TOO_LARGE: &str = "Failure exceeds size limit.";
 
-/// Causes of a failure that are kept when it is cut.
+/// Maximum depth of causes in a truncated failure.
 const TRUNCATED_DEPTH_MAX: usize = 20;
-/// Bytes counted for the encoding of a field, of an info without text, and of one with text.
+/// Estimated encoding overhead in bytes: of a field, and of a failure info that has a type name.
 const FIELD_OVERHEAD: usize = 4;
 const TYPED_INFO_OVERHEAD: usize = 8;
 
-/// A failure that is kept with an execution: it is rewritten with every attempt. Of one that is larger than `max`
-/// bytes so much is kept, as the cause of a failure that says so.
+/// Bounds a failure that is stored with an execution, where it is rewritten on every attempt. A failure larger than
+/// `max` bytes is truncated and becomes the cause of a "Failure exceeds size limit." failure.
 pub(crate) fn bounded(failure: &Failure, max: usize) -> Failure {
     if failure.encoded_len() <= max {
         return failure.clone();
@@ -29,7 +29,7 @@ pub(crate) fn bounded(failure: &Failure, max: usize) -> Failure {
     }
 }
 
-/// What fits of `failure` into `size` bytes: texts in the order of their use, then causes.
+/// Truncates `failure` to `size` bytes. Text fields are kept first, most useful first, and then causes.
 pub fn truncate(failure: &Failure, size: usize) -> Failure {
     truncate_to(failure, size, TRUNCATED_DEPTH_MAX)
 }
@@ -74,7 +74,7 @@ fn take(text: &str, left: &mut usize) -> String {
     text[..end].to_owned()
 }
 
-/// One of an activity's timeouts is over, for the reason `message`.
+/// An activity timeout failure with the given message.
 pub(crate) fn timeout(message: &str, kind: TimeoutType) -> Failure {
     let info = TimeoutFailureInfo { timeout_type: kind.into(), ..Default::default() };
     Failure {
@@ -84,6 +84,6 @@ pub(crate) fn timeout(message: &str, kind: TimeoutType) -> Failure {
     }
 }
 
-/// Why an activity timed out whose next attempt would have begun too late.
+/// The timeout message for an activity whose next attempt would start too late.
 pub(crate) const NO_TIME_FOR_RETRY: &str =
     "Not enough time to schedule next retry before activity ScheduleToClose timeout, giving up retrying";

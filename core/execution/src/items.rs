@@ -1,4 +1,4 @@
-//! How a workflow run is cut into stored items, so that a commit writes only what changed.
+//! Splits a workflow run into stored items, so that a commit writes only what changed.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -14,12 +14,12 @@ use crate::workflow::{
     size,
 };
 
-/// Stored bytes that are not a run.
+/// An error decoding a stored run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Damaged {
-    /// Not the message it should be.
+    /// The bytes are not the expected protobuf message.
     Message(DecodeError),
-    /// An item of a kind that this version does not know: a newer one wrote it.
+    /// An unknown item kind, written by a newer version.
     UnknownItem(u16),
 }
 
@@ -41,7 +41,7 @@ impl std::fmt::Display for Damaged {
 /// Names a stored item of a workflow run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WorkflowItem {
-    /// What is kept of the attributes of the first event.
+    /// The retained attributes of the first event.
     Start,
     /// The memo.
     Memo,
@@ -59,11 +59,11 @@ pub enum WorkflowItem {
     Buffered(i64),
     /// A pending child, by initiated event id.
     Child(i64),
-    /// A signal on its way to another workflow, by initiated event id.
+    /// A pending signal to another workflow, by initiated event id.
     ExternalSignal(i64),
-    /// A cancellation on its way to another workflow, by initiated event id.
+    /// A pending cancellation of another workflow, by initiated event id.
     ExternalCancel(i64),
-    /// An update that events tell of, by its id.
+    /// An update that is recorded in history, by update id.
     Update(String),
     /// A completion callback.
     Callback(CallbackId),
@@ -134,7 +134,7 @@ impl WorkflowItem {
         }
     }
 
-    /// The item's present bytes, or `None` when the run does not have it (any more).
+    /// The item's current encoding, or `None` if the run does not have the item.
     pub fn encode(&self, state: &WorkflowState) -> Option<Bytes> {
         match self {
             Self::Start => Some(state.start.encode_to_vec().into()),
@@ -209,8 +209,8 @@ fn touched_by_event(attributes: Option<&Attributes>, event_id: i64, items: &mut 
         Attributes::WorkflowExecutionUpdateCompletedEventAttributes(event) => {
             items.extend(event.meta.as_ref().map(|meta| Update(meta.update_id.clone())));
         }
-        // Every other event changes a pending child, signal or cancellation, or the record only. Not spelled
-        // out: a missing item fails the storage round trip that tests make after every transition.
+        // Every other event changes a pending child, signal or cancellation, or only the record. The match need not be
+        // exhaustive: tests do a storage round trip after every transition, which catches a missing item.
         other => match family::pending(other) {
             Some(Pending::Child(id)) => items.extend([Child(id)]),
             Some(Pending::Signal(id)) => items.extend([ExternalSignal(id)]),
@@ -229,7 +229,7 @@ pub fn encode_record(state: &WorkflowState) -> Bytes {
     record.encode_to_vec().into()
 }
 
-/// A run from what the store holds.
+/// Decodes a run from its stored record and items.
 pub fn decode(
     key: ExecutionKey,
     record: &Bytes,
@@ -244,7 +244,7 @@ pub fn decode(
     let mut progresses = Vec::new();
     for ((kind, name), bytes) in items {
         match kind {
-            // Earlier versions stored all of it.
+            // Earlier versions stored all the attributes.
             kind::START => state.start = Arc::new(beginning::kept(Message::decode(bytes)?)),
             kind::MEMO => state.memo = Arc::new(Message::decode(bytes)?),
             kind::SEARCH_ATTRIBUTES => state.search_attributes = Arc::new(Message::decode(bytes)?),

@@ -1,14 +1,13 @@
 //! The deterministic state machines of durable executions.
 //!
-//! A machine decides and applies; it never acts. It does not read a clock, draw random numbers, wait, or
-//! touch a store or a network: time, randomness and settings come in as [`Env`], what is to be stored and
-//! done goes out as a [`workflow::Transition`].
+//! A machine has no side effects. It does not read a clock, draw random numbers, wait, or access a store or the
+//! network. Time, randomness and settings come in as [`Env`]. Writes and tasks go out as a [`workflow::Transition`].
 //!
-//! - [`workflow::WorkflowState`] is a run as it stands.
-//! - The functions of [`workflow::calls`] and [`workflow::timers`] decide: state and input in, transition
-//!   and answer out, or a refusal that changed nothing.
-//! - [`workflow::WorkflowState::apply`] is the one place where state changes. The same function rebuilds a
-//!   run from its history: `rebuild(events) == state`, apart from [`workflow::Volatile`].
+//! - [`workflow::WorkflowState`] is the state of a run.
+//! - The functions in [`workflow::calls`] and [`workflow::timers`] make decisions. They take a state and an input, and
+//!   return a transition and a response, or an error that changes nothing.
+//! - [`workflow::WorkflowState::apply`] is the only place where state changes. The same function rebuilds a run from
+//!   its history: `rebuild(events) == state`, apart from [`workflow::Volatile`].
 
 pub mod activity;
 pub mod archetype;

@@ -1,6 +1,6 @@
-//! Requests that come again: a client, or the network, makes a call twice.
+//! Deduplication of requests that a client or the network delivers twice.
 
-/// Whether a request was carried out before: it has the id that is `known`. One without an id never was.
+/// Whether a request duplicates the one with id `known`. A request without an id is never a duplicate.
 pub(crate) fn is_repeated(request_id: &str, known: &str) -> bool {
     !request_id.is_empty() && request_id == known
 }

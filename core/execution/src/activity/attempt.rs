@@ -1,4 +1,4 @@
-//! A worker takes an attempt, and gives signs of life.
+//! Starting an attempt and recording its heartbeats.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, Timestamp};
 use perdure_proto::{
@@ -43,7 +43,7 @@ pub(super) fn start_task(run: &ActivityState, start: &TaskStart, env: &mut Env<'
     Ok(step.finish(Reply::Task(Box::new(answer))))
 }
 
-/// What the worker gets.
+/// Builds the poll response for the worker.
 fn task(run: &ActivityState, env: &Env<'_>) -> PollActivityTaskQueueResponse {
     let attempt = &run.attempt;
     let options = run.scheduled.attributes.clone().unwrap_or_default();
@@ -81,8 +81,8 @@ fn task(run: &ActivityState, env: &Env<'_>) -> PollActivityTaskQueueResponse {
     }
 }
 
-/// Whether a report is about the attempt that a worker has. One by id names no attempt; with `may_wait` it may
-/// come when no worker has any.
+/// Checks that a token refers to the running attempt. A by-id token names no attempt; with `may_wait` it is also
+/// accepted while no attempt is running.
 pub(super) fn check_token(run: &ActivityState, token: &tokens::ActivityTask, may_wait: bool) -> ServiceResult<()> {
     let by_id = token.attempt == 0;
     let there = run.worker_has_it() || (may_wait && by_id);
@@ -91,7 +91,7 @@ pub(super) fn check_token(run: &ActivityState, token: &tokens::ActivityTask, may
     if there && same_attempt && same_stamp { Ok(()) } else { Err(not_found(run.activity_id())) }
 }
 
-/// A sign of life. The answer says what the worker should do.
+/// Handles a heartbeat. The response tells the worker about a pending cancellation, pause or reset.
 pub(super) fn heartbeat(
     run: &ActivityState,
     token: &tokens::ActivityTask,
@@ -110,7 +110,7 @@ pub(super) fn heartbeat(
 }
 
 impl Step<'_, '_> {
-    /// Records a sign of life.
+    /// Records a heartbeat.
     pub(super) fn beat(&mut self, details: Option<&Payloads>) {
         let now = self.now().as_nanos();
         let attempt = self.attempt();

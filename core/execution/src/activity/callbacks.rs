@@ -29,7 +29,7 @@ fn id_of(callback: &CompletionCallback) -> CallbackId {
 }
 
 impl ActivityState {
-    /// The position of a callback whose attempt after `attempts` others is in flight.
+    /// The index of the callback, if it is in flight and has `attempts` completed attempts.
     fn in_flight(&self, id: &CallbackId, attempts: i32) -> Option<usize> {
         self.links.callbacks.iter().position(|callback| {
             (&callback.request_id, callback.index) == (&id.request_id, id.index)
@@ -37,12 +37,12 @@ impl ActivityState {
         })
     }
 
-    /// Where a callback goes, if its attempt after `attempts` others is in flight.
+    /// The callback's destination, if it is in flight and has `attempts` completed attempts.
     pub fn callback_to_deliver(&self, id: &CallbackId, attempts: i32) -> Option<&Callback> {
         self.links.callbacks[self.in_flight(id, attempts)?].callback.as_ref()
     }
 
-    /// Records the result of that attempt; `None` if it is not in flight any more.
+    /// Records the result of a delivery attempt; `None` if the attempt is no longer in flight.
     pub fn callback_tried(
         &self,
         id: &CallbackId,
@@ -57,7 +57,7 @@ impl ActivityState {
         Some(step.transition())
     }
 
-    /// What callbacks report; `None` while the activity is open.
+    /// The completion that callbacks deliver; `None` while the activity is open.
     pub fn completion(&self, namespace: &str) -> Option<Completion> {
         let outcome = match self.outcome.as_ref()?.value.as_ref()? {
             Value::Result(result) => Outcome::success(Some(result)),
@@ -78,7 +78,7 @@ impl ActivityState {
         })
     }
 
-    /// When the next callback that backs off is due.
+    /// The time of the earliest callback retry.
     pub(super) fn next_callback_retry(&self) -> Option<Timestamp> {
         let times =
             self.links.callbacks.iter().filter_map(|callback| Some(callback.progress.as_ref()?.next_attempt_time));
@@ -138,7 +138,7 @@ impl Step<'_, '_> {
         Ok(())
     }
 
-    /// Schedules the callbacks of a closed activity that stand by, and those whose backoff is over.
+    /// Schedules a closed activity's callbacks that are on standby or whose backoff has elapsed.
     pub(super) fn schedule_callbacks(&mut self) {
         let now = self.now().as_nanos();
         let is_due = |callback: &CompletionCallback| {

@@ -1,4 +1,4 @@
-//! An activity as clients see it.
+//! Describing an activity and polling for its outcome.
 
 use perdure_kernel::{
     ServiceError, ServiceResult, Timestamp,
@@ -20,7 +20,7 @@ use prost::Message;
 use super::{Answer, Reply, state::ActivityState};
 use crate::{Env, archetype::Verdict};
 
-/// Tells about it. With a token, only once it differs from what was told then.
+/// Describes the activity. With a long-poll token, waits until the activity has changed since the token was issued.
 pub(super) fn describe(
     run: &ActivityState,
     request: &DescribeActivityExecutionRequest,
@@ -73,7 +73,7 @@ fn info(run: &ActivityState, request: &DescribeActivityExecutionRequest, now: Ti
     let at = |nanos: i64| Timestamp::from_nanos(nanos).to_proto_opt();
     let options = run.scheduled.attributes.clone().unwrap_or_default();
     let listed = run.listed();
-    // While it waits for its time, that of the next attempt is known.
+    // The next attempt's time is reported only while it is in the future.
     let waits_until = Timestamp::from_nanos(attempt.scheduled_time);
     let waits = run.status() == ActivityStatus::Scheduled && waits_until > now;
     let worker = if attempt.identity.is_empty() { &attempt.last_worker_identity } else { &attempt.identity };
@@ -121,7 +121,7 @@ fn info(run: &ActivityState, request: &DescribeActivityExecutionRequest, now: Ti
 }
 
 impl ActivityState {
-    /// What a listing shows of it. Clients find activities by these values.
+    /// The activity's entry in list responses. Clients filter by these values.
     pub fn listed(&self) -> ActivityExecutionListInfo {
         let record = &self.record;
         let at = |nanos: i64| Timestamp::from_nanos(nanos);

@@ -1,4 +1,4 @@
-//! A client ends an activity: by asking its worker, or at once.
+//! Cancellation and termination of an activity.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
 use perdure_proto::{
@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{Env, archetype::Verdict, request_id::is_repeated, workflow::calls::terminate::json};
 
-/// Asks the worker to give up. Without a worker it is over at once.
+/// Requests cancellation from the worker. An activity with no running attempt is cancelled immediately.
 pub(super) fn request_cancel(
     run: &ActivityState,
     request: &RequestCancelActivityExecutionRequest,
@@ -43,7 +43,7 @@ pub(super) fn request_cancel(
     record.cancel_request_id.clone_from(&request.request_id);
     record.cancel_identity.clone_from(&request.identity);
     record.cancel_reason.clone_from(&request.reason);
-    // Cancelling comes before a reset that waits for the worker.
+    // Cancellation overrides a pending reset.
     record.reset_restores_options = false;
     record.reset_clears_heartbeat = false;
     if !run.worker_has_it() {
@@ -52,7 +52,7 @@ pub(super) fn request_cancel(
     Ok(step.finish(Reply::Done))
 }
 
-/// Ends it at once.
+/// Terminates the activity.
 pub(super) fn terminate(
     run: &ActivityState,
     request: &TerminateActivityExecutionRequest,
@@ -81,7 +81,7 @@ pub(super) fn terminate(
     Ok(step.finish(Reply::Done))
 }
 
-/// The text of refusals that need an activity that has not ended.
+/// The error message for requests that need an open activity.
 pub(super) fn in_terminal_state(run: &ActivityState) -> String {
     format!("activity is in terminal state {}", status_name(run.status()))
 }

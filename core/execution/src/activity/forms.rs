@@ -1,4 +1,4 @@
-//! Inputs and replies as they travel between nodes.
+//! The wire format of activity inputs and replies between nodes.
 
 use std::sync::Arc;
 
@@ -112,8 +112,8 @@ fn read_reply(bytes: Bytes) -> ServiceResult<Reply> {
     })
 }
 
-/// Requests with an id are recognised, reports name an attempt, and the rest changes nothing. A second deletion or
-/// termination would be told that there is nothing any more.
+/// Whether an input is idempotent. Requests with an id are deduplicated, reports name an attempt, and reads change
+/// nothing. A retried delete, or a retried request without an id, could fail because the first one succeeded.
 fn repeats(input: &Input) -> bool {
     match input {
         Input::Start(request) => !request.request_id.is_empty(),
@@ -132,7 +132,7 @@ fn repeats(input: &Input) -> bool {
     }
 }
 
-/// A node of a later release asked or answered something new.
+/// The error for an input or reply that only a newer release knows.
 fn unknown() -> ServiceError {
-    ServiceError::unimplemented("This question to an activity")
+    ServiceError::unimplemented("This request to an activity")
 }

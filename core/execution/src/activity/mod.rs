@@ -1,7 +1,7 @@
-//! Standalone activities: activities that clients start by themselves, without a workflow.
+//! Standalone activities: activities that clients start directly, without a workflow.
 //!
-//! One starts with an id, is handed to workers through the same task queues as activities of workflows, is
-//! retried by its policy, and keeps its outcome until retention deletes it. It has no history: its state is its
+//! A standalone activity has an id, is dispatched through the same task queues as workflow activities, is retried
+//! according to its policy, and keeps its outcome until retention deletes it. It has no history: its state is its
 //! record and a few items.
 
 mod attempt;
@@ -45,51 +45,51 @@ use crate::{
     },
 };
 
-/// What can be asked of a standalone activity. The frontend has checked all of it.
+/// A request to a standalone activity, already validated by the frontend.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
-    /// Starts it, or resolves its id by the policies.
+    /// Starts the activity, or applies the id policies if the id is in use.
     Start(Box<ws::StartActivityExecutionRequest>),
-    /// Tells about it, at once or when it differs from what the token says.
+    /// Describes the activity: immediately, or once it has changed since the token was issued.
     Describe(Box<ws::DescribeActivityExecutionRequest>, Option<tokens::ActivityWatch>),
     /// Waits for its outcome.
     Poll,
-    /// Asks its worker to give up.
+    /// Requests cancellation.
     RequestCancel(ws::RequestCancelActivityExecutionRequest),
-    /// Ends it at once.
+    /// Terminates the activity.
     Terminate(ws::TerminateActivityExecutionRequest),
-    /// Ends it if it runs, and removes it.
+    /// Terminates the activity if it is running, and deletes it.
     Delete,
-    /// Keeps further attempts from beginning.
+    /// Prevents further attempts from starting.
     Pause(ws::PauseActivityExecutionRequest),
-    /// Lets them begin again.
+    /// Lets attempts start again.
     Unpause(ws::UnpauseActivityExecutionRequest),
-    /// Begins anew with the first attempt.
+    /// Restarts from the first attempt.
     Reset(ws::ResetActivityExecutionRequest),
     /// Changes its options.
     UpdateOptions(Box<ws::UpdateActivityExecutionOptionsRequest>),
     /// A poller took the task of an attempt.
     StartTask(Box<TaskStart>),
-    /// A worker, or somebody who knows the id, reports the attempt's outcome.
+    /// Reports the attempt's outcome, by task token or by id.
     Report(tokens::ActivityTask, Outcome, Reporter),
-    /// A sign of life, with progress to resume from.
+    /// A heartbeat, with details to resume from.
     Heartbeat(tokens::ActivityTask, Option<Payloads>),
 }
 
-/// The task of an attempt that a poller took.
+/// An attempt's task that was matched with a poller.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TaskStart {
-    /// As matching held it.
+    /// The task as matching queued it.
     pub task: records::QueuedTask,
-    /// Fresh for every match; the same id again gets the same answer.
+    /// Unique per match. A retry with the same id gets the same response.
     pub request_id: String,
-    /// The poll.
+    /// The poll request.
     pub poll: Arc<ws::PollActivityTaskQueueRequest>,
-    /// The worker's SDK, as its `client-name` header gave it.
+    /// The worker's SDK, from its `client-name` header.
     pub sdk_name: Arc<str>,
 }
 
-/// What is answered.
+/// The reply to an [`Input`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
     /// To [`Input::Start`].
@@ -104,17 +104,17 @@ pub enum Reply {
     Alive(ws::RecordActivityTaskHeartbeatResponse),
     /// To [`Input::UpdateOptions`].
     Options(Box<ws::UpdateActivityExecutionOptionsResponse>),
-    /// To all else.
+    /// To every other input.
     Done,
 }
 
 /// Types that a [`Reply`] may hold.
 pub trait FromReply: Sized {
-    /// The answer, when it is of this type.
+    /// Extracts the response from `reply`.
     ///
     /// # Errors
     ///
-    /// `Internal`: it is the answer to another question.
+    /// `Internal` if the reply holds another type.
     fn from_reply(reply: Reply) -> ServiceResult<Self>;
 }
 
@@ -147,7 +147,7 @@ fn mistaken() -> ServiceError {
     ServiceError::new(ErrorKind::Internal, "an activity answered another question")
 }
 
-/// The machine of standalone activities.
+/// The state machine of standalone activities.
 #[derive(Clone, Copy, Debug)]
 pub struct Activities;
 
@@ -237,7 +237,7 @@ impl Machine for Activities {
     }
 }
 
-/// The refusal of whatever names an activity, or an attempt of it, that is not there.
+/// The error for an activity or attempt that does not exist.
 fn not_found(activity_id: &str) -> ServiceError {
     ServiceError::not_found(format!("activity not found for ID: {activity_id}"))
 }

@@ -1,4 +1,4 @@
-//! An operator pauses, unpauses or resets an activity.
+//! Pausing, unpausing and resetting an activity.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, Timestamp};
 use perdure_proto::{
@@ -16,12 +16,12 @@ use super::{
 };
 use crate::{Env, archetype::Verdict, request_id::is_repeated};
 
-/// The refusal of what the activity's state does not allow.
+/// Rejects a request that the activity's state does not allow.
 pub(super) fn refuse<T>(text: impl Into<std::borrow::Cow<'static, str>>) -> ServiceResult<T> {
     Err(ServiceError::new(ErrorKind::FailedPrecondition, text))
 }
 
-/// No further attempt begins. One that a worker has goes on; the worker is told with its heartbeats.
+/// Prevents further attempts from starting. A running attempt continues, and its heartbeat responses report the pause.
 pub(super) fn pause(
     run: &ActivityState,
     request: &PauseActivityExecutionRequest,
@@ -56,7 +56,7 @@ pub(super) fn pause(
     Ok(step.finish(Reply::Done))
 }
 
-/// The end of a pause.
+/// Unpauses the activity.
 pub(super) fn unpause(
     run: &ActivityState,
     request: &UnpauseActivityExecutionRequest,
@@ -96,14 +96,14 @@ pub(super) fn unpause(
     Ok(step.finish(Reply::Done))
 }
 
-/// When the wait after the last failed attempt is over; `None` when there is none.
+/// When the backoff after the last failed attempt ends; `None` if there is no backoff.
 pub(super) fn retry_due(run: &ActivityState) -> Option<Timestamp> {
     let attempt = &run.attempt;
     let known = attempt.retry_interval > 0 && attempt.last_attempt_complete_time != 0;
     known.then(|| Timestamp::from_nanos(attempt.last_attempt_complete_time.saturating_add(attempt.retry_interval)))
 }
 
-/// Begins anew with the first attempt: at once, or when the worker that has one gives up.
+/// Restarts from the first attempt: immediately, or when the running attempt ends.
 pub(super) fn reset(
     run: &ActivityState,
     request: &ResetActivityExecutionRequest,

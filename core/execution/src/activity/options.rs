@@ -1,4 +1,4 @@
-//! Options of an activity, as they change.
+//! Changes to an activity's options.
 
 use perdure_kernel::{Timestamp, time::span};
 use perdure_proto::api::activity::ActivityOptions;
@@ -6,7 +6,7 @@ use perdure_proto::api::activity::ActivityOptions;
 use super::step::Step;
 
 impl Step<'_, '_> {
-    /// Back to what it was started with. The start delay only while no worker ever had it.
+    /// Restores the original options. The start delay is restored only if no attempt has ever started.
     pub(super) fn restore_options(&mut self) {
         let mut options = self.state.start.options.clone().unwrap_or_default();
         if self.state.record.first_started_time != 0 {
@@ -15,7 +15,7 @@ impl Step<'_, '_> {
         self.set_options(options);
     }
 
-    /// Puts options into force.
+    /// Makes `options` the effective options.
     pub(super) fn set_options(&mut self, options: ActivityOptions) {
         let (queue, due) = (options.task_queue.as_ref().map_or("", |queue| &queue.name), self.state.first_dispatch());
         let other_queue = queue != self.state.task_queue();

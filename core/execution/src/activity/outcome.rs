@@ -1,4 +1,4 @@
-//! A worker, or somebody who knows the id, reports how an attempt went.
+//! Reports of an attempt's outcome, by task token or by id.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, retry_policy::is_retryable};
 use perdure_proto::{
@@ -23,10 +23,10 @@ use crate::{
     workflow::calls::activity_outcome::{Outcome, Reporter},
 };
 
-/// Stands for the failure of a worker that gave none: an outcome always says what happened.
+/// The failure message used when the worker sent no failure, so that an outcome is never empty.
 const NO_DETAILS: &str = "activity task failed without failure details";
 
-/// Ends the activity, or arranges its next attempt.
+/// Closes the activity or schedules its next attempt.
 pub(super) fn report(
     run: &ActivityState,
     token: &tokens::ActivityTask,
@@ -54,7 +54,7 @@ pub(super) fn report(
     }
 }
 
-/// The refusal of what cannot happen to an activity that has ended.
+/// The error for a transition that is invalid on a closed activity.
 pub(super) fn invalid_transition(run: &ActivityState) -> ServiceError {
     let text = format!("invalid transition from {}", status_name(run.status()));
     ServiceError::new(ErrorKind::FailedPrecondition, text)
@@ -64,7 +64,7 @@ fn complete(run: &ActivityState, result: Option<&Payloads>, reporter: &Reporter,
     let mut step = Step::new(run, env);
     let now = step.now().as_nanos();
     if !run.worker_has_it() {
-        // Whoever completes it by its id is taken to have done it.
+        // A caller that completes the activity by id is recorded as having started it.
         step.state.record.last_started_time = now;
         if step.state.record.first_started_time == 0 {
             step.state.record.first_started_time = now;
@@ -90,7 +90,7 @@ fn fail(
         step.beat(progress);
     }
     let retry_state = match step.retry(failure) {
-        // No time of the server's was over: the worker says so of something it waited for itself.
+        // No server-side timeout expired: the worker is reporting a timeout of its own.
         RetryState::Timeout if failure.is_some_and(|failure| !is_retryable(failure, &[])) => {
             RetryState::NonRetryableFailure
         }
@@ -107,7 +107,7 @@ fn fail(
 }
 
 impl Step<'_, '_> {
-    /// Ends the activity as cancelled.
+    /// Closes the activity as cancelled.
     pub(super) fn cancel(&mut self, details: Option<Payloads>) {
         let identity = self.state.record.cancel_identity.clone();
         let failure = Failure {

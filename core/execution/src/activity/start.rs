@@ -1,4 +1,4 @@
-//! A client starts an activity.
+//! Starting an activity.
 
 use std::sync::Arc;
 
@@ -25,8 +25,8 @@ use crate::{
     workflow::{commands::activity_options::Timeouts, fields::is_null},
 };
 
-/// Fills in timeouts that follow from those given, which must be checked already. All four are set afterwards;
-/// zero is "none".
+/// Derives the missing timeouts from the given ones, which must already be validated. All four are set afterwards; zero
+/// means no timeout.
 ///
 /// # Errors
 ///
@@ -52,7 +52,7 @@ pub fn fill_timeouts(request: &mut StartActivityExecutionRequest) -> ServiceResu
     Ok(())
 }
 
-/// Starts an activity, or answers with the one that has the id.
+/// Starts an activity, or returns the existing one with that id.
 pub(super) fn decide(
     key: &BusinessKey,
     run: Option<&ActivityState>,
@@ -85,7 +85,7 @@ pub(super) fn decide(
     }
 }
 
-/// The activity that is there is the answer; the request may leave its links and callbacks with it.
+/// Returns the existing activity, and attaches the request's links and callbacks if it asks for that.
 fn existing(run: &ActivityState, request: &StartActivityExecutionRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
     let reply = started(&run.key, false, env);
     let (options, request_id) = (request.on_conflict_options.unwrap_or_default(), &request.request_id);
@@ -111,7 +111,7 @@ fn existing(run: &ActivityState, request: &StartActivityExecutionRequest, env: &
     Ok(step.finish(reply))
 }
 
-/// Refuses a request whose links do not fit beside `count` others.
+/// Rejects a request whose links, added to `count` existing ones, would exceed the limit.
 fn check_link_limit(count: usize, request: &StartActivityExecutionRequest, env: &Env<'_>) -> ServiceResult<()> {
     let max = env.limits().links_per_activity_max;
     if count + request.links.len() <= max {
@@ -121,7 +121,7 @@ fn check_link_limit(count: usize, request: &StartActivityExecutionRequest, env: 
     Err(ServiceError::failed_precondition(text))
 }
 
-/// A new run.
+/// Creates a new run.
 fn begin(key: &BusinessKey, request: &StartActivityExecutionRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
     check_link_limit(0, request, env)?;
     let run_id = env.run_id();
@@ -195,11 +195,11 @@ fn started(key: &ExecutionKey, started: bool, env: &Env<'_>) -> Reply {
     Reply::Started(Box::new(StartActivityExecutionResponse { run_id, started, link }))
 }
 
-/// Checks the policies of a start: those that are not known are refused.
+/// Validates the id policies of a start request.
 ///
 /// # Errors
 ///
-/// `InvalidArgument`.
+/// `InvalidArgument` for an unknown policy.
 pub fn check_policies(request: &StartActivityExecutionRequest) -> ServiceResult<()> {
     let (reuse, conflict) = (request.id_reuse_policy, request.id_conflict_policy);
     if ActivityIdReusePolicy::try_from(reuse).is_err() {

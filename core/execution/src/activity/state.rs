@@ -1,4 +1,4 @@
-//! A standalone activity as it stands, and its stored form.
+//! The state of a standalone activity and its storage encoding.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,26 +17,26 @@ use prost::Message;
 
 use crate::{archetype::ItemName, items::Damaged, workflow::NewTask};
 
-/// A run of a standalone activity. Cheap to clone: what can be large is shared.
+/// A run of a standalone activity. Cheap to clone: large fields are shared.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActivityState {
-    /// Which run this is.
+    /// The run's key.
     pub key: ExecutionKey,
-    /// Small facts.
+    /// Small fields, rewritten at every commit.
     pub record: records::Activity,
-    /// What it was started with.
+    /// The parameters of the start request.
     pub start: Arc<records::ActivityStart>,
-    /// Options in force, input and header. Its scheduled time is when the first attempt is due.
+    /// Effective options, input and header. The scheduled time is when the first attempt is due.
     pub scheduled: Arc<records::ScheduledActivity>,
-    /// The present attempt, or the last one.
+    /// The current or last attempt.
     pub attempt: Arc<records::ActivityAttempt>,
     /// Its links and completion callbacks.
     pub links: Arc<records::ActivityLinks>,
-    /// How it ended, once it has.
+    /// The outcome, once the activity is closed.
     pub outcome: Option<Arc<ActivityExecutionOutcome>>,
 }
 
-/// The stored items, by their number. Never reuse one.
+/// Kinds of stored items. Never reuse a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Item {
     Start = 1,
@@ -47,7 +47,7 @@ pub(super) enum Item {
 }
 
 impl Item {
-    /// All of them.
+    /// Every kind.
     pub(super) const ALL: [Self; 5] = [Self::Start, Self::Scheduled, Self::Attempt, Self::Links, Self::Outcome];
 
     /// The item's name in the store.
@@ -72,7 +72,7 @@ impl ActivityState {
         self.status() == ActivityStatus::Scheduled && self.attempt.stamp == stamp && self.attempt.attempt == attempt
     }
 
-    /// The task of the present attempt.
+    /// The dispatch task for the current attempt.
     pub(super) fn task(&self) -> NewTask {
         let to_start = self.timeout(|options| options.schedule_to_start_timeout.as_ref());
         NewTask::Activity(records::DispatchActivityTask {
@@ -85,7 +85,7 @@ impl ActivityState {
         })
     }
 
-    /// Whether it has ended.
+    /// Whether the activity is closed.
     pub fn is_closed(&self) -> bool {
         match self.status() {
             ActivityStatus::Completed
@@ -103,7 +103,7 @@ impl ActivityState {
         }
     }
 
-    /// Whether a worker has an attempt now.
+    /// Whether a worker is running an attempt.
     pub(super) fn worker_has_it(&self) -> bool {
         match self.status() {
             ActivityStatus::Started
@@ -144,13 +144,13 @@ impl ActivityState {
         Timestamp::from_nanos(self.scheduled.scheduled_time)
     }
 
-    /// When the activity as a whole times out, if it does.
+    /// When the schedule-to-close timeout expires, if there is one.
     pub(super) fn expires_at(&self) -> Option<Timestamp> {
         let to_close = self.timeout(|options| options.schedule_to_close_timeout.as_ref());
         (!to_close.is_zero()).then(|| self.first_dispatch() + to_close)
     }
 
-    /// One of the timeouts in force; zero for none.
+    /// One of the effective timeouts; zero for none.
     pub(super) fn timeout(
         &self,
         which: impl FnOnce(&ActivityTaskScheduledEventAttributes) -> Option<&perdure_proto::Duration>,
@@ -158,18 +158,18 @@ impl ActivityState {
         span(self.scheduled.attributes.as_ref().and_then(which))
     }
 
-    /// The retry policy in force.
+    /// The effective retry policy.
     pub(super) fn retry_policy(&self) -> Option<&RetryPolicy> {
         self.scheduled.attributes.as_ref()?.retry_policy.as_ref()
     }
 
-    /// Name of the task queue in force.
+    /// The name of the effective task queue.
     pub fn task_queue(&self) -> &str {
         let queue = self.scheduled.attributes.as_ref().and_then(|options| options.task_queue.as_ref());
         queue.map_or("", |queue| &queue.name)
     }
 
-    /// All options in force.
+    /// All effective options.
     pub(super) fn options(&self) -> ActivityOptions {
         let options = self.scheduled.attributes.clone().unwrap_or_default();
         ActivityOptions {
@@ -250,7 +250,7 @@ pub(super) fn decode(
     Ok(state)
 }
 
-/// A status as error texts show it: `CancelRequested`.
+/// A status as error messages spell it, such as `CancelRequested`.
 pub(super) fn status_name(status: ActivityStatus) -> &'static str {
     match status {
         ActivityStatus::Unspecified => "Unspecified",

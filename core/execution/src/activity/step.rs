@@ -1,4 +1,4 @@
-//! A decision in the making: a working copy, and what is to be stored and done.
+//! Builds a transition: a working copy of the state, the items to write and the tasks to enqueue.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -24,15 +24,15 @@ use crate::{
     workflow::NewTask,
 };
 
-/// The working copy. Every change is made at once, so later parts of a decision see earlier ones.
+/// The working copy. Changes apply immediately, so later parts of a decision see earlier ones.
 pub(super) struct Step<'a, 'e> {
     pub(super) env: &'a mut Env<'e>,
     pub(super) state: ActivityState,
     items: BTreeSet<Item>,
     pub(super) tasks: Vec<NewTask>,
-    /// The status that clients saw before.
+    /// The public status before this step.
     shown_before: ActivityExecutionStatus,
-    /// Whether something else changed that lists show.
+    /// Whether another field of the visibility record changed.
     pub(super) row_changed: bool,
 }
 
@@ -46,41 +46,41 @@ impl<'a, 'e> Step<'a, 'e> {
         self.env.now
     }
 
-    /// The attempt, to be changed.
+    /// Marks the attempt dirty and returns it.
     pub(super) fn attempt(&mut self) -> &mut records::ActivityAttempt {
         self.items.insert(Item::Attempt);
         Arc::make_mut(&mut self.state.attempt)
     }
 
-    /// The options, to be changed.
+    /// Marks the options dirty and returns them.
     pub(super) fn scheduled(&mut self) -> &mut records::ScheduledActivity {
         self.items.insert(Item::Scheduled);
         Arc::make_mut(&mut self.state.scheduled)
     }
 
-    /// The links and callbacks, to be changed.
+    /// Marks the links and callbacks dirty and returns them.
     pub(super) fn links(&mut self) -> &mut records::ActivityLinks {
         self.items.insert(Item::Links);
         Arc::make_mut(&mut self.state.links)
     }
 
-    /// Everything is new.
+    /// Marks every item dirty.
     pub(super) fn touch_all(&mut self) {
         self.items.extend(Item::ALL);
     }
 
-    /// The change, with the caller's reply.
+    /// Returns the transition with the caller's reply.
     pub(super) fn finish<R>(self, reply: R) -> Verdict<ActivityState, R> {
         Verdict::Change(self.transition(), reply)
     }
 
-    /// A change that clients do not see.
+    /// Like `finish`, but does not count as a state transition for clients.
     pub(super) fn finish_unseen<R>(mut self, reply: R) -> Verdict<ActivityState, R> {
         self.state.record.state_transitions -= 1;
         self.finish(reply)
     }
 
-    /// The change.
+    /// Returns the transition.
     pub(super) fn transition(mut self) -> Transition<ActivityState> {
         self.state.record.state_transitions += 1;
         let shown = self.row_changed || self.state.public_status() != self.shown_before;
@@ -88,7 +88,7 @@ impl<'a, 'e> Step<'a, 'e> {
         Transition { state: self.state, items, tasks: self.tasks, shown }
     }
 
-    /// Lets the present attempt wait for `at`, or hands it to matching when that has come.
+    /// Schedules the current attempt for `at`, or dispatches it now if `at` has passed.
     pub(super) fn dispatch_at(&mut self, at: Timestamp) {
         self.state.record.set_status(ActivityStatus::Scheduled);
         let waits = at > self.now();
@@ -100,33 +100,33 @@ impl<'a, 'e> Step<'a, 'e> {
         }
     }
 
-    /// Hands the present attempt to matching.
+    /// Dispatches the current attempt to matching.
     pub(super) fn dispatch(&mut self) {
         self.attempt().waits_for_retry = false;
         self.tasks.push(self.state.task());
     }
 
-    /// `at`, or the end of the start delay while no worker ever had the activity.
+    /// Returns `at`, but no earlier than the end of the start delay if no attempt has ever started.
     pub(super) fn not_before_start(&self, at: Timestamp) -> Timestamp {
         if self.state.record.first_started_time != 0 { at } else { at.max(self.state.first_dispatch()) }
     }
 
-    /// A random part of `jitter` later than now.
+    /// Now plus a random fraction of `jitter`.
     pub(super) fn jittered(&mut self, jitter: Option<&perdure_proto::Duration>) -> Timestamp {
         let jitter = u64::try_from(span(jitter).as_nanos()).unwrap_or(u64::MAX);
         let delay = if jitter == 0 { 0 } else { self.env.random.below(jitter) };
         self.now() + Duration::from_nanos(delay)
     }
 
-    /// Decides whether the attempt that just failed is followed by another one, and if so arranges it. Anything
-    /// but `InProgress` leaves the activity for the caller to end.
+    /// Decides whether to retry the attempt that just failed, and schedules the retry. On any result but `InProgress`
+    /// the caller must close the activity.
     pub(super) fn retry(&mut self, failure: Option<&Failure>) -> RetryState {
         let status = self.state.status();
         if status == ActivityStatus::ResetRequested {
             self.restart_attempts(failure);
             return RetryState::InProgress;
         }
-        // A delay of zero is none here, and the policy decides. For a workflow's activity it ends the retries.
+        // A zero delay counts as unset here, so the policy decides. For a workflow's activity it stops the retries.
         let without_delay = failure.filter(|_| !worker_delay(failure)).map(without_delay);
         let decision = next_retry(&RetryQuestion {
             subject: RetrySubject::Activity { cancel_requested: status == ActivityStatus::CancelRequested },
@@ -156,7 +156,7 @@ impl<'a, 'e> Step<'a, 'e> {
         RetryState::InProgress
     }
 
-    /// The worker of an activity that was reset meanwhile has given up: its first attempt follows.
+    /// Applies a pending reset after the running attempt has ended: the next attempt is attempt 1.
     fn restart_attempts(&mut self, failure: Option<&Failure>) {
         if std::mem::take(&mut self.state.record.reset_restores_options) {
             self.restore_options();
@@ -175,7 +175,7 @@ impl<'a, 'e> Step<'a, 'e> {
         }
     }
 
-    /// Counts attempts from the first again. Tasks already handed out are void.
+    /// Resets the attempt count to 1 and invalidates tasks that were already dispatched.
     pub(super) fn first_attempt(&mut self) {
         self.state.record.interval_from_worker = false;
         let attempt = self.attempt();
@@ -184,7 +184,7 @@ impl<'a, 'e> Step<'a, 'e> {
         attempt.retry_interval = 0;
     }
 
-    /// No worker has the attempt any more.
+    /// Detaches the attempt from its worker.
     fn leave_attempt(&mut self) {
         let attempt = self.attempt();
         attempt.last_worker_identity = std::mem::take(&mut attempt.identity);
@@ -193,14 +193,14 @@ impl<'a, 'e> Step<'a, 'e> {
         attempt.waits_for_retry = false;
     }
 
-    /// Forgets the progress that the next attempt would resume from.
+    /// Clears the heartbeat details that the next attempt would resume from.
     pub(super) fn clear_heartbeat(&mut self) {
         let attempt = self.attempt();
         attempt.heartbeat_details = None;
         attempt.last_heartbeat_time = 0;
     }
 
-    /// Keeps how an attempt failed; cut when it will be tried again.
+    /// Records an attempt's failure, truncated if the attempt will be retried.
     pub(super) fn record_failure(&mut self, failure: Option<&Failure>, retried: bool) {
         let max = self.env.limits().activity_failure_size_max;
         let now = self.now().as_nanos();
@@ -210,7 +210,7 @@ impl<'a, 'e> Step<'a, 'e> {
         attempt.last_attempt_complete_time = now;
     }
 
-    /// Ends the activity.
+    /// Closes the activity.
     pub(super) fn close(&mut self, status: ActivityStatus, value: Value, retry_state: RetryState) {
         let now = self.now();
         self.state.record.set_status(status);
@@ -232,7 +232,7 @@ fn without_delay(failure: &Failure) -> Failure {
     failure
 }
 
-/// Whether the worker said when to try again.
+/// Whether the worker set a retry delay.
 fn worker_delay(failure: Option<&Failure>) -> bool {
     match failure.and_then(|failure| failure.failure_info.as_ref()) {
         Some(FailureInfo::ApplicationFailureInfo(info)) => !span(info.next_retry_delay.as_ref()).is_zero(),

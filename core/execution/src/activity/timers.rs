@@ -1,4 +1,4 @@
-//! What happens when an activity's time has come.
+//! An activity's deadlines and their handling.
 
 use perdure_kernel::{Timestamp, time_skipping::Pending};
 use perdure_proto::{
@@ -22,7 +22,7 @@ use crate::{
 };
 
 impl ActivityState {
-    /// What the activity waits for: a worker, unless its next attempt is still to come; never its deletion.
+    /// What the activity waits for: a worker, unless its next attempt is not yet due. Deletion does not count.
     pub(super) fn pending(&self) -> Pending {
         let paused = self.status() == ActivityStatus::Paused;
         match self.next_deadline() {
@@ -35,7 +35,8 @@ impl ActivityState {
         }
     }
 
-    /// The earliest deadline. One that is paused has only that of the whole; one that is closed, its callbacks and its deletion.
+    /// The earliest deadline. A paused activity has only its schedule-to-close timeout. A closed one has only callback
+    /// retries and its deletion.
     pub fn next_deadline(&self) -> Option<(Timestamp, Deadline)> {
         if self.is_closed() {
             let retry = self.next_callback_retry().map(|at| (at, Deadline::Callbacks));
@@ -64,7 +65,7 @@ impl ActivityState {
     }
 }
 
-/// Works off what is due.
+/// Handles the earliest deadline, if it is due.
 pub(super) fn wake(run: &ActivityState, env: &mut Env<'_>) -> Verdict<ActivityState, ()> {
     let now = env.now;
     let Some((_, deadline)) = run.next_deadline().filter(|(at, _)| *at <= now) else { return Verdict::Reply(()) };
@@ -90,7 +91,7 @@ pub(super) fn wake(run: &ActivityState, env: &mut Env<'_>) -> Verdict<ActivitySt
 }
 
 impl Step<'_, '_> {
-    /// One of the four times is over: another attempt, or the end.
+    /// Handles one of the four timeouts: retries or closes the activity.
     fn time_out(&mut self, which: ActivityTimeout) {
         let kind = which.timeout_type();
         let cause = self.state.attempt.last_failure.clone().map(Box::new);
@@ -113,7 +114,7 @@ impl Step<'_, '_> {
             ActivityTimeout::StartToClose | ActivityTimeout::Heartbeat => {
                 self.record_failure(Some(&failure), false);
                 if retry_state == RetryState::Timeout {
-                    // There is no time left for another attempt: that is what the client is told.
+                    // No time is left for a retry, so the client sees a schedule-to-close timeout.
                     let kind = ActivityTimeout::ScheduleToClose.timeout_type();
                     shown = timeout(NO_TIME_FOR_RETRY, kind);
                     self.complete_timeout(&mut shown, cause);
@@ -123,7 +124,7 @@ impl Step<'_, '_> {
         self.close(ActivityStatus::TimedOut, Value::Failure(shown), retry_state);
     }
 
-    /// Adds the progress so far, and how the attempt before failed.
+    /// Adds the last heartbeat details, and the previous attempt's failure as the cause.
     fn complete_timeout(&self, failure: &mut Failure, cause: Option<Box<Failure>>) {
         if let Some(FailureInfo::TimeoutFailureInfo(info)) = &mut failure.failure_info {
             info.last_heartbeat_details.clone_from(&self.state.attempt.heartbeat_details);

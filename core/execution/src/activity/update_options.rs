@@ -1,4 +1,4 @@
-//! An operator changes the options of an activity, or brings back those that it was started with.
+//! Updating an activity's options, or restoring the original ones.
 
 use std::time::Duration;
 
@@ -33,11 +33,11 @@ use crate::{
     },
 };
 
-/// The path of the option that counts only before the first attempt.
+/// The field mask path of the start delay, which applies only before the first attempt.
 const START_DELAY: &str = "startDelay";
 
-/// Puts the options into force. An attempt that waits is handed out anew; one that a worker has goes on under the
-/// new timeouts, counted from its start. A repeat is answered with what is in force by then.
+/// Applies the options. A waiting attempt is dispatched again. A running attempt continues under the new timeouts,
+/// measured from its start. A duplicate request returns the options that are in effect by then.
 pub(super) fn update(
     run: &ActivityState,
     request: &UpdateActivityExecutionOptionsRequest,
@@ -91,7 +91,7 @@ fn effective(run: &ActivityState) -> Reply {
     Reply::Options(Box::new(UpdateActivityExecutionOptionsResponse { activity_options }))
 }
 
-/// The options in force with the named ones changed, and with what follows from them.
+/// The effective options with the masked fields changed and the derived values filled in.
 fn merged(
     run: &ActivityState,
     mask: &Paths,
@@ -101,7 +101,7 @@ fn merged(
     let limits = env.limits();
     if mask.has(START_DELAY) {
         let delay = start_delay(run, &from, env)?;
-        // One that is not given is none.
+        // An unset delay stays unset.
         from.start_delay = from.start_delay.map(|_| span_to_proto(delay));
     }
     let mut options = run.options();
@@ -115,7 +115,7 @@ fn merged(
     Ok(options)
 }
 
-/// The start delay that is asked for, while there is still something to delay.
+/// The requested start delay. It can be changed only while the first attempt is still waiting.
 fn start_delay(run: &ActivityState, from: &ActivityOptions, env: &Env<'_>) -> ServiceResult<Duration> {
     let limits = env.limits();
     let invalid = |text: String| ServiceError::invalid_argument(text);
@@ -132,7 +132,7 @@ fn start_delay(run: &ActivityState, from: &ActivityOptions, env: &Env<'_>) -> Se
     refuse("cannot update start_delay: the first activity attempt has already been dispatched")
 }
 
-/// Fills in timeouts that follow from others, and cuts those that others bound.
+/// Derives missing timeouts and caps those that are bounded by others.
 fn fill_timeouts(run: &ActivityState, options: &mut ActivityOptions, limits: &Limits) -> ServiceResult<()> {
     let given = [
         options.schedule_to_close_timeout.as_ref(),
@@ -155,7 +155,7 @@ fn fill_timeouts(run: &ActivityState, options: &mut ActivityOptions, limits: &Li
 }
 
 impl Step<'_, '_> {
-    /// The wait before a pending retry follows the policy in force, unless a worker said how long it is.
+    /// Recomputes a pending retry's backoff from the effective policy, unless the worker set the delay.
     fn renew_interval(&mut self) {
         let state = &self.state;
         let follows_policy = !state.record.interval_from_worker && state.attempt.retry_interval > 0;

@@ -1,4 +1,4 @@
-//! An activity as lists show it.
+//! The visibility record of an activity.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,11 +13,11 @@ use perdure_proto::{
 
 use super::state::{ActivityState, status_name};
 
-/// What clients of Temporal find activities by: the number that it gives their kind.
+/// The namespace division of standalone activities: Temporal's id for their archetype.
 const DIVISION: &str = "3332429922";
 
-/// The row, whose columns for workflows only are empty. It is written when the activity starts and when the
-/// status that clients see, its task queue or its first attempt's time changes.
+/// Builds the visibility record, leaving workflow-only columns empty. It is written when the activity starts and when
+/// its public status, task queue or first attempt time changes.
 pub(super) fn visibility_record(run: &ActivityState) -> VisibilityRecord {
     let record = &run.record;
     let (start_time, close_time) =
@@ -32,7 +32,7 @@ pub(super) fn visibility_record(run: &ActivityState) -> VisibilityRecord {
     let kind = run.scheduled.attributes.as_ref().and_then(|options| options.activity_type.as_ref());
     let type_name = kind.map(|kind| kind.name.clone()).unwrap_or_default();
     let status = match run.status() {
-        // While it runs, clients do not see what its worker was asked for.
+        // Pending cancel, pause and reset requests do not change the visible status.
         ActivityStatus::CancelRequested
         | ActivityStatus::PauseRequested
         | ActivityStatus::ResetRequested

@@ -1,4 +1,4 @@
-//! The plain form of an archetype: a state that changes by itself and answers.
+//! The simple way to define an archetype: a single state that handles inputs and timers.
 
 use std::marker::PhantomData;
 
@@ -9,82 +9,83 @@ use prost::Message;
 use super::{Forms, ItemName, Machine, NewRun, Transition, Verdict};
 use crate::{Env, items::Damaged};
 
-/// Bytes a run is taken to need beside its encoded state.
+/// Estimated memory overhead of a run in bytes, in addition to its encoded state.
 const RUN_BYTES: usize = 512;
 
-/// A kind of durable actor with a state that is one message.
+/// A kind of durable actor whose state is one message.
 ///
-/// An id's actor exists from the first input that changes something until [`Actor::is_over`]; before and after
-/// it is in its default state. State, inputs and replies are protobuf messages, so they can be stored and
-/// sent between nodes; keep their field numbers for ever.
+/// The actor for an id exists from the first input that changes its state until [`Actor::is_over`]. Before and after,
+/// it has the default state. State, inputs and replies are protobuf messages, so they can be stored and sent between
+/// nodes. Never change their field numbers.
 pub trait Actor: Send + Sync + 'static {
-    /// Number of the archetype, from 1000 on. It is stored: never reuse one.
+    /// The archetype's number, 1000 or higher. It is stored: never reuse one.
     const NUMBER: u16;
     /// Name of the archetype, for operators.
     const NAME: &'static str;
-    /// What is remembered. Rewritten whole whenever it changes, so keep it small.
+    /// The persistent state. Rewritten in full on every change, so keep it small.
     type State: Message + Default + Clone + 'static;
-    /// What can be asked: usually a message with a `oneof`.
+    /// The request type: usually a message with a `oneof`.
     type Input: Message + Default + 'static;
-    /// What is answered.
+    /// The response type.
     type Reply: Message + Default + 'static;
-    /// One step of the state.
+    /// One change to the state.
     type Change;
 
-    /// Decides about an input: what changes, and the reply that goes out once that is durable.
+    /// Handles an input. Returns the changes, and the reply to send once they are durable.
     ///
     /// # Errors
     ///
-    /// A refusal; it changes nothing.
+    /// The input is rejected, and nothing changes.
     fn decide(
         state: &Self::State,
         input: Self::Input,
         env: &mut Env<'_>,
     ) -> ServiceResult<Decision<Self::Change, Self::Reply>>;
 
-    /// Carries a change out. The only place where the state changes; cannot fail on what was decided.
+    /// Applies a change. This is the only place where the state changes, and it must not fail.
     fn apply(state: &mut Self::State, change: &Self::Change);
 
-    /// When [`Actor::wake`] is to be called. Asked after every change; only the answer given last counts.
+    /// When to call [`Actor::wake`]. Evaluated after every change; the latest value replaces earlier ones.
     fn wake_at(_state: &Self::State) -> Option<Timestamp> {
         None
     }
 
-    /// The time has come: what changes. A change must move [`Actor::wake_at`] on, or it is called again at once.
+    /// Returns the changes to make when the timer fires. They must advance [`Actor::wake_at`], or this is called again
+    /// immediately.
     fn wake(_state: &Self::State, _env: &mut Env<'_>) -> Vec<Self::Change> {
         Vec::new()
     }
 
-    /// Whether the actor has ended: what is stored of it is removed with the change that ended it.
+    /// Whether the actor has ended. Its stored state is deleted in the commit that ends it.
     fn is_over(_state: &Self::State) -> bool {
         false
     }
 }
 
-/// What an [`Actor`] decided.
+/// The result of [`Actor::decide`].
 #[derive(Clone, Debug)]
 pub struct Decision<C, R> {
-    /// What changes, in order; empty when nothing does.
+    /// The changes, in order; may be empty.
     pub changes: Vec<C>,
-    /// What the caller is told once that is durable.
+    /// The reply, sent once the changes are durable.
     pub reply: R,
 }
 
-/// An input of an [`Actor`] as shards carry it.
+/// Encodes an [`Actor`]'s input for a shard.
 pub fn actor_input<A: Actor>(input: &A::Input) -> Bytes {
     input.encode_to_vec().into()
 }
 
-/// A reply of an [`Actor`] from what shards carry.
+/// Decodes an [`Actor`]'s reply from a shard.
 ///
 /// # Errors
 ///
-/// `Internal`: these are not the bytes of such a reply.
+/// `Internal` if the bytes are not a valid reply.
 pub fn actor_reply<A: Actor>(reply: Bytes) -> ServiceResult<A::Reply> {
     A::Reply::decode(reply).map_err(|error| ServiceError::new(ErrorKind::Internal, error.to_string()))
 }
 
-/// The machine of an [`Actor`]. Inputs and replies are encoded: they may come from another node.
+/// Adapts an [`Actor`] to [`Machine`]. Inputs and replies are encoded, because they may cross nodes.
 pub(super) struct OfActor<A>(PhantomData<fn() -> A>);
 
 impl<A> Default for OfActor<A> {
@@ -94,7 +95,7 @@ impl<A> Default for OfActor<A> {
 }
 
 impl<A: Actor> OfActor<A> {
-    /// The verdict that `changes` come to; `None` when nothing changes.
+    /// Applies `changes` and returns the resulting verdict.
     fn verdict<R>(run: Option<&A::State>, changes: &[A::Change], reply: R, env: &mut Env<'_>) -> Verdict<A::State, R> {
         if changes.is_empty() {
             return Verdict::Reply(reply);

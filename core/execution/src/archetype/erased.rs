@@ -1,4 +1,4 @@
-//! Machines of different archetypes behind one type.
+//! Type erasure for the machines of different archetypes.
 
 use std::any::Any;
 
@@ -11,20 +11,20 @@ use perdure_kernel::{
 use super::{Forms, ItemName, Machine, NewRun, Transition, Verdict, forms::no_forms};
 use crate::{Env, items::Damaged, workflow::NewTask};
 
-/// A run's state, an input or a reply whose type only its machine knows.
+/// A type-erased state, input or reply.
 pub type AnyValue = Box<dyn Any + Send>;
 
-/// A run's state whose type only its machine knows.
+/// A type-erased run state.
 pub type AnyState = AnyValue;
 
-/// A [`Machine`] whose types are hidden. A value of another machine's type is answered as an internal error or
-/// as nothing; it never panics.
+/// A type-erased [`Machine`]. A value of another machine's type yields an internal error or an empty result, never a
+/// panic.
 pub trait AnyMachine: Send + Sync + 'static {
     /// See [`Machine::decide`].
     ///
     /// # Errors
     ///
-    /// What the caller is told instead of a reply.
+    /// The error to return to the caller.
     fn decide(
         &self,
         key: &BusinessKey,
@@ -49,7 +49,7 @@ pub trait AnyMachine: Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// The bytes are not such a run's.
+    /// The bytes are not a valid run of this archetype.
     fn restore(&self, key: ExecutionKey, record: Bytes, items: Vec<(ItemName, Bytes)>) -> Result<AnyState, Damaged>;
 
     /// See [`Machine::visibility`].
@@ -69,21 +69,21 @@ pub trait AnyMachine: Send + Sync + 'static {
     /// See [`Machine::bytes`].
     fn bytes(&self, run: &AnyState) -> usize;
 
-    /// See [`Forms::repeats`]; false for what cannot leave its node.
+    /// Whether the input is idempotent: see [`Forms::repeats`]. False for a machine without a wire format.
     fn repeats(&self, input: &AnyValue) -> bool;
 
     /// Encodes an input for another node.
     ///
     /// # Errors
     ///
-    /// The machine has no [`Forms`], or the input is another's.
+    /// The machine has no [`Forms`], or the input belongs to another machine.
     fn write_input(&self, input: AnyValue) -> ServiceResult<Bytes>;
 
-    /// An input from another node.
+    /// Decodes an input from another node.
     ///
     /// # Errors
     ///
-    /// The machine has no [`Forms`], or these are not the bytes of an input.
+    /// The machine has no [`Forms`], or the bytes are not a valid input.
     fn read_input(&self, bytes: Bytes) -> ServiceResult<AnyValue>;
 
     /// Encodes a reply for another node.
@@ -93,7 +93,7 @@ pub trait AnyMachine: Send + Sync + 'static {
     /// As [`AnyMachine::write_input`].
     fn write_reply(&self, reply: AnyValue) -> ServiceResult<Bytes>;
 
-    /// A reply from another node.
+    /// Decodes a reply from another node.
     ///
     /// # Errors
     ///
@@ -101,7 +101,7 @@ pub trait AnyMachine: Send + Sync + 'static {
     fn read_reply(&self, bytes: Bytes) -> ServiceResult<AnyValue>;
 }
 
-/// Hides the types of a machine.
+/// Erases a machine's types.
 pub(super) struct Erased<M>(pub(super) M);
 
 impl<M: Machine> Erased<M> {
@@ -205,7 +205,7 @@ fn erase<S: Send + 'static, R, E>(verdict: Verdict<S, R>, reply: impl FnOnce(R) 
 }
 
 impl<S: Send + 'static> Transition<S> {
-    /// The same without the state's type.
+    /// Erases the state's type.
     pub fn erase(self) -> Transition<AnyState> {
         let Self { state, items, tasks, shown } = self;
         Transition { state: Box::new(state), items, tasks, shown }

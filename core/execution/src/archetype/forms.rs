@@ -1,23 +1,23 @@
-//! How inputs and replies travel when a run is on another node than its caller.
+//! The wire format of inputs and replies, used when a run is on a different node than its caller.
 
 use std::fmt;
 
 use bytes::Bytes;
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
 
-/// The encoded forms of a [`super::Machine`]'s inputs and replies. Only what leaves the node is encoded. Nodes of
-/// neighbouring releases read each other's.
+/// The codec for a [`super::Machine`]'s inputs and replies. Only calls that leave the node are encoded. The encoding
+/// must be compatible between adjacent releases.
 pub struct Forms<I, R> {
     /// Encodes an input.
     pub write_input: fn(I) -> Bytes,
-    /// Decodes an input. Bytes that are none are an invalid argument.
+    /// Decodes an input. Malformed bytes are an `InvalidArgument` error.
     pub read_input: fn(Bytes) -> ServiceResult<I>,
     /// Encodes a reply.
     pub write_reply: fn(R) -> Bytes,
     /// Decodes a reply.
     pub read_reply: fn(Bytes) -> ServiceResult<R>,
-    /// Whether an input may be given again when it is not known what became of it: it changes nothing, or the
-    /// run recognises it.
+    /// Whether an input is idempotent, and so safe to retry when its outcome is unknown: it is read-only, or the run
+    /// deduplicates it.
     pub repeats: fn(&I) -> bool,
 }
 
@@ -28,7 +28,7 @@ impl<I, R> fmt::Debug for Forms<I, R> {
 }
 
 impl Forms<Bytes, Bytes> {
-    /// For machines whose inputs and replies are encoded anyway.
+    /// The identity codec, for machines whose inputs and replies are already bytes.
     pub(super) fn bytes() -> Self {
         Self {
             write_input: |input| input,
@@ -40,8 +40,8 @@ impl Forms<Bytes, Bytes> {
     }
 }
 
-/// The refusal of what cannot leave its node.
+/// The error for a remote call to a machine without a wire format.
 pub(super) fn no_forms() -> ServiceError {
-    let text = "the execution is on another node, and its archetype's machine says no forms for inputs and replies";
+    let text = "the execution is on another node, and its archetype has no wire format (`Machine::forms`)";
     ServiceError::new(ErrorKind::Unimplemented, text)
 }

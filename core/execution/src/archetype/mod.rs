@@ -1,11 +1,11 @@
-//! What all kinds of durable actors have in common.
+//! The interface shared by all kinds of durable actors.
 //!
-//! An *archetype* is a kind of durable actor: its state, what can be asked of it, and how it decides. Shards
-//! know executions of other archetypes than workflows only through [`Machine`], so that a new archetype is
-//! served by being registered: it is loaded, committed, woken and asked like any other.
+//! An *archetype* is a kind of durable actor: its state, its inputs and its decision logic. Shards access every
+//! archetype except workflows only through [`Machine`]. Registering a new archetype is therefore enough to have it
+//! loaded, committed, woken and called like any other.
 //!
-//! Two ways lead to one: [`Machine`] for those that need all of it (several runs of an id, tasks for workers,
-//! stored items), and [`Actor`] for a plain state that changes by itself.
+//! To define one, implement [`Machine`] for the full feature set (several runs per id, worker tasks, stored items), or
+//! [`Actor`] for a single state with a timer.
 
 mod actor;
 mod erased;
@@ -27,21 +27,21 @@ use crate::{Env, items::Damaged, workflow::NewTask};
 /// Kind and name of a stored item; each archetype numbers its own kinds.
 pub type ItemName = (u16, String);
 
-/// How executions of one archetype decide. Pure: time, randomness and settings come in through [`Env`].
+/// The state machine of an archetype. It is pure: time, randomness and settings come from [`Env`].
 pub trait Machine: Send + Sync + 'static {
-    /// A run as it stands.
+    /// The state of a run.
     type State: Clone + Send + 'static;
-    /// What can be asked.
+    /// The request type.
     type Input: Send + 'static;
-    /// What is answered.
+    /// The response type.
     type Reply: Send + 'static;
 
-    /// Decides about an input for the id `key`. `run` is the run that was asked for: the one named, or else the one that the
-    /// id points to now; `None` when there is none. A refusal changes nothing.
+    /// Handles an input for the id `key`. `run` is the run that the request names, or else the id's current run; `None`
+    /// if there is none.
     ///
     /// # Errors
     ///
-    /// What the caller is told instead of a reply.
+    /// The error to return to the caller. A rejected input changes nothing.
     fn decide(
         &self,
         key: &BusinessKey,
@@ -50,43 +50,42 @@ pub trait Machine: Send + Sync + 'static {
         env: &mut Env<'_>,
     ) -> ServiceResult<Verdict<Self::State, Self::Reply>>;
 
-    /// When the run wants to be woken next, if at all.
+    /// When the run must next be woken, if at all.
     fn wake_at(&self, run: &Self::State) -> Option<Timestamp>;
 
-    /// Works off what is due at `env.now`. A reply is nobody's: [`Verdict::Reply`] says that nothing was due.
+    /// Handles the deadlines that are due at `env.now`. [`Verdict::Reply`] means that nothing was due.
     fn wake(&self, run: &Self::State, env: &mut Env<'_>) -> Verdict<Self::State, ()>;
 
     /// The run's record: small, rewritten at every commit.
     fn record(&self, run: &Self::State) -> Bytes;
 
-    /// The present bytes of a stored item, or `None` when the run does not have it (any more).
+    /// The current encoding of a stored item, or `None` if the run does not have the item.
     fn item(&self, run: &Self::State, item: &ItemName) -> Option<Bytes>;
 
-    /// A run from what the store holds.
+    /// Decodes a run from its stored record and items.
     ///
     /// # Errors
     ///
-    /// The bytes are not such a run's.
+    /// The bytes are not a valid run of this archetype.
     fn restore(&self, key: ExecutionKey, record: Bytes, items: Vec<(ItemName, Bytes)>) -> Result<Self::State, Damaged>;
 
-    /// The run as lists show it; asked for when [`Transition::shown`] says that it differs.
+    /// The run's visibility record. Called when [`Transition::shown`] is set.
     fn visibility(&self, _run: &Self::State) -> Option<VisibilityRecord> {
         None
     }
 
-    /// Whether a worker is still to get a task that the run has enqueued. Asked after a restart, when tasks come back
-    /// that may be done.
+    /// Whether an enqueued task still needs a worker. Called after a restart, when reloaded tasks may already be done.
     fn awaits_worker(&self, _run: &Self::State, _task: &NewTask) -> bool {
         true
     }
 
-    /// The tasks that the run has enqueued and no worker has taken. A database check looks for them, and its repair enqueues
-    /// them again.
+    /// The tasks that the run has enqueued and no worker has taken. A database check looks for them, and repair
+    /// enqueues missing ones again.
     fn undelivered_tasks(&self, _run: &Self::State) -> Vec<NewTask> {
         Vec::new()
     }
 
-    /// What a run waits for, for a server that skips the time in which nothing happens.
+    /// What the run is waiting for. A time-skipping server uses this to skip idle time.
     fn pending(&self, run: &Self::State) -> Pending {
         self.wake_at(run).map_or(Pending::Nothing, Pending::Time)
     }
@@ -94,28 +93,28 @@ pub trait Machine: Send + Sync + 'static {
     /// Approximate memory of a run, in bytes.
     fn bytes(&self, run: &Self::State) -> usize;
 
-    /// How inputs and replies travel between nodes. Without them a run can be asked on its own node alone.
+    /// The wire format of inputs and replies. Without one, a run can only be called on its own node.
     fn forms(&self) -> Option<Forms<Self::Input, Self::Reply>> {
         None
     }
 }
 
-/// What a machine decided.
+/// The result of a machine's decision.
 #[derive(Clone, Debug)]
 pub enum Verdict<S, R> {
     /// Nothing changes.
     Reply(R),
-    /// The run asked for changes; the reply goes out once that is durable.
+    /// The run changes. The reply is sent once the change is durable.
     Change(Transition<S>, R),
-    /// A new run, to which the id points from now on.
+    /// A new run starts and becomes the id's current run.
     Begin(NewRun<S>, R),
-    /// The run asked for is removed, with all that is stored of it.
+    /// The run and all its stored data are deleted.
     Remove(R),
-    /// There is no answer yet: the same is asked again whenever the run asked for has changed.
+    /// Long poll: the input is evaluated again each time the run changes.
     Wait {
-        /// Longest wait. Callers that give up earlier get the reply a moment before that.
+        /// When the wait ends. A caller with an earlier deadline gets the reply shortly before that deadline.
         until: Timestamp,
-        /// The reply then.
+        /// The reply if the wait times out.
         otherwise: R,
     },
 }
@@ -129,21 +128,21 @@ pub struct NewRun<S> {
     pub transition: Transition<S>,
 }
 
-/// What changes, as data.
+/// A state change and its effects, as data.
 #[derive(Clone, Debug)]
 pub struct Transition<S> {
-    /// The run as it is afterwards.
+    /// The state after the change.
     pub state: S,
     /// Stored items that may differ from what the store holds.
     pub items: BTreeSet<ItemName>,
     /// Tasks to enqueue once the change is durable.
     pub tasks: Vec<NewTask>,
-    /// Whether lists show the run otherwise from now on.
+    /// Whether the run's visibility record changed.
     pub shown: bool,
 }
 
 impl<S> Transition<S> {
-    /// A change of the record alone.
+    /// A transition that changes only the record.
     pub fn to(state: S) -> Self {
         Self { state, items: BTreeSet::new(), tasks: Vec::new(), shown: false }
     }

@@ -1,4 +1,4 @@
-//! Which archetypes there are.
+//! The registry of archetypes.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -7,10 +7,10 @@ use perdure_kernel::Archetype;
 use super::{Actor, AnyMachine, Machine, actor::OfActor, erased::Erased};
 use crate::{activity::Activities, batch::Batches, schedule::Schedules};
 
-/// First number that is left to those who embed a server; the ones below are the server's own.
+/// The first archetype number available to embedders. Lower numbers are reserved for the server.
 const FIRST_OF_USERS: u16 = 1000;
 
-/// The archetypes that a node serves, beside workflows. Every node of a cluster needs the same ones.
+/// The archetypes that a node serves in addition to workflows. Every node of a cluster must register the same ones.
 #[derive(Clone)]
 pub struct Registry {
     machines: BTreeMap<Archetype, Entry>,
@@ -25,13 +25,13 @@ struct Entry {
 /// Why an archetype was not registered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unregistered {
-    /// The number belongs to the server: those from 1000 on are free.
+    /// The number is reserved for the server. Numbers from 1000 up are available.
     Reserved(u16),
     /// Another archetype has the number or the name.
     Taken {
-        /// The number asked for.
+        /// The requested number.
         number: u16,
-        /// The name asked for.
+        /// The requested name.
         name: String,
     },
 }
@@ -56,7 +56,7 @@ impl fmt::Debug for Registry {
 }
 
 impl Default for Registry {
-    /// The server's own archetypes.
+    /// The built-in archetypes.
     fn default() -> Self {
         let mut registry = Self { machines: BTreeMap::new() };
         registry.add(Archetype::ACTIVITY, "activity", Activities);

@@ -1,6 +1,6 @@
-//! What is asked of each target.
+//! The request that a batch sends to each target.
 //!
-//! The same target is asked the same, under the same request id, however often: who recognises it does it once.
+//! Every retry sends a target the same request with the same request id, so targets that deduplicate apply it once.
 
 use perdure_proto::{
     api::{
@@ -21,44 +21,44 @@ use perdure_proto::{
 use super::state::BatchState;
 use crate::activity;
 
-/// Who acts where nobody said who he is.
+/// The identity used when the batch request gives none.
 const IDENTITY_DEFAULT: &str = "batch-operation";
 
-/// A question to a target.
+/// A request to one target.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Call {
-    /// End a workflow.
+    /// Terminate a workflow.
     Terminate(Box<ws::TerminateWorkflowExecutionRequest>),
     /// Ask a workflow to cancel.
     Cancel(Box<ws::RequestCancelWorkflowExecutionRequest>),
     /// Signal a workflow.
     Signal(Box<ws::SignalWorkflowExecutionRequest>),
-    /// Remove a workflow.
+    /// Delete a workflow.
     Delete(Box<ws::DeleteWorkflowExecutionRequest>),
     /// Reset a workflow.
     Reset(Box<Reset>),
     /// Change a workflow's options.
     UpdateOptions(Box<ws::UpdateWorkflowExecutionOptionsRequest>),
-    /// Let activities go on.
+    /// Unpause activities.
     UnpauseActivities(Box<ws::UnpauseActivityRequest>),
-    /// Set activities back.
+    /// Reset activities.
     ResetActivities(Box<ws::ResetActivityRequest>),
     /// Change options of activities.
     UpdateActivityOptions(Box<ws::UpdateActivityOptionsRequest>),
-    /// Something for a standalone activity.
+    /// A request to a standalone activity.
     Activity(Box<activity::Input>),
 }
 
-/// A reset whose event has to be found first.
+/// A reset whose event id must be resolved first.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reset {
-    /// The request, but for that event.
+    /// The request, without the event id.
     pub request: ws::ResetWorkflowExecutionRequest,
-    /// Which event it is.
+    /// How to find the event.
     pub point: ResetPoint,
 }
 
-/// Where a reset goes back to.
+/// The point to reset to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ResetPoint {
     /// The first workflow task.
@@ -71,13 +71,13 @@ pub enum ResetPoint {
     Build {
         /// The build.
         id: String,
-        /// Whether it must be one of this run, not of those before it.
+        /// Whether to search only this run and not earlier ones.
         current_run_only: bool,
     },
 }
 
 impl ResetPoint {
-    /// What an operation asks for; `None` for one that does not say.
+    /// The reset point of an operation; `None` if it specifies none.
     pub fn of(operation: &BatchOperationReset) -> Option<Self> {
         if let Some(options) = &operation.options {
             return Some(match options.target.as_ref()? {
@@ -96,7 +96,7 @@ impl ResetPoint {
 }
 
 impl BatchState {
-    /// What a target is asked; `None` only in a record that is damaged.
+    /// The request for a target; `None` only if the record is corrupt.
     pub fn call(&self, target: &BatchTarget, namespace: &str) -> Option<Call> {
         let asked = Asked {
             namespace: namespace.to_owned(),
@@ -113,7 +113,7 @@ impl BatchState {
     }
 }
 
-/// What all calls to a target have in common.
+/// The fields shared by all requests to a target.
 struct Asked<'a> {
     namespace: String,
     identity: String,
@@ -252,7 +252,7 @@ impl Asked<'_> {
     }
 }
 
-/// The operation's own reason counts before the batch's.
+/// The operation's own reason takes precedence over the batch's.
 fn either(own: String, reason: String) -> String {
     if own.is_empty() { reason } else { own }
 }

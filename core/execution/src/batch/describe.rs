@@ -1,4 +1,4 @@
-//! A batch tells about itself.
+//! `DescribeBatchOperation`.
 
 use perdure_kernel::Timestamp;
 use perdure_proto::api::{
@@ -10,7 +10,7 @@ use perdure_proto::api::{
 use super::{Answer, Kind, Reply, state::BatchState};
 use crate::archetype::Verdict;
 
-/// The description. Unlike Temporal's it counts what a batch has done that was stopped or has failed.
+/// Describes the batch. Unlike Temporal, this also reports the counts of a stopped or failed batch.
 pub(super) fn describe(run: &BatchState) -> Answer {
     let record = &run.record;
     let done = record.succeeded + record.failed;
@@ -22,7 +22,7 @@ pub(super) fn describe(run: &BatchState) -> Answer {
         close_time: Timestamp::from_nanos(record.closed_at).to_proto_opt(),
         total_operation_count: match record.status() {
             WorkflowExecutionStatus::Completed => done,
-            // What has come meanwhile was not counted.
+            // The estimate does not include targets that appeared after it was made.
             _running_or_failed => record.expected.max(done),
         },
         complete_operation_count: record.succeeded,
@@ -37,7 +37,7 @@ pub(super) fn describe(run: &BatchState) -> Answer {
     Verdict::Reply(Reply::Described(Box::new(described)))
 }
 
-/// How clients see a status.
+/// Maps a status to the public batch state.
 pub(super) fn state_of(status: WorkflowExecutionStatus) -> BatchOperationState {
     match status {
         WorkflowExecutionStatus::Running | WorkflowExecutionStatus::Paused => BatchOperationState::Running,
@@ -51,7 +51,7 @@ pub(super) fn state_of(status: WorkflowExecutionStatus) -> BatchOperationState {
     }
 }
 
-/// The reason of its start. There is no field for the reason of its failure, which is what its user looks for then.
+/// The reason given at the start, with the last error appended. The response has no field for the error.
 fn reason(run: &BatchState) -> String {
     let given = &run.request.reason;
     match &*run.record.trouble {

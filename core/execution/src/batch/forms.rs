@@ -1,4 +1,4 @@
-//! What is asked of batches, and answered, as it travels between nodes.
+//! The wire format of batch inputs and replies between nodes.
 
 use bytes::Bytes;
 use perdure_kernel::{ServiceError, ServiceResult};
@@ -46,7 +46,8 @@ fn read_reply(bytes: Bytes) -> ServiceResult<Reply> {
     })
 }
 
-/// Starts and reports are recognised. A second stop would be told that the batch is over.
+/// Whether an input is idempotent. Starts and reports are deduplicated. A retried stop would fail, because the batch is
+/// already closed.
 fn repeats(input: &Input) -> bool {
     match input {
         Input::Start(_) | Input::Describe | Input::Report(_) => true,
@@ -54,7 +55,7 @@ fn repeats(input: &Input) -> bool {
     }
 }
 
-/// A node of a later release asked or answered something new.
+/// The error for an input or reply that only a newer release knows.
 fn unknown() -> ServiceError {
-    ServiceError::unimplemented("This question to a batch operation")
+    ServiceError::unimplemented("This request to a batch operation")
 }

@@ -1,4 +1,4 @@
-//! The operations that a batch can be.
+//! The kinds of batch operation.
 
 use perdure_proto::api::{enums::BatchOperationType, workflowservice::start_batch_operation_request::Operation};
 
@@ -17,9 +17,9 @@ pub enum Kind {
     Reset,
     /// Changes options of a workflow.
     UpdateOptions,
-    /// Lets activities of a workflow go on.
+    /// Unpauses activities of a workflow.
     UnpauseActivities,
-    /// Sets activities of a workflow back.
+    /// Resets activities of a workflow.
     ResetActivities,
     /// Changes options of activities of a workflow.
     UpdateActivityOptions,
@@ -65,7 +65,7 @@ impl Kind {
         }
     }
 
-    /// As the memo of a batch names it.
+    /// The name stored in the batch's memo.
     pub fn name(self) -> &'static str {
         match self {
             Self::Terminate => "terminate",
@@ -83,12 +83,12 @@ impl Kind {
         }
     }
 
-    /// The kind of that name.
+    /// Parses a name from the memo.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
-    /// As clients see it.
+    /// The public operation type.
     pub fn shown(self) -> BatchOperationType {
         match self {
             Self::Terminate => BatchOperationType::TerminateWorkflow,
@@ -122,7 +122,7 @@ impl Kind {
         }
     }
 
-    /// Whether a query finds only what has not closed.
+    /// Whether the query is restricted to open executions.
     pub fn is_for_open(self) -> bool {
         match self {
             Self::Delete | Self::Reset | Self::DeleteActivities => false,

@@ -1,9 +1,9 @@
 //! Batch operations: one call for each of many executions.
 //!
-//! A batch is an archetype of its own. Its record says how far it has come. What is to be done next is an errand
-//! (`errand`) that the shard runs: the next targets are read from a list, or some of them are dealt with (`calls`). What came
-//! of it is an input (`report`) like any other, and begins the next errand. So a batch goes on where it was when its shard
-//! starts anew, and what an errand did whose report got lost is done again under the same request ids.
+//! A batch is an archetype, and its record holds its progress. The shard runs one step at a time (`next_step`): it
+//! reads the next page of targets from visibility, or processes some of them (`calls`). The step's result comes back as
+//! an ordinary input (`report`) and schedules the next step. A batch therefore resumes where it was when its shard
+//! restarts. If a report is lost, the step is repeated with the same request ids.
 
 mod calls;
 mod describe;
@@ -39,29 +39,29 @@ use crate::{
     items::Damaged,
 };
 
-/// What can be asked of a batch. The frontend has checked all of it.
+/// A request to a batch, already validated by the frontend.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
-    /// Begins it.
+    /// Starts the batch.
     Start(Box<peer::StartBatch>),
-    /// Tells about it.
+    /// Describes the batch.
     Describe,
-    /// Ends it. What it has done stays.
+    /// Stops the batch. Completed work is not undone.
     Stop(ws::StopBatchOperationRequest),
-    /// An errand has come to its end.
+    /// Reports the result of a step.
     Report(peer::BatchReport),
 }
 
-/// What is answered.
+/// The reply to an [`Input`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
     /// To [`Input::Describe`].
     Described(Box<ws::DescribeBatchOperationResponse>),
-    /// To all else.
+    /// To every other input.
     Done,
 }
 
-/// The machine of batches.
+/// The state machine of batches.
 #[derive(Clone, Copy, Debug)]
 pub struct Batches;
 
@@ -113,7 +113,7 @@ impl Machine for Batches {
     }
 
     fn pending(&self, run: &BatchState) -> Pending {
-        // One that waits for its removal alone has nothing to do any more.
+        // A batch that only awaits deletion has nothing pending.
         run.wake_at().filter(|_| run.is_open()).map_or(Pending::Nothing, Pending::Time)
     }
 
@@ -142,7 +142,7 @@ impl Machine for Batches {
     }
 }
 
-/// The refusal of whatever names a batch that is not there, as clients know it.
+/// The error for a batch that does not exist, in Temporal's wording.
 fn not_found(job_id: &str) -> ServiceError {
     ServiceError::not_found(format!("workflow not found for ID: {job_id}"))
 }

@@ -1,24 +1,24 @@
-//! What a batch has its shard do next.
+//! The next step that the shard runs for a batch.
 
 use bytes::Bytes;
 use perdure_proto::records;
 
 use super::state::BatchState;
 
-/// Something to be done, and reported.
+/// A step for the shard to run and report on.
 #[derive(Clone, Debug, PartialEq)]
 pub enum BatchStep {
     /// Read the next targets.
     List {
-        /// Where the last page ended; empty before the first.
+        /// The page token; empty for the first page.
         after: Bytes,
     },
-    /// Deal with what is left of the page in work, or with some of it, in its order.
+    /// Process some or all of the current page's remaining targets, in order.
     Work,
 }
 
 impl BatchState {
-    /// What a task asks for; `None` when nobody wants it any more.
+    /// The step for a task; `None` if the task is stale.
     pub fn next_step(&self, task: &records::BatchTask) -> Option<BatchStep> {
         if !self.is_open() || task.errand != self.record.errand {
             return None;

@@ -1,4 +1,4 @@
-//! An errand has come to its end.
+//! Handling of a step's result.
 
 use std::time::Duration;
 
@@ -11,19 +11,20 @@ use perdure_proto::{
 use super::{Answer, Reply, state::BatchState, step::Step};
 use crate::{Env, archetype::Verdict};
 
-/// Tries in a row to read the next targets. With their waits they take some four minutes; then the batch fails.
+/// Maximum consecutive attempts to read a page of targets. With backoff they take about four minutes; then the batch
+/// fails.
 pub const LIST_TRIES_MAX: i32 = 10;
 
-/// Wait after the first of them; it doubles with every one.
+/// The initial backoff. It doubles with every attempt.
 const LIST_RETRY_INITIAL: Duration = Duration::from_secs(1);
 
-/// Longest such wait.
+/// The maximum backoff.
 const LIST_RETRY_MAX: Duration = Duration::from_secs(60);
 
-/// Bytes kept of what was said of a list that cannot be read.
+/// Maximum stored length of a listing error, in bytes.
 const TROUBLE_MAX: usize = 1000;
 
-/// Takes in what came of an errand. What an earlier one says was said before.
+/// Applies a step's result. A report from an earlier step is a duplicate and is ignored.
 pub(super) fn take(run: &BatchState, report: &BatchReport, env: &mut Env<'_>) -> Answer {
     let is_awaited = run.is_open() && report.errand == run.record.errand && run.record.resume_at == 0;
     let Some(outcome) = report.outcome.as_ref().filter(|_| is_awaited) else { return Verdict::Reply(Reply::Done) };
@@ -72,7 +73,7 @@ impl Step {
         self.go_on(env.now + wait, env.now);
     }
 
-    /// Goes on at `at`, unless there is nothing left.
+    /// Schedules the next step for `at`, or completes the batch if no targets are left.
     fn next(&mut self, at: Timestamp, env: &mut Env<'_>) {
         if self.state.left_of_page().is_empty() && self.state.record.is_last_page {
             self.close(WorkflowExecutionStatus::Completed, env);

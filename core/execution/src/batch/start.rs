@@ -1,4 +1,4 @@
-//! A client begins a batch.
+//! Starting a batch.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::{
     archetype::{NewRun, Verdict},
 };
 
-/// Makes a batch. Its id is free again when retention has removed the last one.
+/// Creates a batch. A job id can be reused only after retention has deleted the previous batch.
 pub(super) fn start(
     key: &BusinessKey,
     run: Option<&BatchState>,
@@ -49,7 +49,7 @@ pub(super) fn start(
     Ok(Verdict::Begin(NewRun { run_id, transition: step.transition() }, Reply::Done))
 }
 
-/// The executions that a request names; none where it has a query.
+/// The executions that a request lists explicitly; empty if it has a query.
 fn named_targets(request: &StartBatchOperationRequest) -> Vec<BatchTarget> {
     #[expect(deprecated, reason = "clients still send it")]
     let workflows = request.executions.iter().map(|execution| (&execution.workflow_id, &execution.run_id));

@@ -1,4 +1,4 @@
-//! A batch as it stands, and its stored form.
+//! The state of a batch and its storage encoding.
 
 use std::sync::Arc;
 
@@ -16,16 +16,16 @@ use prost::Message;
 use super::Kind;
 use crate::{archetype::ItemName, items::Damaged};
 
-/// A batch. Cheap to clone: what can be large is shared.
+/// A batch. Cheap to clone: large fields are shared.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BatchState {
-    /// Which one.
+    /// The batch's key.
     pub key: ExecutionKey,
-    /// How far it has come.
+    /// Its progress.
     pub record: records::Batch,
-    /// What it is to do.
+    /// The request that started it.
     pub request: Arc<StartBatchOperationRequest>,
-    /// The targets in work.
+    /// The current page of targets.
     pub page: Arc<records::BatchPage>,
 }
 
@@ -44,28 +44,28 @@ impl Item {
 }
 
 impl BatchState {
-    /// Its id.
+    /// The job id.
     pub fn job_id(&self) -> &str {
         &self.key.business.business_id
     }
 
-    /// Whether it has not closed.
+    /// Whether the batch is running.
     pub fn is_open(&self) -> bool {
         self.record.status() == WorkflowExecutionStatus::Running
     }
 
-    /// What it does; `None` only in a record that is damaged.
+    /// The kind of operation; `None` only if the record is corrupt.
     pub fn kind(&self) -> Option<Kind> {
         self.request.operation.as_ref().map(Kind::of)
     }
 
-    /// Targets a second. Who started it may ask for any rate.
+    /// Targets per second. The request may set any rate.
     pub fn rate(&self, limits: &Limits) -> f64 {
         let asked = f64::from(self.request.max_operations_per_second);
         if asked.is_finite() && asked > 0.0 { asked } else { limits.batch_rate as f64 }
     }
 
-    /// Who asked for it.
+    /// The requester's identity.
     pub(super) fn identity(&self) -> &str {
         match &self.request.operation {
             Some(Operation::TerminationOperation(operation)) => &operation.identity,
@@ -83,13 +83,13 @@ impl BatchState {
         }
     }
 
-    /// Targets of the page in work that are not dealt with.
+    /// The unprocessed targets of the current page.
     pub fn left_of_page(&self) -> &[records::BatchTarget] {
         let done = usize::try_from(self.record.done_of_page).unwrap_or(usize::MAX);
         self.page.targets.get(done..).unwrap_or_default()
     }
 
-    /// When it is to be woken: to go on, or to be removed.
+    /// When to wake the batch, to resume or to delete it.
     pub(super) fn wake_at(&self) -> Option<Timestamp> {
         let at = if self.is_open() { self.record.resume_at } else { self.record.remove_at };
         (at != 0).then(|| Timestamp::from_nanos(at))
@@ -101,13 +101,13 @@ impl BatchState {
     }
 }
 
-/// The present bytes of a stored item; `None` when there is nothing of it.
+/// The current encoding of a stored item; `None` if it is empty.
 pub(super) fn encode_item(state: &BatchState, (kind, _): &ItemName) -> Option<Bytes> {
     let bytes = if *kind == Item::Request as u16 { state.request.encode_to_vec() } else { state.page.encode_to_vec() };
     (!bytes.is_empty()).then(|| bytes.into())
 }
 
-/// A batch from what the store holds.
+/// Decodes a batch from its stored record and items.
 pub(super) fn decode(key: ExecutionKey, record: Bytes, items: Vec<(ItemName, Bytes)>) -> Result<BatchState, Damaged> {
     let record = records::Batch::decode(record)?;
     let mut state = BatchState { key, record, request: Arc::default(), page: Arc::default() };

@@ -1,4 +1,4 @@
-//! A decision in the making.
+//! Builds a batch's transition.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -12,11 +12,11 @@ use crate::{
     workflow::NewTask,
 };
 
-/// An errand that is to begin later than this waits as a timer: a task that is not finished keeps the rows of all later
-/// ones in the store.
+/// A step that is due later than this waits on a timer instead of as a task. An unfinished task keeps the rows of all
+/// later tasks in the store.
 const LONG_WAIT: Duration = Duration::from_secs(2);
 
-/// The working copy, with what is to be stored and done.
+/// The working copy, with the items to write and the tasks to enqueue.
 pub(super) struct Step {
     pub(super) state: BatchState,
     items: BTreeSet<ItemName>,
@@ -25,25 +25,25 @@ pub(super) struct Step {
 }
 
 impl Step {
-    /// A change of a batch.
+    /// Begins a transition of an existing batch.
     pub(super) fn new(state: &BatchState) -> Self {
         Self { state: state.clone(), items: BTreeSet::new(), tasks: Vec::new(), shown: false }
     }
 
-    /// The first step of a new one.
+    /// Begins the first transition of a new batch.
     pub(super) fn first(state: BatchState) -> Self {
         let items = [Item::Request.name(), Item::Page.name()].into();
         Self { state, items, tasks: Vec::new(), shown: true }
     }
 
-    /// Puts other targets in work.
+    /// Replaces the current page of targets.
     pub(super) fn set_page(&mut self, page: records::BatchPage) {
         self.state.page = Arc::new(page);
         self.state.record.done_of_page = 0;
         self.items.insert(Item::Page.name());
     }
 
-    /// Has the next errand done, not before `at`.
+    /// Schedules the next step for `at`. A step that is due within `LONG_WAIT` is enqueued immediately.
     pub(super) fn go_on(&mut self, at: Timestamp, now: Timestamp) {
         let record = &mut self.state.record;
         if at > now + LONG_WAIT {
@@ -55,11 +55,11 @@ impl Step {
         self.tasks.push(NewTask::Batch(records::BatchTask { errand: record.errand }));
     }
 
-    /// It is over. What it was started with stays, to be shown.
+    /// Closes the batch. The start request is kept for describe.
     pub(super) fn close(&mut self, status: WorkflowExecutionStatus, env: &mut Env<'_>) {
         let record = &mut self.state.record;
         record.set_status(status);
-        // Clocks may have been set back since.
+        // The clock may have moved backwards since the start.
         record.closed_at = env.now.as_nanos().max(record.started_at);
         record.remove_at = env.deletion_time().as_nanos();
         record.resume_at = 0;
@@ -68,13 +68,13 @@ impl Step {
         self.shown = true;
     }
 
-    /// The change.
+    /// Returns the transition.
     pub(super) fn transition(self) -> Transition<BatchState> {
         let Self { state, items, tasks, shown } = self;
         Transition { state, items, tasks, shown }
     }
 
-    /// The change, with the caller's reply.
+    /// Returns the transition with the caller's reply.
     pub(super) fn finish<R>(self, reply: R) -> Verdict<BatchState, R> {
         Verdict::Change(self.transition(), reply)
     }

@@ -1,4 +1,4 @@
-//! A batch as lists show it.
+//! The visibility record of a batch.
 
 use std::sync::Arc;
 
@@ -14,10 +14,10 @@ use perdure_proto::api::{
 use super::{Kind, describe::state_of, state::BatchState};
 use crate::workflow::calls::terminate::json;
 
-/// What batches are found by.
+/// The namespace division of batches.
 pub const DIVISION: &str = "TemporalBatcher";
 
-/// The type that lists show of them, as clients of Temporal know it.
+/// The workflow type of batches in visibility, as in Temporal.
 pub const TYPE_NAME: &str = "temporal-sys-batch-workflow-protobuf";
 
 /// Fields of the memo.
@@ -26,7 +26,7 @@ const REASON: &str = "batch_operation_reason";
 const QUERY: &str = "batch_operation_visibility_query";
 const STATS: &str = "batch_operation_stats";
 
-/// The row. It is written when the batch begins and when it ends.
+/// Builds the visibility record. It is written when the batch starts and when it closes.
 pub(super) fn visibility_record(run: &BatchState) -> VisibilityRecord {
     let record = &run.record;
     let (start_time, close_time) = (Timestamp::from_nanos(record.started_at), Timestamp::from_nanos(record.closed_at));
@@ -64,7 +64,7 @@ pub(super) fn visibility_record(run: &BatchState) -> VisibilityRecord {
     }
 }
 
-/// What `ListBatchOperations` says of a row.
+/// Converts a visibility record to a `ListBatchOperations` entry.
 pub fn info(record: &VisibilityRecord) -> BatchOperationInfo {
     let name = record.memo.fields.get(OPERATION).map(|payload| payload.data.as_ref()).unwrap_or_default();
     let name = std::str::from_utf8(name).unwrap_or_default().trim_matches('"');

@@ -1,4 +1,4 @@
-//! A client makes a schedule, changes it, or has it do something.
+//! Creating, updating and patching a schedule.
 
 use std::{sync::Arc, time::Duration};
 
@@ -30,13 +30,13 @@ use crate::{
     workflow::fields::is_null,
 };
 
-/// How late a start may be when nobody says.
+/// The default catch-up window.
 const CATCHUP_DEFAULT: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// The least that anybody can say.
+/// The minimum catch-up window.
 const CATCHUP_MIN: Duration = Duration::from_secs(10);
 
-/// Makes a schedule. The request that made the one that is there gets the same answer again.
+/// Creates a schedule. A retry of the request that created it gets the same response.
 pub(super) fn create(
     key: &BusinessKey,
     run: Option<&ScheduleState>,
@@ -74,19 +74,19 @@ pub(super) fn create(
     Ok(Verdict::Begin(NewRun { run_id, transition: step.transition() }, created(FIRST_CHANGE)))
 }
 
-/// The count of changes of a new schedule.
+/// The change count of a new schedule.
 const FIRST_CHANGE: i64 = 1;
 
 fn created(changes: i64) -> Reply {
     Reply::Created(CreateScheduleResponse { conflict_token: token(changes) })
 }
 
-/// What a client shows to have seen the latest change.
+/// The conflict token for a change count.
 pub(super) fn token(changes: i64) -> Bytes {
     Bytes::copy_from_slice(&changes.to_be_bytes())
 }
 
-/// Replaces all that a client can set.
+/// Replaces all client-settable fields.
 pub(super) fn update(run: &ScheduleState, request: &UpdateScheduleRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
     if is_repeated(&request.request_id, &run.record.update_request_id) {
         return Ok(Verdict::Reply(Reply::Done));
@@ -95,7 +95,7 @@ pub(super) fn update(run: &ScheduleState, request: &UpdateScheduleRequest, env: 
         return Err(ServiceError::failed_precondition("mismatched conflict token"));
     }
     let mut step = Step::new(run, env);
-    // What was due before the change is still done as it was said then.
+    // Actions that were due before the update are taken under the old definition.
     let is_up_to_date = step.take_due();
     step.define(request.schedule.clone().unwrap_or_default());
     if is_up_to_date {
@@ -114,7 +114,7 @@ pub(super) fn update(run: &ScheduleState, request: &UpdateScheduleRequest, env: 
     Ok(step.finish(Reply::Done))
 }
 
-/// Pauses, unpauses, triggers or makes up for times: any of them, together.
+/// Pauses, unpauses, triggers or backfills, in any combination.
 pub(super) fn patch(run: &ScheduleState, request: &PatchScheduleRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
     if is_repeated(&request.request_id, &run.record.patch_request_id) {
         return Ok(Verdict::Reply(Reply::Done));
@@ -129,7 +129,7 @@ pub(super) fn patch(run: &ScheduleState, request: &PatchScheduleRequest, env: &m
     Ok(step.finish(Reply::Done))
 }
 
-/// Search attributes as they are kept: with their types, without those that are set to nothing.
+/// Normalizes search attributes for storage: adds types and drops null values.
 fn own_attributes(given: Option<&SearchAttributes>, env: &Env<'_>) -> SearchAttributes {
     let mut attributes = given.cloned().unwrap_or_default();
     attributes.indexed_fields.retain(|_, payload| !is_null(payload));
@@ -156,7 +156,7 @@ impl Step<'_, '_> {
         self.touch(Item::Definition);
     }
 
-    /// Keeps the spec from starting anything.
+    /// Pauses the schedule, so that its spec starts no actions.
     pub(super) fn pause(&mut self, notes: String) {
         let switches = self.switches();
         switches.paused = true;
@@ -175,7 +175,7 @@ impl Step<'_, '_> {
             let id = self.next_id();
             let rest = records::ScheduleBackfill {
                 id,
-                // The start belongs to the range.
+                // The range includes its start.
                 done_until: (edge(backfill.start_time.as_ref()) - Duration::from_nanos(1)).as_nanos(),
                 end_time: edge(backfill.end_time.as_ref()).as_nanos(),
                 overlap_policy: backfill.overlap_policy,

@@ -1,4 +1,4 @@
-//! A workflow that a schedule started has closed for good.
+//! Handling of the final close of a workflow that a schedule started.
 
 use perdure_kernel::ServiceResult;
 use perdure_proto::{
@@ -18,10 +18,10 @@ use super::{
 };
 use crate::{Env, archetype::Verdict};
 
-/// Largest result or failure that the next run is given, in bytes.
+/// Largest result or failure that is passed to the next run, in bytes.
 const OUTCOME_MAX: usize = 2 * 1024 * 1024 - 1024;
 
-/// What a schedule is told of the end of a workflow, which `close` is; `None` for events that end none.
+/// Builds the schedule's notification from a workflow's `close` event; `None` for events that do not end a workflow.
 pub fn closing(watch: &records::ScheduleWatch, first_run_id: &str, close: &HistoryEvent) -> Option<ScheduledRunClosed> {
     use WorkflowExecutionStatus::{Canceled, Completed, Failed, Terminated, TimedOut};
     let (status, result, failure) = match close.attributes.as_ref()? {
@@ -36,12 +36,12 @@ pub fn closing(watch: &records::ScheduleWatch, first_run_id: &str, close: &Histo
     Some(ScheduledRunClosed { action_id: watch.action_id, run_id, status: status.into(), result, failure })
 }
 
-/// Takes the end in. One that is told twice is known.
+/// Records the close. A duplicate notification is ignored.
 pub(super) fn closed(run: &ScheduleState, close: &ScheduledRunClosed, env: &mut Env<'_>) -> ServiceResult<Answer> {
     let Some(action) = run.actions.get(&close.action_id).cloned() else { return Ok(Verdict::Reply(Reply::Done)) };
     let mut step = Step::new(run, env);
     if action.phase() == ScheduledActionPhase::Starting {
-        // It was over before the answer to its start was here.
+        // The workflow closed before the response to its start arrived.
         step.started(&action, &close.run_id);
     }
     step.forget(close.action_id);
@@ -58,7 +58,7 @@ pub(super) fn closed(run: &ScheduleState, close: &ScheduledRunClosed, env: &mut 
 }
 
 impl Step<'_, '_> {
-    /// Keeps what the next run is told: the last result there was, and a failure until the next result.
+    /// Stores what is passed to the next run: the latest result, and the latest failure until a result follows it.
     fn keep_outcome(&mut self, close: &ScheduledRunClosed) {
         let has_values = |result: &&Payloads| !result.payloads.is_empty();
         let result = close.result.as_ref().filter(has_values).filter(|result| result.encoded_len() <= OUTCOME_MAX);

@@ -1,4 +1,4 @@
-//! What clients are told of a schedule.
+//! `DescribeSchedule` and `ListScheduleMatchingTimes`.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, Timestamp};
 use perdure_proto::{
@@ -19,10 +19,10 @@ use super::{
 };
 use crate::archetype::Verdict;
 
-/// Next times that are shown.
+/// The number of future action times in a description.
 const FUTURE_MAX: usize = 10;
 
-/// Everything about it.
+/// Describes the schedule.
 pub(super) fn describe(run: &ScheduleState, now: Timestamp) -> Answer {
     let schedule = Schedule { state: Some(run.switches().clone()), ..(*run.definition).clone() };
     Verdict::Reply(Reply::Described(Box::new(DescribeScheduleResponse {
@@ -37,7 +37,7 @@ pub(super) fn describe(run: &ScheduleState, now: Timestamp) -> Answer {
 #[expect(deprecated, reason = "the one field for what is wrong, and the Web UI shows it")]
 fn info(run: &ScheduleState, now: Timestamp) -> ScheduleInfo {
     let record = &run.record;
-    // While it is paused nobody counts its times.
+    // `done_until` does not advance while the schedule is paused.
     let since = if run.acts() { at(record.done_until) } else { now };
     let running = run.actions.values().filter(|action| action.phase() == ScheduledActionPhase::Running);
     ScheduleInfo {
@@ -59,7 +59,7 @@ fn info(run: &ScheduleState, now: Timestamp) -> ScheduleInfo {
 }
 
 impl ScheduleState {
-    /// The next times, whether it is paused or not; not more than there are actions left.
+    /// The next action times, even if the schedule is paused, limited to the remaining actions.
     pub(super) fn future_times(&self, since: Timestamp, max: usize) -> Vec<Timestamp> {
         let switches = self.switches();
         let left = usize::try_from(switches.remaining_actions).unwrap_or(0);
@@ -75,11 +75,11 @@ impl ScheduleState {
         times
     }
 
-    /// What an owner should look at; empty when all is well.
+    /// Problems to report to the schedule's owner; empty if there are none.
     fn trouble(&self) -> String {
         let record = &self.record;
         let spec = match self.spec.as_ref() {
-            Err(problem) => format!("it cannot tell its times: {problem}"),
+            Err(problem) => format!("its spec cannot be loaded: {problem}"),
             Ok(spec) => match spec.next_after(at(record.done_until)) {
                 Err(problem) => problem.to_string(),
                 Ok(_) => String::new(),
@@ -88,14 +88,14 @@ impl ScheduleState {
         let refused = match record.refused {
             0 => String::new(),
             1 => record.last_refusal.clone(),
-            count => format!("{count} starts were refused; at last {}", record.last_refusal),
+            count => format!("{count} starts were refused; most recently, {}", record.last_refusal),
         };
         let parts: Vec<String> = [spec, refused].into_iter().filter(|part| !part.is_empty()).collect();
         parts.join("; ")
     }
 }
 
-/// Times between two instants, the second one included.
+/// The matching times in a range that includes its end.
 pub(super) fn matching_times(run: &ScheduleState, request: &ListScheduleMatchingTimesRequest) -> ServiceResult<Answer> {
     let edge = |time: Option<&perdure_proto::Timestamp>| time.map(Timestamp::from_proto).unwrap_or_default();
     let spec = run.spec.as_ref().as_ref().map_err(|problem| ServiceError::failed_precondition(problem.clone()))?;

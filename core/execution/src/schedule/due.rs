@@ -1,4 +1,4 @@
-//! What has come due becomes a start: by the spec, and of times that a client wants made up for.
+//! Turns due times, from the spec and from backfills, into buffered starts.
 
 use std::time::Duration;
 
@@ -11,30 +11,30 @@ use super::{
     step::{NewStart, Step},
 };
 
-/// Times that one step takes; the next one follows at once. Less than may wait: what is skipped is never dropped for
-/// want of room.
+/// Maximum times processed in one step; the next step follows immediately. This is below the buffer's capacity, so
+/// starts that will be skipped are never dropped for lack of space.
 const TIMES_PER_STEP: usize = 500;
 
-/// Starts under way at a time, and waiting ones, from which on backfills and overlapping starts wait where they are.
+/// Backpressure thresholds for backfills and overlapping starts: the number of starts in flight, and of buffered ones.
 const STARTING_MAX: usize = 100;
 const BACKFILLED_MAX: usize = 500;
 
-/// How long after the start of a run it is asked whether it is still there, while others wait for its end.
+/// How long after a run's start to check that it is still running, while other starts wait for it.
 const CHECK_AFTER: Duration = Duration::from_secs(300);
 
-/// How long a schedule is kept that has nothing to do any more.
+/// How long an idle schedule with no future actions is kept.
 const IDLE_TIME: Duration = Duration::from_secs(7 * 24 * 3600);
 
 impl ScheduleState {
-    /// When something is to be done next.
+    /// The schedule's next deadline.
     pub(super) fn wake_at(&self) -> Option<Timestamp> {
         let backfill = (!self.backfills.is_empty() && self.can_add_backfills()).then(|| at(self.record.done_until));
-        // Never the unset time.
+        // Zero would mean an unset time.
         let at_once = backfill.map(|at| at.max(Timestamp::from_nanos(1)));
         [at_once, self.next_due().map(|due| due.at), self.next_check(), self.removal()].into_iter().flatten().min()
     }
 
-    /// What the spec starts next.
+    /// The next time at which the spec starts an action.
     fn next_due(&self) -> Option<Due> {
         if !self.acts() || self.starting() >= STARTING_MAX {
             return None;
@@ -42,18 +42,18 @@ impl ScheduleState {
         self.next_time(at(self.record.done_until))
     }
 
-    /// The next time of the spec, whether it counts or not.
+    /// The spec's next time, regardless of pause and remaining actions.
     pub(super) fn next_time(&self, after: Timestamp) -> Option<Due> {
         self.spec.as_ref().as_ref().ok()?.next_after(after).ok()?
     }
 
-    /// When the running action is to be asked whether it still runs.
+    /// When to check that the running action is still running. Set only while other starts wait.
     pub(super) fn next_check(&self) -> Option<Timestamp> {
         self.waiting().next()?;
         self.check_due()
     }
 
-    /// The same, whether others wait or not.
+    /// Like `next_check`, but also when no starts wait.
     pub(super) fn check_due(&self) -> Option<Timestamp> {
         let running = self.running().filter(|running| !running.run_id.is_empty())?;
         Some(at(running.checked_at) + CHECK_AFTER)
@@ -63,14 +63,14 @@ impl ScheduleState {
         self.starting() < STARTING_MAX && self.actions.len() < BACKFILLED_MAX
     }
 
-    /// When a schedule goes that will never do anything again.
+    /// When to delete a schedule that has no future actions.
     pub(super) fn removal(&self) -> Option<Timestamp> {
         let is_busy = !self.actions.is_empty() || !self.backfills.is_empty();
         if self.switches().paused || is_busy {
             return None;
         }
         let is_at_its_end = match self.spec.as_ref() {
-            // What cannot tell its times keeps them for a server that can.
+            // A spec that fails to load is kept, because another server may be able to load it.
             Err(_) => false,
             Ok(spec) => !self.acts() || spec.next_after(at(self.record.done_until)) == Ok(None),
         };
@@ -81,11 +81,11 @@ impl ScheduleState {
 }
 
 impl Step<'_, '_> {
-    /// Takes what is due by the spec. Says whether that was all.
+    /// Buffers the starts that are due by the spec. Returns whether it caught up.
     pub(super) fn take_due(&mut self) -> bool {
         let now = self.now();
         if !self.state.acts() {
-            // What falls into a pause is not made up for.
+            // Times that fall into a pause are not caught up.
             self.pass_over();
             return true;
         }
@@ -107,7 +107,7 @@ impl Step<'_, '_> {
         false
     }
 
-    /// Leaves out all times of the spec up to now. One that its jitter puts later is not among them.
+    /// Skips the spec's times up to now. A time that jitter moves past now is not skipped.
     pub(super) fn pass_over(&mut self) {
         let now = self.now();
         for _ in 0..TIMES_PER_STEP {
@@ -119,7 +119,7 @@ impl Step<'_, '_> {
         self.state.record.done_until = now.as_nanos();
     }
 
-    /// Takes times of backfills, in their order, as far as there is room.
+    /// Buffers the starts of backfills, in order, while there is capacity.
     pub(super) fn take_backfills(&mut self) {
         for _ in 0..TIMES_PER_STEP {
             let Some((id, backfill)) = self.state.backfills.get_min().cloned() else { return };

@@ -1,4 +1,4 @@
-//! What is asked of schedules, and answered, as it travels between nodes.
+//! The wire format of schedule inputs and replies between nodes.
 
 use bytes::Bytes;
 use perdure_kernel::{ServiceError, ServiceResult};
@@ -58,8 +58,8 @@ fn read_reply(bytes: Bytes) -> ServiceResult<Reply> {
     })
 }
 
-/// Requests with an id are recognised, and so is the end of a run. A second deletion would be told that there is nothing
-/// any more.
+/// Whether an input is idempotent. Requests with an id and close notifications are deduplicated. A retried delete would
+/// fail with `NotFound`.
 fn repeats(input: &Input) -> bool {
     match input {
         Input::Create(request) => !request.request_id.is_empty(),
@@ -70,7 +70,7 @@ fn repeats(input: &Input) -> bool {
     }
 }
 
-/// A node of a later release asked or answered something new.
+/// The error for an input or reply that only a newer release knows.
 fn unknown() -> ServiceError {
-    ServiceError::unimplemented("This question to a schedule")
+    ServiceError::unimplemented("This request to a schedule")
 }

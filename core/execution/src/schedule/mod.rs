@@ -1,8 +1,8 @@
-//! Schedules: they start workflows at the times that their spec names.
+//! Schedules, which start workflows at the times given by a spec.
 //!
-//! A schedule is an archetype of its own. Whatever comes due becomes an action that waits (`due`), the overlap policies
-//! say which of them may start (`overlap`), and a start is an errand that the shard runs and whose outcome comes back
-//! (`schedule_request`). A workflow that others wait for carries a completion callback, by which its end is told (`closed`).
+//! A schedule is an archetype. Each due time becomes a buffered action (`due`), and the overlap policies decide which
+//! actions may start (`overlap`). The shard runs each start as a task and reports the outcome (`requests`). A workflow
+//! that other actions wait for has a completion callback, which notifies the schedule when it closes (`closed`).
 
 mod change;
 mod closed;
@@ -35,29 +35,29 @@ use crate::{
     items::Damaged,
 };
 
-/// Actions that are remembered to be shown.
+/// The number of recent actions kept for describe.
 const RECENT_MAX: usize = 10;
 
-/// What can be asked of a schedule. The frontend has checked all of it.
+/// A request to a schedule, already validated by the frontend.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
-    /// Makes it.
+    /// Creates the schedule.
     Create(Box<ws::CreateScheduleRequest>),
-    /// Tells about it.
+    /// Describes the schedule.
     Describe,
-    /// Replaces what it is to do.
+    /// Replaces its definition.
     Update(Box<ws::UpdateScheduleRequest>),
-    /// Pauses, unpauses or triggers it, or has it make up for times.
+    /// Pauses, unpauses, triggers or backfills it.
     Patch(ws::PatchScheduleRequest),
-    /// Tells its times between two instants.
+    /// Lists its matching times in a range.
     MatchingTimes(ws::ListScheduleMatchingTimesRequest),
-    /// Removes it. The workflows that it started go on.
+    /// Deletes it. Workflows that it started keep running.
     Delete,
-    /// A workflow that it started has closed for good.
+    /// The last run of a workflow that it started has closed.
     Closed(Box<records::ScheduledRunClosed>),
 }
 
-/// What is answered.
+/// The reply to an [`Input`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
     /// To [`Input::Create`].
@@ -66,11 +66,11 @@ pub enum Reply {
     Described(Box<ws::DescribeScheduleResponse>),
     /// To [`Input::MatchingTimes`].
     Times(ws::ListScheduleMatchingTimesResponse),
-    /// To all else.
+    /// To every other input.
     Done,
 }
 
-/// The machine of schedules.
+/// The state machine of schedules.
 #[derive(Clone, Copy, Debug)]
 pub struct Schedules;
 
@@ -113,14 +113,14 @@ impl Machine for Schedules {
             return Verdict::Remove(());
         }
         match run.wake_at() {
-            // Taking what is due is part of every step.
+            // Every step processes the due times.
             Some(at) if at <= now => step::Step::new(run, env).finish(()),
             Some(_) | None => Verdict::Reply(()),
         }
     }
 
     fn pending(&self, run: &ScheduleState) -> Pending {
-        // One that waits for its removal alone has nothing to do any more.
+        // A schedule that only awaits deletion has nothing pending.
         let wakes_for = run.wake_at().filter(|_| run.removal().is_none());
         wakes_for.map_or(Pending::Nothing, Pending::Time)
     }
@@ -155,7 +155,7 @@ impl Machine for Schedules {
     }
 }
 
-/// The refusal of whatever names a schedule that is not there, as clients know it.
+/// The error for a schedule that does not exist, in Temporal's wording.
 fn not_found(schedule_id: &str) -> ServiceError {
     ServiceError::not_found(format!("workflow not found for ID: temporal-sys-scheduler:{schedule_id}"))
 }

@@ -1,4 +1,4 @@
-//! Which of the starts that wait may begin, and what becomes of the others.
+//! Overlap policies: which buffered starts run, wait or are skipped.
 
 use std::collections::BTreeSet;
 
@@ -9,24 +9,24 @@ use perdure_proto::{
 
 use super::{state::at, step::Step};
 
-/// What is decided about those that wait.
+/// The decision about the buffered starts.
 #[derive(Default)]
 struct Choice {
-    /// Start without regard to others.
+    /// Actions that start regardless of others.
     overlapping: Vec<i64>,
-    /// Starts, and the next ones wait for its end.
+    /// The action that starts next. Later ones wait for it to close.
     next: Option<i64>,
-    /// The latest of those that would end all others: it takes the place of the one before it.
+    /// The latest action that cancels or terminates others. It replaces the previous such action.
     newest: Option<i64>,
-    /// Go on waiting.
+    /// Actions that stay buffered.
     kept: BTreeSet<i64>,
     skipped: Vec<i64>,
-    /// What the one that runs is told.
+    /// The request to send to the running action: cancel or terminate.
     told: Option<ScheduleTaskKind>,
 }
 
 impl Step<'_, '_> {
-    /// Starts what may start by now.
+    /// Starts the buffered actions that the overlap policies allow.
     pub(super) fn start_what_may(&mut self) {
         self.drop_without_leave();
         let is_running = self.state.running().is_some();
@@ -53,7 +53,7 @@ impl Step<'_, '_> {
         }
     }
 
-    /// Starts by the spec are given up if their turn comes while it is paused, and when no actions are left.
+    /// Drops spec-triggered starts whose turn comes while the schedule is paused or has no remaining actions.
     fn drop_without_leave(&mut self) {
         let switches = self.state.switches();
         let (paused, limited) = (switches.paused, switches.limited_actions);
@@ -61,7 +61,7 @@ impl Step<'_, '_> {
         if !paused && !limited {
             return;
         }
-        // The pause may be over before the run is.
+        // The pause may end before the running workflow does.
         let held_back = paused && self.state.running().is_some();
         let waits_on = |action: &ScheduledAction| held_back && self.state.overlap_policy(action) != Policy::AllowAll;
         let by_spec = self.state.waiting().filter(|action| !action.manual && !waits_on(action));
@@ -94,20 +94,20 @@ impl Step<'_, '_> {
         self.task(id, ScheduleTaskKind::Start);
     }
 
-    /// Tells the action that runs to make room.
+    /// Cancels or terminates the running action, so that the next one can start.
     fn tell_running(&mut self, kind: ScheduleTaskKind) {
         let Some(running) = self.state.running().cloned() else { return };
         if running.told() == kind || running.told() == ScheduleTaskKind::Terminate {
             return;
         }
         self.change(running.id, |action| action.set_told(kind));
-        // One that is just being started is told as soon as it has been.
+        // If the start is still in flight, the request is sent once it completes.
         if running.phase() == ScheduledActionPhase::Running {
             self.task(running.id, kind);
         }
     }
 
-    /// Asks the run that others wait for whether it is still there, if that was not done for a while.
+    /// Checks that the run that others wait for is still running, unless it was checked recently.
     fn check_running(&mut self) {
         let now = self.now();
         let Some(running) = self.state.running().cloned() else { return };
@@ -119,7 +119,7 @@ impl Step<'_, '_> {
 }
 
 impl Choice {
-    /// Decides about the next one that waits.
+    /// Applies `policy` to the next buffered action.
     fn add(&mut self, id: i64, policy: Policy, is_running: bool) {
         let is_free = !is_running && self.next.is_none();
         match policy {

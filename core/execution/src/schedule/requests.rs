@@ -1,6 +1,6 @@
-//! What a schedule has done: starts, cancellations and looks at its workflows, and how it takes their outcome.
+//! The requests that a schedule sends to its workflows (start, cancel, terminate, check), and their outcomes.
 //!
-//! An errand may be run again at any time. A start is recognised by its request id, so each action happens once.
+//! A task may be retried at any time. Starts are deduplicated by request id, so each action happens once.
 
 use bytes::Bytes;
 use perdure_kernel::{
@@ -28,36 +28,36 @@ use super::{
 };
 use crate::{Env, archetype::Transition, workflow::calls::terminate::json};
 
-/// What is to be asked of a workflow.
+/// A request from a schedule to a workflow.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ScheduleRequest {
     /// Start it.
     Start(Box<StartWorkflowExecutionRequest>),
-    /// Ask it to cancel, for the sake of the next one.
+    /// Cancel it, so that the next one can start.
     Cancel(Box<RequestCancelWorkflowExecutionRequest>),
-    /// End it, for the sake of the next one.
+    /// Terminate it, so that the next one can start.
     Terminate(Box<TerminateWorkflowExecutionRequest>),
-    /// See whether the chain that began with this run still runs.
+    /// Check whether the chain that began with this run is still running.
     Check(WorkflowExecution),
-    /// It is too late to start it.
+    /// The catch-up window has passed: do not start it.
     Late,
 }
 
-/// What came of an errand.
+/// The outcome of a [`ScheduleRequest`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
-    /// The workflow was started, with this run.
+    /// The workflow was started with this run id.
     Started(String),
-    /// It will never be started, for this reason.
+    /// The start was rejected permanently, for this reason.
     Refused(String),
-    /// The time in which it could be started is over.
+    /// The catch-up window has passed.
     Late,
-    /// The workflow does not run any more, and says nothing of its end.
+    /// The workflow is no longer running, and no close notification arrived.
     Gone,
 }
 
 impl ScheduleState {
-    /// What a task asks for; `None` when nobody wants it any more.
+    /// The request for a task; `None` if the task is stale.
     pub fn next_request(
         &self,
         task: &records::ScheduleTask,
@@ -70,7 +70,7 @@ impl ScheduleState {
         let runs = action.phase() == ScheduledActionPhase::Running;
         match task.kind() {
             ScheduleTaskKind::Start if action.phase() == ScheduledActionPhase::Starting => {
-                // Time that it has waited behind another run does not count: its turn came at `checked_at`.
+                // Time spent waiting for another run does not count: the action's turn came at `checked_at`.
                 let is_late = !action.manual && at(action.due_at.max(action.checked_at)) + self.catchup_window() < now;
                 Some(if is_late {
                     ScheduleRequest::Late
@@ -108,7 +108,7 @@ impl ScheduleState {
         }
     }
 
-    /// Takes in what came of an errand; `None` when it does not matter any more.
+    /// Applies a request's outcome; `None` if the outcome is stale.
     pub fn on_outcome(&self, action_id: i64, outcome: Outcome, env: &mut Env<'_>) -> Option<Transition<Self>> {
         let action = self.actions.get(&action_id)?.clone();
         let starting = action.phase() == ScheduledActionPhase::Starting;
@@ -126,7 +126,7 @@ impl ScheduleState {
         Some(step.transition())
     }
 
-    /// The id of the workflow that is started for a time.
+    /// The workflow id for a nominal time.
     pub(super) fn workflow_id_at(&self, nominal: Timestamp) -> String {
         let id = self.action().map_or("", |workflow| &workflow.workflow_id);
         format!("{id}-{}", rfc3339(Timestamp::from_nanos(nominal.as_nanos().div_euclid(SECOND) * SECOND)))
@@ -136,7 +136,7 @@ impl ScheduleState {
         format!("temporal-scheduler-{}-{}", namespace.name, self.schedule_id())
     }
 
-    /// Names an action of this schedule for ever.
+    /// A request id that is unique to this action and stable across retries.
     fn request_id(&self, action: &records::ScheduledAction) -> String {
         format!("schedule-{}-{}", self.key.run_id, action.id)
     }
@@ -181,7 +181,7 @@ impl ScheduleState {
         })
     }
 
-    /// The workflow's search attributes, with those by which the runs of a schedule are found.
+    /// The workflow's search attributes, plus those that identify the schedule and the scheduled time.
     fn attributes(
         &self,
         action: &records::ScheduledAction,
@@ -198,7 +198,7 @@ impl ScheduleState {
         attributes
     }
 
-    /// What has the workflow tell this schedule of its end.
+    /// The callback that notifies this schedule when the workflow closes.
     fn watch(&self, action_id: i64) -> Callback {
         let schedule = records::ExecutionRef {
             namespace_id: self.key.business.namespace_id.to_string(),
@@ -213,7 +213,7 @@ impl ScheduleState {
 }
 
 impl Step<'_, '_> {
-    /// An action's workflow has begun.
+    /// Records that an action's workflow has started.
     pub(super) fn started(&mut self, action: &records::ScheduledAction, run_id: &str) {
         let now = self.now();
         let record = &mut self.state.record;
@@ -254,7 +254,7 @@ impl Step<'_, '_> {
         self.state.record.last_refusal = text;
     }
 
-    /// An action came to nothing: it does not count.
+    /// Drops an action that did not start, and adds it back to the remaining actions.
     fn give_back(&mut self, action: &records::ScheduledAction) {
         if !action.manual && self.state.switches().limited_actions {
             self.switches().remaining_actions += 1;
@@ -262,35 +262,35 @@ impl Step<'_, '_> {
         self.forget(action.id);
     }
 
-    /// The last actions, to be changed.
+    /// Marks the recent actions dirty and returns them.
     pub(super) fn recent(&mut self) -> &mut records::ScheduleRecent {
         self.touch(Item::Recent);
         std::sync::Arc::make_mut(&mut self.state.recent)
     }
 }
 
-/// Bytes kept of what was said of a start that was refused.
+/// Maximum stored length of a rejected start's error, in bytes.
 const REFUSAL_MAX: usize = 1000;
 
 const SECOND: i64 = 1_000_000_000;
 
-/// An instant as text, in UTC.
+/// Formats a time as RFC 3339, in UTC.
 pub(super) fn rfc3339(at: Timestamp) -> String {
     jiff::Timestamp::from_nanosecond(at.as_nanos().into()).map(|at| at.to_string()).unwrap_or_default()
 }
 
-/// An instant as a search attribute.
+/// Encodes a time as a search attribute.
 pub(super) fn datetime(at: Timestamp) -> Payload {
     typed(json(&rfc3339(at)), "Datetime")
 }
 
-/// A payload that says its type.
+/// Adds the type metadata to a payload.
 pub(super) fn typed(mut payload: Payload, name: &'static str) -> Payload {
     payload.metadata.insert("type".to_owned(), Bytes::from_static(name.as_bytes()));
     payload
 }
 
-/// How a refusal ends an errand; `None` for one that may be lifted.
+/// Maps the result of a start to its outcome; `None` for a retryable error.
 pub fn refusal(result: ServiceResult<String>) -> Option<Outcome> {
     match result {
         Ok(run_id) => Some(Outcome::Started(run_id)),

@@ -1,4 +1,4 @@
-//! A schedule as it stands, and its stored form.
+//! The state of a schedule and its storage encoding.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -19,12 +19,12 @@ use prost::Message;
 use super::spec::Spec;
 use crate::{archetype::ItemName, items::Damaged};
 
-/// A schedule. Cheap to clone: what can be large is shared.
+/// A schedule. Cheap to clone: large fields are shared.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScheduleState {
-    /// Which one.
+    /// The schedule's key.
     pub key: ExecutionKey,
-    /// Small facts, with notes, pause and remaining actions.
+    /// Small fields, including notes, the paused flag and remaining actions.
     pub record: records::Schedule,
     /// Spec, action and policies.
     pub definition: Arc<Schedule>,
@@ -32,15 +32,15 @@ pub struct ScheduleState {
     pub memo: Arc<Memo>,
     /// The user's search attributes.
     pub search_attributes: Arc<SearchAttributes>,
-    /// What the next run is told of those before it.
+    /// The last result and failure, which are passed to the next run.
     pub outcome: Arc<records::ScheduleOutcome>,
-    /// The last actions.
+    /// The recent actions.
     pub recent: Arc<records::ScheduleRecent>,
-    /// What waits, is being started, or runs and has others wait, by its number.
+    /// Actions that are buffered, starting, or running while others must wait for them, by id.
     pub actions: OrdMap<i64, Arc<records::ScheduledAction>>,
-    /// What is to be made up for, by its number.
+    /// Pending backfills, by id.
     pub backfills: OrdMap<i64, Arc<records::ScheduleBackfill>>,
-    /// The spec, made ready; or why it cannot be any more.
+    /// The compiled spec, or the error from compiling it.
     pub spec: Arc<Result<Spec, String>>,
 }
 
@@ -57,7 +57,7 @@ pub(super) enum Item {
 }
 
 impl Item {
-    /// The items that there is one of.
+    /// The kinds that have exactly one item.
     const SINGLE: [Self; 5] = [Self::Definition, Self::Memo, Self::SearchAttributes, Self::Outcome, Self::Recent];
 
     /// The item's name in the store.
@@ -65,14 +65,14 @@ impl Item {
         (self as u16, String::new())
     }
 
-    /// The name of one of many.
+    /// The name of an item of a kind that has several.
     pub(super) fn numbered(self, number: i64) -> ItemName {
         (self as u16, number.to_string())
     }
 }
 
 impl ScheduleState {
-    /// A schedule that was just made, with nothing but its key.
+    /// A new, empty schedule.
     pub(super) fn empty(key: ExecutionKey) -> Self {
         let definition = Schedule::default();
         let spec = Arc::new(ready(&key, &definition));
@@ -90,12 +90,12 @@ impl ScheduleState {
         }
     }
 
-    /// Its id.
+    /// The schedule id.
     pub fn schedule_id(&self) -> &str {
         &self.key.business.business_id
     }
 
-    /// Puts a spec, an action and policies into force.
+    /// Sets the spec, action and policies.
     pub(super) fn define(&mut self, definition: Schedule) {
         self.spec = Arc::new(ready(&self.key, &definition));
         self.definition = Arc::new(definition);
@@ -112,7 +112,7 @@ impl ScheduleState {
         self.definition.policies.unwrap_or_default()
     }
 
-    /// What becomes of a start while another one runs.
+    /// The effective overlap policy of an action.
     pub(super) fn overlap_policy(&self, action: &records::ScheduledAction) -> ScheduleOverlapPolicy {
         match action.overlap_policy() {
             ScheduleOverlapPolicy::Unspecified => match self.policies().overlap_policy() {
@@ -133,7 +133,7 @@ impl ScheduleState {
         self.policies().pause_on_failure
     }
 
-    /// Notes, pause and remaining actions.
+    /// Notes, the paused flag and remaining actions.
     pub(super) fn switches(&self) -> &perdure_proto::api::schedule::ScheduleState {
         static NONE: perdure_proto::api::schedule::ScheduleState = perdure_proto::api::schedule::ScheduleState {
             notes: String::new(),
@@ -144,23 +144,23 @@ impl ScheduleState {
         self.record.state.as_ref().unwrap_or(&NONE)
     }
 
-    /// Whether its spec starts anything: not while it is paused, nor when its actions are used up.
+    /// Whether the spec starts actions: the schedule is not paused and has actions remaining.
     pub(super) fn acts(&self) -> bool {
         let state = self.switches();
         !state.paused && (!state.limited_actions || state.remaining_actions > 0)
     }
 
-    /// Starts that wait, oldest first.
+    /// Buffered starts, oldest first.
     pub(super) fn waiting(&self) -> impl Iterator<Item = &Arc<records::ScheduledAction>> {
         self.actions.values().filter(|action| action.phase() == ScheduledActionPhase::Waiting)
     }
 
-    /// Starts that are under way.
+    /// The number of starts in flight.
     pub(super) fn starting(&self) -> usize {
         self.actions.values().filter(|action| action.phase() == ScheduledActionPhase::Starting).count()
     }
 
-    /// The action for whose end others wait, if there is one.
+    /// The action that others must wait for, if any.
     pub(super) fn running(&self) -> Option<&Arc<records::ScheduledAction>> {
         self.actions.values().find(|action| match action.phase() {
             ScheduledActionPhase::Starting | ScheduledActionPhase::Running => action.followed,
@@ -186,13 +186,13 @@ impl ScheduleState {
     }
 }
 
-/// The spec made ready. Two schedules with the same spec have jitter of their own.
+/// Compiles the spec. The seed gives schedules with the same spec different jitter.
 fn ready(key: &ExecutionKey, definition: &Schedule) -> Result<Spec, String> {
     let seed = format!("{}-{}", key.business.namespace_id, key.business.business_id);
     Spec::new(definition.spec.as_ref().unwrap_or(&ScheduleSpec::default()), seed)
 }
 
-/// The present bytes of a stored item; `None` when there is nothing of it (any more).
+/// The current encoding of a stored item; `None` if it is empty or absent.
 pub(super) fn encode_item(state: &ScheduleState, (kind, name): &ItemName) -> Option<Bytes> {
     let whole = |message: Vec<u8>| (!message.is_empty()).then(|| Bytes::from(message));
     let is = |item: Item| *kind == item as u16;
@@ -216,7 +216,7 @@ pub(super) fn encode_item(state: &ScheduleState, (kind, name): &ItemName) -> Opt
     }
 }
 
-/// A schedule from what the store holds.
+/// Decodes a schedule from its stored record and items.
 pub(super) fn decode(
     key: ExecutionKey,
     record: Bytes,
@@ -248,7 +248,7 @@ pub(super) fn decode(
     Ok(state)
 }
 
-/// An instant of a record.
+/// Converts stored nanoseconds to a timestamp.
 pub(super) fn at(nanos: i64) -> Timestamp {
     Timestamp::from_nanos(nanos)
 }

@@ -1,4 +1,4 @@
-//! A decision in the making: a working copy, and what is to be stored and done.
+//! Builds a transition: a working copy of the state, the items to write and the tasks to enqueue.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -18,25 +18,25 @@ use crate::{
     workflow::NewTask,
 };
 
-/// The working copy. Every change is made at once, so later parts of a decision see earlier ones.
+/// The working copy. Changes apply immediately, so later parts of a decision see earlier ones.
 pub(super) struct Step<'a, 'e> {
     pub(super) env: &'a mut Env<'e>,
     pub(super) state: ScheduleState,
     /// `None` for a new schedule.
     before: Option<ScheduleState>,
-    /// Numbers above this one were given by this step.
+    /// Ids above this one were allocated by this step.
     known_ids: i64,
     items: BTreeSet<ItemName>,
     tasks: Vec<NewTask>,
 }
 
 impl<'a, 'e> Step<'a, 'e> {
-    /// A change of a schedule.
+    /// Begins a transition of an existing schedule.
     pub(super) fn new(state: &ScheduleState, env: &'a mut Env<'e>) -> Self {
         Self { before: Some(state.clone()), ..Self::first(state.clone(), env) }
     }
 
-    /// The first step of a new one.
+    /// Begins the first transition of a new schedule.
     pub(super) fn first(state: ScheduleState, env: &'a mut Env<'e>) -> Self {
         let known_ids = state.record.next_id;
         Self { env, state, before: None, known_ids, items: BTreeSet::new(), tasks: Vec::new() }
@@ -46,19 +46,19 @@ impl<'a, 'e> Step<'a, 'e> {
         self.env.now
     }
 
-    /// Notes, pause and remaining actions, to be changed.
+    /// Mutable access to notes, the paused flag and remaining actions.
     pub(super) fn switches(&mut self) -> &mut schedule::ScheduleState {
         self.state.record.state.get_or_insert_default()
     }
 
-    /// Has an item written.
+    /// Marks an item dirty.
     pub(super) fn touch(&mut self, item: Item) {
         self.items.insert(item.name());
     }
 
-    /// A new start that waits for its turn. It is dropped where too many do.
+    /// Buffers a start, or drops it if the buffer is full.
     pub(super) fn add(&mut self, start: NewStart) {
-        // Beside those that wait there is one that runs.
+        // `actions` also holds the running action.
         if self.state.actions.len() > WAITING_MAX {
             self.state.record.dropped += 1;
             return;
@@ -77,13 +77,13 @@ impl<'a, 'e> Step<'a, 'e> {
         self.items.insert(Item::Action.numbered(id));
     }
 
-    /// A number that nothing else of this schedule has.
+    /// Allocates an id that is unique within this schedule.
     pub(super) fn next_id(&mut self) -> i64 {
         self.state.record.next_id += 1;
         self.state.record.next_id
     }
 
-    /// Changes an action that is there.
+    /// Modifies an action, if it exists.
     pub(super) fn change(&mut self, id: i64, change: impl FnOnce(&mut records::ScheduledAction)) {
         if let Some(action) = self.state.actions.get_mut(&id) {
             change(Arc::make_mut(action));
@@ -91,19 +91,19 @@ impl<'a, 'e> Step<'a, 'e> {
         }
     }
 
-    /// Forgets an action.
+    /// Removes an action.
     pub(super) fn forget(&mut self, id: i64) {
         self.state.actions.remove(&id);
         let name = Item::Action.numbered(id);
         if id > self.known_ids {
-            // The store never knew it.
+            // The action was never stored.
             self.items.remove(&name);
         } else {
             self.items.insert(name);
         }
     }
 
-    /// Puts a backfill in, in its present form; without a form it is over.
+    /// Stores a backfill, or removes it if `backfill` is `None`.
     pub(super) fn set_backfill(&mut self, id: i64, backfill: Option<records::ScheduleBackfill>) {
         match backfill {
             Some(backfill) => self.state.backfills.insert(id, Arc::new(backfill)),
@@ -112,19 +112,19 @@ impl<'a, 'e> Step<'a, 'e> {
         self.items.insert(Item::Backfill.numbered(id));
     }
 
-    /// Has something done for an action.
+    /// Enqueues a task for an action.
     pub(super) fn task(&mut self, action_id: i64, kind: ScheduleTaskKind) {
         let mut task = records::ScheduleTask { action_id, ..Default::default() };
         task.set_kind(kind);
         self.tasks.push(NewTask::Schedule(task));
     }
 
-    /// The change, with the caller's reply.
+    /// Returns the transition with the caller's reply.
     pub(super) fn finish<R>(self, reply: R) -> Verdict<ScheduleState, R> {
         Verdict::Change(self.transition(), reply)
     }
 
-    /// The change, after everything that can start has been started.
+    /// Starts every action that may start, and returns the transition.
     pub(super) fn transition(mut self) -> Transition<ScheduleState> {
         self.take_due();
         self.take_backfills();
@@ -140,7 +140,7 @@ impl<'a, 'e> Step<'a, 'e> {
     }
 }
 
-/// A start that is to wait for its turn.
+/// A start to buffer.
 pub(super) struct NewStart {
     pub(super) nominal: Timestamp,
     pub(super) due_at: Timestamp,
@@ -148,5 +148,5 @@ pub(super) struct NewStart {
     pub(super) overlap_policy: ScheduleOverlapPolicy,
 }
 
-/// Starts that may wait at a time; more are dropped and counted.
+/// Maximum number of buffered starts. Further ones are dropped and counted.
 pub(super) const WAITING_MAX: usize = 1000;

@@ -1,4 +1,4 @@
-//! A schedule as lists show it.
+//! The visibility record of a schedule.
 
 use std::sync::Arc;
 
@@ -20,22 +20,22 @@ use super::{
 };
 use crate::workflow::calls::terminate::json;
 
-/// What clients of Temporal find schedules by: the number that it gives their kind.
+/// The namespace division of schedules: Temporal's id for their archetype.
 const DIVISION: &str = "403648407";
 
-/// The field of a row's memo that holds what lists of schedules show beside the user's memo.
+/// The memo field that holds the `ScheduleListInfo`, next to the user's memo fields.
 pub const LIST_INFO: &str = "ScheduleInfo";
 
 /// The search attribute that says whether it is paused.
 pub const PAUSED: &str = "TemporalSchedulePaused";
 
-/// Actions and next times in lists.
+/// Maximum recent actions and future times in a list entry.
 const LISTED_MAX: usize = 5;
 
-/// Entries of each part of a spec in lists.
+/// Maximum elements of each spec field in a list entry.
 const SPEC_PARTS_MAX: usize = 10;
 
-/// The row. Columns for workflows only are empty.
+/// Builds the visibility record, leaving workflow-only columns empty.
 pub(super) fn visibility_record(run: &ScheduleState) -> VisibilityRecord {
     let next = run.future_times(at(run.record.done_until), LISTED_MAX);
     let mut fields = run.search_attributes.indexed_fields.clone();
@@ -67,7 +67,7 @@ pub(super) fn visibility_record(run: &ScheduleState) -> VisibilityRecord {
     }
 }
 
-/// Brings the next times of a row up to date: nobody counts those of a schedule that is paused.
+/// Refreshes a list entry's future times, which go stale while the schedule is paused.
 pub fn renew(info: &mut ScheduleListInfo, key: &BusinessKey, now: Timestamp) {
     let times = &mut info.future_action_times;
     if times.first().is_none_or(|first| Timestamp::from_proto(first) > now) {

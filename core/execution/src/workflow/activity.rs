@@ -1,7 +1,7 @@
-//! Activities of a workflow: attempts, retries, timeouts, ends.
+//! Workflow activities: attempts, retries, timeouts and completion.
 //!
-//! A started attempt writes nothing: its started event joins the history together with the event that
-//! ends the activity. Until then an attempt lives in the run's volatile state.
+//! Starting an attempt writes no event. The started event is written together with the event that closes the activity.
+//! Until then the attempt exists only in the run's volatile state.
 
 use perdure_kernel::{
     Timestamp,
@@ -33,12 +33,12 @@ use super::{
 };
 use crate::failures::{NO_TIME_FOR_RETRY, bounded, timeout};
 
-/// Request id of an attempt that the worker gets in the answer to its workflow task.
+/// The request id of an eagerly started attempt, which is returned in the workflow task completion response.
 const EAGER_REQUEST_ID: &str = "eager-activity-start";
 
 impl WorkflowState {
-    /// Activities that were started for the worker which ended the workflow task of this started event, and of which
-    /// nothing was heard since.
+    /// Activities that were started eagerly when the workflow task with this started event completed, and that have not
+    /// heartbeated since.
     pub(crate) fn unheard_eager_activities(&self, started_event_id: i64) -> impl Iterator<Item = i64> {
         let of_task = move |attributes: &ActivityTaskScheduledEventAttributes| {
             attributes.workflow_task_completed_event_id == started_event_id + 1
@@ -53,7 +53,7 @@ impl WorkflowState {
 }
 
 impl Draft<'_, '_> {
-    /// Schedules an activity. Returns the id of its scheduled event; its first attempt is still to be handed out.
+    /// Schedules an activity and returns the id of its scheduled event. Does not dispatch the first attempt.
     pub(crate) fn schedule_activity(
         &mut self,
         event: ActivityTaskScheduledEventAttributes,
@@ -65,14 +65,14 @@ impl Draft<'_, '_> {
         id
     }
 
-    /// A first attempt that begins now. In a paused run it waits for the end of the pause.
+    /// A first attempt scheduled now. In a paused run it is held until the run is unpaused.
     pub(crate) fn first_attempt(&self) -> records::ActivityAttempt {
         let (scheduled_time, held) = (self.now().as_nanos(), self.state.is_paused());
         records::ActivityAttempt { attempt: 1, scheduled_time, held, ..Default::default() }
     }
 
-    /// Starts a fresh activity for the worker that asked for it with its workflow task's outcome. Returns
-    /// whether there still is something to start.
+    /// Eagerly starts a new activity for the worker that completed the workflow task. Returns false if the activity can
+    /// no longer be started.
     pub(crate) fn start_eagerly(&mut self, id: i64, worker: &RespondWorkflowTaskCompletedRequest) -> bool {
         let open = self.state.is_open();
         let Some(attempt) = self.state.attempt(id).filter(|attempt| open && !attempt.held) else { return false };
@@ -84,12 +84,12 @@ impl Draft<'_, '_> {
         true
     }
 
-    /// Hands the present attempt to matching, unless the run's pause holds it: the end of the pause does it then.
+    /// Dispatches the current attempt to matching. An attempt held by the run's pause is dispatched on unpause instead.
     pub(crate) fn dispatch_activity(&mut self, id: i64) {
         self.tasks.extend(self.state.activity_task(id));
     }
 
-    /// Voids what matching has of the present attempt, if a worker could still take it. Says whether one could.
+    /// Invalidates the current attempt's task in matching, if a worker could still take it. Returns whether it did.
     pub(crate) fn void_dispatch(&mut self, id: i64) -> bool {
         let attempt = self.state.attempt(id).filter(|attempt| with_matching(attempt));
         let Some(mut attempt) = attempt.map(|attempt| (**attempt).clone()) else { return false };
@@ -98,14 +98,14 @@ impl Draft<'_, '_> {
         true
     }
 
-    /// Hands the present attempt to matching once more, if no worker has it yet; the one sent before is void.
+    /// Dispatches the current attempt again if it has not started, and invalidates the earlier task.
     pub(crate) fn resend_activity(&mut self, id: i64) {
         if self.void_dispatch(id) {
             self.dispatch_activity(id);
         }
     }
 
-    /// A retry's backoff is over.
+    /// Dispatches a retry whose backoff has elapsed.
     pub(crate) fn dispatch_retry(&mut self, id: i64) {
         let Some(attempt) = self.state.attempt(id) else { return };
         let mut attempt = (**attempt).clone();
@@ -117,14 +117,14 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Decides whether the attempt that just failed is followed by another one, and if so arranges it.
-    /// Anything but `InProgress` leaves the activity for the caller to end.
+    /// Decides whether to retry the attempt that just failed, and schedules the retry. On any result but `InProgress`
+    /// the caller must close the activity.
     pub(crate) fn retry_activity(&mut self, id: i64, failure: &Failure) -> RetryState {
         let (Some(activity), Some(attempt)) = (self.state.activities.get(&id), self.state.attempt(id)) else {
             return RetryState::InternalServerError;
         };
         let Some(original) = &activity.attributes else { return RetryState::InternalServerError };
-        // As scheduled: a changed timeout ends the activity at its time, but does not keep attempts from beginning.
+        // Use the original timeout. An updated one closes the activity when it expires, but does not prevent retries.
         let to_close = span(original.schedule_to_close_timeout.as_ref());
         let first_scheduled = Timestamp::from_nanos(activity.scheduled_time);
         let question = RetryQuestion {
@@ -163,7 +163,7 @@ impl Draft<'_, '_> {
         RetryState::InProgress
     }
 
-    /// The attempt of a paused activity failed: the next one waits for the end of the pause.
+    /// Handles a failed attempt of a paused activity: the retry waits until the activity is unpaused.
     fn hold_activity(&mut self, id: i64, failure: &Failure) -> RetryState {
         let Some(attempt) = self.state.attempt(id) else { return RetryState::InternalServerError };
         let mut next = (**attempt).clone();
@@ -175,13 +175,13 @@ impl Draft<'_, '_> {
         RetryState::InProgress
     }
 
-    /// A failure that is kept with the run must be small: it is rewritten with every attempt.
+    /// Truncates a failure, because the stored one is rewritten on every attempt.
     fn bounded_failure(&self, failure: &Failure) -> Failure {
         bounded(failure, self.env.limits().activity_failure_size_max)
     }
 
-    /// Writes the started event of an attempt that ends now. Returns its id for the event that ends the
-    /// activity; 0 when the attempt was not started.
+    /// Writes the started event of an attempt that is ending. Returns its id for the close event; 0 if the attempt
+    /// never started.
     pub(crate) fn write_activity_start(&mut self, id: i64, worker_version: Option<WorkerVersionStamp>) -> i64 {
         let Some(attempt) = self.state.attempt(id).cloned() else { return 0 };
         if attempt.started_time == 0 {
@@ -198,11 +198,11 @@ impl Draft<'_, '_> {
         };
         let time = Some(Timestamp::from_nanos(attempt.started_time));
         let extras = EventExtras { time, ..EventExtras::default() };
-        // While events wait, ids are not given yet: the flush links the two events.
+        // Buffered events have no ids yet. The flush links the two events.
         self.emit_or_buffer(Attributes::ActivityTaskStartedEventAttributes(started), extras)
     }
 
-    /// One of an activity's four times is over. Returns whether the workflow must hear of it.
+    /// Handles one of the four activity timeouts. Returns whether a workflow task is needed.
     pub(crate) fn time_out_activity(&mut self, id: i64, timeout: ActivityTimeout) -> bool {
         let Some(attempt) = self.state.attempt(id).cloned() else { return false };
         let kind = timeout.timeout_type();
@@ -212,7 +212,7 @@ impl Draft<'_, '_> {
             return false;
         }
         if retry_state == RetryState::Timeout && timeout != ActivityTimeout::ScheduleToStart {
-            // There is no time left for another attempt: that is what the workflow is told.
+            // No time is left for a retry, so the workflow sees a schedule-to-close timeout.
             failure = timeout_failure(NO_TIME_FOR_RETRY, TimeoutType::ScheduleToClose);
         }
         if let Some(FailureInfo::TimeoutFailureInfo(info)) = &mut failure.failure_info {
@@ -235,18 +235,18 @@ fn timeout_failure(message: &str, kind: TimeoutType) -> Failure {
     Failure { source: "Server".to_owned(), ..timeout(message, kind) }
 }
 
-/// When an attempt is handed out next, for describe: only while it waits for its backoff.
+/// The next dispatch time, for describe. Set only during backoff.
 pub(crate) fn next_attempt_at(attempt: &records::ActivityAttempt) -> Option<Timestamp> {
     attempt.waits_for_retry.then(|| Timestamp::from_nanos(attempt.scheduled_time))
 }
 
-/// The wait before it, for describe.
+/// The current backoff, for describe.
 pub(crate) fn current_retry_interval(attempt: &records::ActivityAttempt) -> Option<std::time::Duration> {
     attempt.waits_for_retry.then(|| nanos(attempt.retry_interval))
 }
 
 impl WorkflowState {
-    /// The task of an activity's present attempt; `None` while the run's pause holds it.
+    /// The dispatch task for an activity's current attempt; `None` while the run's pause holds it.
     pub(crate) fn activity_task(&self, id: i64) -> Option<NewTask> {
         let (activity, attempt) = (self.activities.get(&id)?, self.attempt(id).filter(|attempt| !attempt.held)?);
         let options = effective(activity, attempt);

@@ -1,4 +1,4 @@
-//! What people and rules do to open activities: pause, unpause, reset, change options. No event tells of it.
+//! Pause, unpause, reset and option updates of open activities, by operators or rules. These write no events.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use perdure_proto::records;
 
 use super::{draft::Draft, task::as_nanos};
 
-/// What a pause's entry in `TemporalPauseInfo` begins with, before the activity's type.
+/// The prefix of a paused activity type in `TemporalPauseInfo`.
 const PAUSED_TYPE: &str = "property:activityType=";
 
 impl Draft<'_, '_> {
-    /// Pauses an activity. A worker that has it may finish; what matching has of it is void.
+    /// Pauses an activity. A running attempt may finish; a task in matching is invalidated.
     pub(crate) fn pause_activity(&mut self, id: i64, pause: records::ActivityPause) {
         let Some(attempt) = self.state.attempt(id) else { return };
         let mut next = (**attempt).clone();
@@ -24,8 +24,8 @@ impl Draft<'_, '_> {
         self.refresh_pause_info();
     }
 
-    /// Hands an attempt that no worker has to matching anew, at `at`: as a retry that nothing has failed before.
-    /// A paused one keeps the time and waits.
+    /// Reschedules an unstarted attempt for `at`, as a retry with no last failure. A paused attempt keeps the time but
+    /// is not dispatched.
     pub(crate) fn redispatch_activity(&mut self, id: i64, mut next: records::ActivityAttempt, at: Timestamp) {
         let last = Timestamp::from_nanos(next.last_attempt_complete_time);
         next.scheduled_time = at.as_nanos();
@@ -42,7 +42,7 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// A random share of `jitter` from now.
+    /// Now plus a random fraction of `jitter`.
     pub(crate) fn jittered(&mut self, jitter: Duration) -> Timestamp {
         let share = match u64::try_from(jitter.as_nanos()) {
             Ok(0) => 0,
@@ -52,8 +52,8 @@ impl Draft<'_, '_> {
         self.now() + Duration::from_nanos(share)
     }
 
-    /// Says anew which types of activities are paused. Activities that end while they are paused stay named
-    /// until the next pause or end of one.
+    /// Recomputes the list of paused activity types. An activity that closes while paused stays listed until the next
+    /// pause or unpause.
     pub(crate) fn refresh_pause_info(&mut self) {
         let paused = self
             .state
@@ -66,12 +66,12 @@ impl Draft<'_, '_> {
     }
 }
 
-/// Whether matching has the attempt: a worker may take it.
+/// Whether the attempt is in matching, available to workers.
 pub(crate) fn with_matching(attempt: &records::ActivityAttempt) -> bool {
     attempt.started_time == 0 && !attempt.waits_for_retry && attempt.pause.is_none() && !attempt.held
 }
 
-/// No worker has the attempt any more, and a pause of the run that began before has no hold on what follows.
+/// Detaches the attempt from its worker and clears any hold from an earlier pause of the run.
 pub(crate) fn leave_attempt(attempt: &mut records::ActivityAttempt) {
     attempt.held = false;
     attempt.started_time = 0;
@@ -81,7 +81,7 @@ pub(crate) fn leave_attempt(attempt: &mut records::ActivityAttempt) {
     }
 }
 
-/// A new attempt begins: a reset is carried out in full.
+/// Completes a pending reset when a new attempt begins.
 pub(crate) fn forget_reset(attempt: &mut records::ActivityAttempt) {
     if attempt.reset_heartbeats {
         forget_heartbeats(attempt);
@@ -90,13 +90,13 @@ pub(crate) fn forget_reset(attempt: &mut records::ActivityAttempt) {
     attempt.reset_heartbeats = false;
 }
 
-/// Forgets the progress that heartbeats told of.
+/// Clears the heartbeat details.
 pub(crate) fn forget_heartbeats(attempt: &mut records::ActivityAttempt) {
     attempt.heartbeat_details = None;
     attempt.last_heartbeat_time = 0;
 }
 
-/// Ends a pause. What was handed out before it stays void.
+/// Unpauses an attempt. Tasks dispatched earlier stay invalid.
 pub(crate) fn unpause(attempt: &mut records::ActivityAttempt) {
     if let Some(pause) = attempt.pause.take() {
         attempt.ended_pause_request_id = pause.request_id;

@@ -3,11 +3,11 @@
 use perdure_kernel::{ServiceError, ServiceResult, field_mask::Paths};
 use perdure_proto::api::{activity::ActivityOptions, common::Priority};
 
-/// Copies the fields that `mask` names. Names of fields that there are not are without effect.
+/// Copies the fields that `mask` names. Unknown paths are ignored.
 ///
 /// # Errors
 ///
-/// `INVALID_ARGUMENT` when the message around a named field is missing.
+/// `INVALID_ARGUMENT` if the message that contains a named field is missing.
 pub fn merge(mask: &Paths, into: &mut ActivityOptions, from: &ActivityOptions) -> ServiceResult<()> {
     if mask.has("taskQueue.name") {
         let queue = provided("TaskQueue", from.task_queue.as_ref())?;

@@ -25,7 +25,7 @@ use super::{
 };
 
 impl WorkflowState {
-    /// A run from its whole history, without its volatile part.
+    /// Rebuilds a run from its whole history, without its volatile state.
     pub fn rebuild<'a>(
         key: perdure_kernel::ExecutionKey,
         events: impl IntoIterator<Item = &'a Arc<HistoryEvent>>,
@@ -37,7 +37,7 @@ impl WorkflowState {
         state.without_volatile()
     }
 
-    /// Carries out one change. Cannot fail on what a decision made.
+    /// Applies one change. Never fails for a change that a decision produced.
     pub fn apply(&mut self, change: &Change) {
         match change {
             Change::Event(event) => self.apply_event(event),
@@ -160,13 +160,13 @@ impl WorkflowState {
                 self.updates.entry(id.to_owned()).or_default().completed_event_id = event.event_id;
                 self.record.completed_updates += 1;
             }
-            // What takes effect when it comes, and events that change nothing but the history.
+            // Events that take effect on arrival, and events that change only the history.
             _ => self.apply_at_once(event),
         }
     }
 
-    /// The part of an event's effect that does not wait in the buffer: the pending thing that it ends is over,
-    /// options and pauses hold. Doing it twice is the same as once.
+    /// Applies the effects that are not deferred while an event is buffered: the pending item that it closes is
+    /// removed, and option and pause changes take effect. Idempotent.
     fn apply_at_once(&mut self, event: &HistoryEvent) {
         let Some(attributes) = &event.attributes else { return };
         match attributes {
@@ -191,7 +191,7 @@ impl WorkflowState {
             Attributes::ActivityTaskCanceledEventAttributes(done) => self.activity_closed(done.scheduled_event_id),
             Attributes::TimerFiredEventAttributes(timer) => self.timer_closed(timer.started_event_id),
             Attributes::TimerCanceledEventAttributes(timer) => self.timer_closed(timer.started_event_id),
-            // While it waits in the buffer, the child is known to be started, but not by which event.
+            // While the event is buffered, the child is started but its started event id is unknown.
             Attributes::ChildWorkflowExecutionStartedEventAttributes(started) => self.child_started(started, 0),
             other => self.family_ended(other),
         }
@@ -247,7 +247,7 @@ impl WorkflowState {
     fn activity_closed(&mut self, id: i64) {
         let Some(activity) = self.activities.remove(&id) else { return };
         let activity_id = activity.attributes.as_ref().map_or("", |attributes| &attributes.activity_id);
-        // A buffered end joins the history after its activity id was given to another activity.
+        // A buffered close event may be flushed after its activity id was reused.
         if self.activity_ids.get(activity_id) == Some(&id) {
             self.activity_ids.remove(activity_id);
         }
@@ -279,7 +279,7 @@ impl WorkflowState {
     }
 }
 
-/// A span as events carry it: present even when it is zero.
+/// A duration for an event, where it is present even if zero.
 pub(crate) fn event_span(value: std::time::Duration) -> Option<perdure_proto::Duration> {
     Some(span_to_proto_opt(value).unwrap_or_default())
 }

@@ -1,21 +1,20 @@
-//! What a run keeps of its first event.
+//! The attributes of the first event that a run keeps in its state.
 
 use perdure_proto::api::history::WorkflowExecutionStartedEventAttributes;
 
-/// The attributes of a first event without what only the history need hold: input, header and whatever else can be
-/// large. A run that another may follow by itself, after a failure or by a schedule, keeps them: the next one begins
-/// with them, and that is decided without a look at the history.
+/// Strips the input, header and other large fields, which only the history needs. A run with a retry policy or cron
+/// schedule keeps them, because its successor is started with them without reading the history.
 pub(crate) fn kept(mut start: WorkflowExecutionStartedEventAttributes) -> WorkflowExecutionStartedEventAttributes {
     if start.retry_policy.is_none() && start.cron_schedule.is_empty() {
         start.input = None;
         start.header = None;
-        // These two have items of their own, which tell what they are now.
+        // These two are stored as separate items, which hold their current values.
         start.memo = None;
         start.search_attributes = None;
         start.last_completion_result = None;
         start.continued_failure = None;
     }
-    // The record tells them.
+    // These are stored in the record.
     start.prev_auto_reset_points = None;
     start.time_skipping_config = None;
     start.time_skipping_state_propagation = None;

@@ -1,5 +1,5 @@
-//! Events that arrive while a worker has a workflow task wait until the task ends, so that the worker's
-//! commands join the history it saw.
+//! Events that arrive while a workflow task is running are buffered until it ends, so that the worker's commands are
+//! appended to the history that it saw.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -9,8 +9,8 @@ use prost::Message;
 use super::{change::Change, draft::Draft};
 
 impl Draft<'_, '_> {
-    /// Appends the waiting events. Order of arrival is kept, but the ends of activities and children come last: a
-    /// worker must see what happened before it sees what it waited for. Returns whether there were any.
+    /// Appends the buffered events in arrival order, except that activity and child completions come last. A worker
+    /// must see other events before the results that it waited for. Returns whether there were any.
     pub(crate) fn flush_buffer(&mut self) -> bool {
         let buffered = self.state.volatile.buffered.clone();
         if buffered.is_empty() {
@@ -26,7 +26,7 @@ impl Draft<'_, '_> {
         true
     }
 
-    /// Forgets the waiting events: the run is closed.
+    /// Discards the buffered events of a closed run.
     pub(crate) fn drop_buffer(&mut self) {
         if !self.state.volatile.buffered.is_empty() {
             let ids = self.state.volatile.buffered.iter().map(|event| event.id).collect();
@@ -34,7 +34,7 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Whether the buffer is over its bounds.
+    /// Whether the buffer exceeds its count or size limit.
     pub(crate) fn buffer_overflows(&self) -> bool {
         let limits = self.env.limits();
         let buffered = &self.state.volatile.buffered;
@@ -42,7 +42,7 @@ impl Draft<'_, '_> {
             || buffered.iter().map(|event| event.encoded_len()).sum::<usize>() > limits.buffered_events_size_max
     }
 
-    /// Gives a buffered event its id, and the end of an activity or child the id that its start got.
+    /// Assigns a buffered event its id, and links an activity's or child's close event to its started event.
     fn append_buffered(&mut self, mut event: HistoryEvent, started: &mut BTreeMap<i64, i64>) {
         event.task_id += self.state.next_event_id() - event.event_id;
         event.event_id = self.state.next_event_id();
@@ -92,7 +92,7 @@ fn relink(started_event_id: &mut i64, first_event_id: i64, started: &BTreeMap<i6
     }
 }
 
-/// The activity that an event ends, by its scheduled event.
+/// The scheduled event id of the activity that an event closes.
 pub(crate) fn ended_activity(event: &HistoryEvent) -> Option<i64> {
     match event.attributes.as_ref()? {
         Attributes::ActivityTaskCompletedEventAttributes(end) => Some(end.scheduled_event_id),

@@ -1,6 +1,6 @@
-//! Completion callbacks: who waits for a run's end, and how far telling them is.
+//! Completion callbacks of a run and their delivery progress.
 //!
-//! Continue-as-new and retry hand callbacks that stand by to the next run.
+//! On continue-as-new and retry, the next run inherits the callbacks that are on standby.
 
 use std::sync::Arc;
 
@@ -25,23 +25,23 @@ use crate::{
 pub struct CallbackId {
     /// Request that attached it; empty for the start of the run.
     pub request_id: String,
-    /// Its place among the callbacks of that request, from 0.
+    /// Its zero-based index among that request's callbacks.
     pub index: i32,
 }
 
-/// How a try to deliver ended.
+/// The result of a delivery attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Delivery {
-    /// The other side took it.
+    /// The receiver accepted it.
     Succeeded,
-    /// It did not get there, and may later. Holds what went wrong.
+    /// A retryable failure, with its error message.
     Retry(String),
-    /// It will never get there. Holds what went wrong.
+    /// A permanent failure, with its error message.
     Failed(String),
 }
 
 impl WorkflowState {
-    /// Takes callbacks in. Those that are known are left as they are.
+    /// Registers callbacks. Existing ones are left unchanged.
     pub(crate) fn register_callbacks(
         &mut self,
         request_id: &str,
@@ -65,7 +65,8 @@ impl WorkflowState {
         }
     }
 
-    /// Takes in what an update of the run's options attached; `event_id` is 0 while its event waits.
+    /// Registers the request and callbacks that an options update attached. `event_id` is 0 while the event is
+    /// buffered.
     pub(crate) fn attached(
         &mut self,
         updated: &WorkflowExecutionOptionsUpdatedEventAttributes,
@@ -80,7 +81,7 @@ impl WorkflowState {
         self.register_callbacks(request_id, "", &updated.attached_completion_callbacks, at);
     }
 
-    /// Sets how far a callback's delivery is.
+    /// Sets a callback's delivery progress.
     pub(crate) fn apply_callback(&mut self, id: &CallbackId, progress: &Arc<records::CallbackProgress>) {
         let due = |progress: &records::CallbackProgress| {
             let at = Timestamp::from_nanos(progress.next_attempt_time);
@@ -95,7 +96,7 @@ impl WorkflowState {
         volatile.callback_retries.extend(due(progress));
     }
 
-    /// Callbacks that wait for the end of the run, as the next run of the chain inherits them.
+    /// The standby callbacks that the next run of the chain inherits.
     pub(crate) fn inherited_callbacks(&self) -> Vec<Callback> {
         let standing_by = self
             .callbacks
@@ -104,17 +105,17 @@ impl WorkflowState {
         standing_by.filter_map(|(_, callback)| callback.callback.clone()).collect()
     }
 
-    /// Where a callback goes, when it is scheduled and `attempt` tries have ended.
+    /// The callback's destination, if it is scheduled and has `attempt` completed attempts.
     pub fn callback_to_deliver(&self, id: &CallbackId, attempt: i32) -> Option<&Callback> {
         let progress = self.volatile.callbacks.get(id)?;
         let wanted = delivery::is_in_flight(progress, attempt);
         self.callbacks.get(id).filter(|_| wanted)?.callback.as_ref()
     }
 
-    /// What a callback tells of the run's end, which `close` is.
+    /// The completion that a callback delivers, given the run's `close` event.
     pub fn completion(&self, id: &CallbackId, namespace: &str, close: &HistoryEvent) -> Option<Completion> {
         let reference = match self.attached_requests.get(&id.request_id) {
-            // The event that attached it may have been in the buffer: it is known by the request.
+            // The attaching event may have been buffered and had no id, so refer to it by request id.
             Some(request) => link::workflow_event::Reference::RequestIdRef(link::workflow_event::RequestIdReference {
                 request_id: id.request_id.clone(),
                 event_type: request.event_type,
@@ -139,7 +140,7 @@ impl WorkflowState {
 }
 
 impl CallbackId {
-    /// The names of `callbacks` that a request attaches.
+    /// The ids of the `callbacks` that a request attaches.
     pub(crate) fn each(request_id: &str, callbacks: &[Callback]) -> impl Iterator<Item = Self> + use<> {
         let request_id = request_id.to_owned();
         let count = i32::try_from(callbacks.len()).unwrap_or(i32::MAX);
@@ -148,14 +149,14 @@ impl CallbackId {
 }
 
 impl Draft<'_, '_> {
-    /// Schedules the callbacks that stand by for the end of the run. A run that another one carries on (also one
-    /// that was reset away) leaves them to it; those of updates are told now in any case, for updates end with their run.
+    /// Schedules the standby callbacks when the run closes. A run that is continued or reset leaves them to its
+    /// successor. Update callbacks are always scheduled, because updates end with their run.
     pub(crate) fn trigger_callbacks(&mut self, close: &Attributes) {
         let inherited = self.state.volatile.run.was_reset || carries_on(close);
         self.schedule_callbacks(|callback| !inherited || !callback.update_id.is_empty());
     }
 
-    /// Schedules the callbacks that stand by and are `wanted`.
+    /// Schedules the standby callbacks that match `wanted`.
     pub(crate) fn schedule_callbacks(&mut self, wanted: impl Fn(&records::CompletionCallback) -> bool) {
         let callbacks = self.state.callbacks.clone();
         for (id, _) in callbacks.iter().filter(|(_, callback)| wanted(callback)) {
@@ -165,7 +166,7 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Schedules the callbacks whose wait is over.
+    /// Schedules the callbacks whose backoff has elapsed.
     pub(crate) fn retry_callbacks(&mut self) {
         while let Some((at, id)) = self.state.volatile.callback_retries.get_min().cloned() {
             let progress = self.state.volatile.callbacks.get(&id).map(|progress| (**progress).clone());
@@ -174,7 +175,7 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Takes note of how a try ended.
+    /// Records the result of a delivery attempt.
     pub(crate) fn callback_tried(&mut self, id: &CallbackId, delivery: Delivery) {
         let Some(before) = self.state.volatile.callbacks.get(id) else { return };
         let progress = delivery::after_attempt(before.attempt, delivery, self.now(), self.env);
@@ -187,8 +188,8 @@ impl Draft<'_, '_> {
     }
 }
 
-/// Whether the run that this event closes is carried on by another one, in the eyes of those who wait for the
-/// end. A cron schedule does not carry on: they wait for the end of its first run.
+/// Whether a successor inherits the callbacks of the run that this event closes. A cron successor does not: callbacks
+/// fire when the first run closes.
 fn carries_on(close: &Attributes) -> bool {
     match close {
         Attributes::WorkflowExecutionContinuedAsNewEventAttributes(_) => true,

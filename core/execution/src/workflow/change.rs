@@ -11,40 +11,40 @@ use super::{
 };
 use crate::items::WorkflowItem;
 
-/// One step of a run's state. [`WorkflowState::apply`] carries it out.
+/// One change to a run's state. [`WorkflowState::apply`] applies it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Change {
     /// A history event with its final id.
     Event(Arc<HistoryEvent>),
-    /// An open activity's attempt, as it is from now on.
+    /// Sets an open activity's attempt.
     Attempt {
-        /// Which activity.
+        /// The activity's scheduled event id.
         scheduled_event_id: i64,
         /// Its attempt.
         attempt: Arc<records::ActivityAttempt>,
     },
-    /// An event joins the buffer. What it ends (an activity, a timer) is over at once, and options and pauses
-    /// hold at once; the rest of its effect comes when it joins the history.
+    /// Buffers an event. The activity or timer that it closes is removed immediately, and option and pause changes
+    /// apply immediately. Its other effects apply when it is flushed to the history.
     Buffer(Arc<records::BufferedEvent>),
-    /// The buffer is emptied: its events, named by their numbers, follow as [`Change::Event`], or the run is closed.
+    /// Removes the buffered events with these ids. They follow as [`Change::Event`], or the run is closed.
     ClearBuffer(Vec<i64>),
-    /// How far a completion callback's delivery is from now on.
+    /// Sets a completion callback's delivery progress.
     Callback {
-        /// Which callback.
+        /// The callback's id.
         id: CallbackId,
         /// Its progress.
         progress: Arc<records::CallbackProgress>,
     },
-    /// A signal's request id is remembered.
+    /// Records a signal's request id for deduplication.
     SignalRequest(String),
-    /// The volatile facts of the run, as they are from now on.
+    /// Replaces the run's volatile record.
     Run(Box<records::WorkflowVolatile>),
-    /// The updates that are in memory only, as they are from now on.
+    /// Replaces the in-memory updates.
     Updates(Vec<Arc<PendingUpdate>>),
 }
 
 impl Change {
-    /// The event that joins the history with this change.
+    /// The event that this change appends to the history.
     pub(crate) fn event(&self) -> Option<&Arc<HistoryEvent>> {
         match self {
             Self::Event(event) => Some(event),
@@ -59,7 +59,7 @@ impl Change {
     }
 }
 
-/// Something to do outside the run once the transition is durable.
+/// A side effect to perform once the transition is durable.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NewTask {
     /// A workflow task for matching.
@@ -76,39 +76,39 @@ pub enum NewTask {
     ReportClose(Box<records::ReportClose>),
     /// Apply the parent close policy to a child.
     CloseChild(Box<records::CloseChild>),
-    /// Ask the parent whether it still waits for this run, which has not begun.
+    /// Ask the parent whether this child, whose first task is still held, is still pending there.
     AskParent,
     /// A completion callback to deliver.
     Callback(records::DeliverCallback),
-    /// Something that a schedule wants done.
+    /// A schedule's request to a workflow.
     Schedule(records::ScheduleTask),
-    /// Something that a batch wants done.
+    /// A step of a batch.
     Batch(records::BatchTask),
 }
 
 /// When a transition must be on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
-    /// Before anybody hears of it.
+    /// Before any reply is sent.
     BeforeReply,
     /// With the run's next commit. Losing it only makes a task be dispatched again.
     WithNext,
-    /// Never: it changes only what is not stored. Losing it is healed by whoever asked.
+    /// Never: it changes only in-memory state. If it is lost, the caller retries.
     InMemory,
 }
 
-/// The outcome of a decision: all that changes, and all that is to be done, as data.
+/// The result of a decision: its state changes and side effects, as data.
 #[derive(Clone, Debug)]
 pub struct Transition {
-    /// The run as it is afterwards.
+    /// The state after the changes.
     pub state: WorkflowState,
-    /// How it got there, in order.
+    /// The changes, in order.
     pub changes: Vec<Change>,
     /// Tasks to enqueue.
     pub tasks: Vec<NewTask>,
     /// When it must be on disk.
     pub durability: Durability,
-    /// Updates that ended without a trace in the run. Whoever waits for them is told once it is on disk.
+    /// Updates that ended without a history event. Their waiters are notified once the transition is durable.
     pub notices: Vec<UpdateNotice>,
     /// A run that starts in the same commit: by continue-as-new, retry, cron, or in place of this one.
     pub successor: Option<Box<Transition>>,

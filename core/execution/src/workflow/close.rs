@@ -24,17 +24,17 @@ use super::{
     task::TaskFailure,
 };
 
-/// Who ends a run on the server's own behalf.
+/// The identity that the server uses for its own actions.
 pub(crate) const SERVER_IDENTITY: &str = "history-service";
 
 impl Draft<'_, '_> {
-    /// Ends the run and tells its parent and children.
+    /// Closes the run and notifies its parent and children.
     fn close(&mut self, attributes: Attributes, extras: EventExtras) {
         self.end(attributes, extras);
         self.tell_family();
     }
 
-    /// Writes the closing event and gives up what the run waited for. Nobody is told.
+    /// Writes the close event and abandons pending work. Does not notify the parent or children.
     fn end(&mut self, attributes: Attributes, extras: EventExtras) {
         self.state.volatile.run.task = None;
         self.clear_sticky();
@@ -50,7 +50,7 @@ impl Draft<'_, '_> {
         self.close(attributes, extras);
     }
 
-    /// Ends the run at once. Nothing follows it: no retry, no cron.
+    /// Terminates the run. No retry or cron run follows.
     pub(crate) fn terminate(&mut self, reason: &str, details: Option<Payloads>, identity: &str, links: Vec<Link>) {
         self.end_task_before_close();
         let attributes = WorkflowExecutionTerminatedEventAttributes {
@@ -85,8 +85,8 @@ impl Draft<'_, '_> {
         self.close_and_continue(Attributes::WorkflowExecutionFailedEventAttributes(attributes), extras, next);
     }
 
-    /// The run's time is over; a retry policy or else a cron schedule starts the next one while there is
-    /// time left for the execution.
+    /// Times out the run. A retry policy, or else a cron schedule, starts the next run unless the execution has
+    /// expired.
     pub(crate) fn time_out(&mut self) {
         self.end_task_before_close();
         let failure = Failure {
@@ -120,8 +120,7 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// A workflow task that a worker has fails with the run, and waiting events are part of what happened
-    /// before the end.
+    /// Fails the running workflow task and flushes the buffer, so that buffered events precede the close event.
     fn end_task_before_close(&mut self) {
         if self.state.started_task().is_some() {
             self.fail_task(TaskFailure::by_server(WorkflowTaskFailedCause::ForceCloseCommand));
@@ -164,7 +163,7 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// The run that a cron schedule starts next, unless the execution's time is over by then.
+    /// The next cron run, unless the execution has expired.
     fn cron_successor(&mut self, result: Option<Payloads>, failure: Option<Failure>) -> Option<Successor> {
         let backoff = self.cron_wait()?;
         Some(Successor {

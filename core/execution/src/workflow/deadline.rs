@@ -1,4 +1,4 @@
-//! What a run waits for, and when.
+//! A run's deadlines.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use perdure_proto::{api::enums::TimeoutType, records};
 
 use super::{effective_options::effective, state::WorkflowState};
 
-/// Something that becomes due. Ties at one instant are worked off in this order.
+/// A kind of deadline. Deadlines at the same instant are handled in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Deadline {
     /// The first workflow task's backoff ends.
     FirstTask,
-    /// A child that its parent has not let begin asks whether it is wanted.
+    /// A child whose first task is still held checks with its parent.
     AskParent,
     /// A user timer, named by its started event, fires.
     Timer(i64),
@@ -26,18 +26,18 @@ pub enum Deadline {
     TaskStartToClose,
     /// The run's fast-forward ends.
     FastForward,
-    /// The run's time is over.
+    /// The run times out.
     Run,
-    /// Completion callbacks are tried again.
+    /// Completion callbacks are retried.
     Callbacks,
     /// A closed run is to be archived.
     Archive,
-    /// A closed run's retention is over.
+    /// A closed run's retention expires.
     Delete,
 }
 
-/// The four activity timeouts, in the order in which ties are worked off. Who sets only the time until the close is told
-/// that no worker has come, if that is so.
+/// The four activity timeouts, in tie-breaking order. So an activity that sets only schedule-to-close and never starts
+/// reports a schedule-to-start timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ActivityTimeout {
     /// From an attempt's schedule to its start.
@@ -46,7 +46,7 @@ pub enum ActivityTimeout {
     ScheduleToClose,
     /// From an attempt's start to its end.
     StartToClose,
-    /// Between signs of life.
+    /// Between heartbeats.
     Heartbeat,
 }
 
@@ -77,7 +77,7 @@ pub fn of_activity(
     let start_to_close = span(options.start_to_close);
     let heartbeat = span(options.heartbeat);
     let started = attempt.started_time != 0;
-    // The time of the last sign of life: the start itself is one.
+    // The start counts as the first heartbeat.
     let alive = attempt.last_heartbeat_time.max(attempt.started_time);
     let deadlines = [
         timeout(ActivityTimeout::ScheduleToClose, after(scheduled.scheduled_time, to_close)),
@@ -100,8 +100,8 @@ pub fn of_timer(timer: &records::Timer) -> (Timestamp, Deadline) {
 }
 
 impl WorkflowState {
-    /// The earliest deadline, in the time of day, if the run waits for anything. A closed run waits for its callbacks,
-    /// its archives and its deletion only, whatever was pending when it closed.
+    /// The earliest deadline in wall-clock time, if any. A closed run has only callback retries, archival and deletion,
+    /// regardless of what was pending when it closed.
     pub fn next_deadline(&self) -> Option<(Timestamp, Deadline)> {
         let pending = self.volatile.deadlines.get_min().copied().filter(|_| self.is_open());
         let callbacks = self.volatile.callback_retries.get_min().map(|(at, _)| (*at, Deadline::Callbacks));
@@ -126,7 +126,7 @@ impl WorkflowState {
                 at(self.record.run_expires_at, Deadline::Run),
             ]
         } else if run.archive_at != 0 {
-            // It is not deleted before it is archived.
+            // Deletion waits for archival.
             [at(run.archive_at, Deadline::Archive), None, None, None, None, None]
         } else {
             [at(run.delete_at, Deadline::Delete), None, None, None, None, None]

@@ -1,4 +1,4 @@
-//! A run as `DescribeWorkflowExecution` tells of it.
+//! `DescribeWorkflowExecution`.
 
 use perdure_kernel::{Namespace, Timestamp, time::nanos_to_proto};
 use perdure_proto::{
@@ -41,7 +41,7 @@ pub fn describe(state: &WorkflowState, namespace: &Namespace) -> DescribeWorkflo
     }
 }
 
-/// What Temporal shows for a time that never comes: the first instant of year 1.
+/// Temporal's value for "never": the first instant of year 1.
 const NEVER: perdure_proto::Timestamp = perdure_proto::Timestamp { seconds: -62_135_596_800, nanos: 0 };
 
 fn config(state: &WorkflowState) -> WorkflowExecutionConfig {
@@ -94,7 +94,7 @@ fn info(state: &WorkflowState) -> WorkflowExecutionInfo {
     }
 }
 
-/// What overrides the version of the run's worker; there is nothing else about versions to tell.
+/// The versioning info, which holds only the versioning override.
 fn versioning_info(state: &WorkflowState) -> Option<WorkflowExecutionVersioningInfo> {
     let given = state.versioning_override();
     (given.is_some() || state.record.options.is_some()).then(|| WorkflowExecutionVersioningInfo {
@@ -124,7 +124,7 @@ fn extended_info(state: &WorkflowState) -> WorkflowExecutionExtendedInfo {
     }
 }
 
-/// Whether a callback is the server's own: that of a schedule, which clients did not ask for.
+/// Whether a callback is internal: attached by a schedule, not by a client.
 fn is_internal(callback: &records::CompletionCallback) -> bool {
     let variant = callback.callback.as_ref().and_then(|callback| callback.variant.as_ref());
     matches!(variant, Some(callback::Variant::Internal(_)))

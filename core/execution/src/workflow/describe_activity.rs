@@ -1,4 +1,4 @@
-//! Open activities as `DescribeWorkflowExecution` tells of them.
+//! Pending activities in `DescribeWorkflowExecution`.
 
 use perdure_kernel::{
     Namespace, Timestamp,
@@ -44,7 +44,7 @@ fn pending_activity(
     let original = activity.attributes.as_ref()?;
     let options = effective(activity, attempt);
     let started = attempt.started_time != 0;
-    // As scheduled, whatever the timeout is now.
+    // The original timeout, even if it was updated since.
     let to_close = span(original.schedule_to_close_timeout.as_ref());
     let expires = (!to_close.is_zero()).then(|| (Timestamp::from_nanos(activity.scheduled_time) + to_close).to_proto());
     Some(PendingActivityInfo {
@@ -85,7 +85,7 @@ fn pending_state(attempt: &records::ActivityAttempt) -> PendingActivityState {
     }
 }
 
-/// Who paused it. Of a rule, its author and description are told while it exists.
+/// What paused the activity. For a rule, includes its author and description as long as the rule exists.
 fn pause_info(pause: &records::ActivityPause, namespace: &Namespace) -> PauseInfo {
     let paused_by = if pause.rule_id.is_empty() {
         PausedBy::Manual(Manual { identity: pause.identity.clone(), reason: pause.reason.clone() })
@@ -100,7 +100,7 @@ fn pause_info(pause: &records::ActivityPause, namespace: &Namespace) -> PauseInf
     PauseInfo { pause_time: Timestamp::from_nanos(pause.time).to_proto_opt(), paused_by: Some(paused_by) }
 }
 
-/// The options in force. Error types that are not retried are not among what is shown.
+/// The effective options, without the non-retryable error types.
 fn shown_options(options: &EffectiveOptions<'_>) -> ActivityOptions {
     let mut shown = options.to_message();
     let name = options.task_queue.to_owned();

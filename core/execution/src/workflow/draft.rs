@@ -1,4 +1,4 @@
-//! A decision in the making: a working copy of the run, and the changes that led to it.
+//! Builds a transition: a working copy of the run and the changes applied to it.
 
 use std::sync::Arc;
 
@@ -21,42 +21,42 @@ use super::{
 };
 use crate::Env;
 
-/// Parts of an event beside its attributes.
+/// The fields of an event other than its attributes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EventExtras {
     /// When it happened, if not now.
     pub(crate) time: Option<Timestamp>,
-    /// As the client gave it.
+    /// Links from the client.
     pub(crate) links: Vec<Link>,
-    /// As the client or the command gave it.
+    /// User metadata from the client or the command.
     pub(crate) user_metadata: Option<UserMetadata>,
-    /// As the command gave them.
+    /// Group markers from the command.
     pub(crate) group_markers: Vec<EventGroupMarker>,
 }
 
-/// Clients see a task id with every event and only ask that it grows, from run to run too; no queue is kept by it here.
+/// The base of event task ids. Clients only require that they increase, also across runs. No queue uses them here.
 pub(super) const TASK_ID_BASE: i64 = 1 << 20;
 
-/// The working copy. Every change is applied at once, so later steps of a decision see earlier ones.
+/// The working copy. Changes apply immediately, so later steps of a decision see earlier ones.
 pub(crate) struct Draft<'a, 'e> {
-    /// The world.
+    /// The decision's environment.
     pub(crate) env: &'a mut Env<'e>,
-    /// The run as decided so far. Only `volatile.run` and, with `updates_changed` set, `volatile.updates` may be
-    /// written to directly; [`Draft::finish`] records what became of them.
+    /// The working state. Only `volatile.run` and, with `updates_changed` set, `volatile.updates` may be written
+    /// directly; [`Draft::finish`] records those writes as changes.
     pub(crate) state: WorkflowState,
     /// Tasks to enqueue.
     pub(crate) tasks: Vec<NewTask>,
     /// A run to start in the same commit.
     pub(crate) successor: Option<Box<Transition>>,
-    /// Updates that ended without a trace.
+    /// Updates that ended without a history event.
     pub(crate) notices: Vec<UpdateNotice>,
     /// Whether `volatile.updates` was written to.
     pub(crate) updates_changed: bool,
-    /// Whether the speculative workflow task is of this decision: it stays one.
+    /// Whether this decision created the speculative workflow task, which then stays speculative.
     pub(crate) keeps_speculative: bool,
     /// Bytes of the history before this decision.
     pub(crate) history_size_before: i64,
-    /// Task id from which those of the run's events count on.
+    /// The task id after which the run's event task ids start.
     pub(crate) task_ids_after: i64,
     changes: Vec<Change>,
     run_before: records::WorkflowVolatile,
@@ -82,18 +82,18 @@ impl<'a, 'e> Draft<'a, 'e> {
         draft
     }
 
-    /// Sees to it that the run's time does not go back.
+    /// Keeps the run's clock monotonic.
     pub(crate) fn keep_time(&mut self) {
         let run = &mut self.state.volatile.run;
         run.ahead = run.ahead.max(run.last_event_time.saturating_sub(self.env.now.as_nanos()));
     }
 
-    /// The present instant in the run's time.
+    /// The current time on the run's clock.
     pub(crate) fn now(&self) -> Timestamp {
         self.state.in_own_time(self.env.now)
     }
 
-    /// Carries out a change and keeps it.
+    /// Applies and records a change.
     pub(crate) fn change(&mut self, change: Change) {
         self.state.apply(&change);
         self.changes.push(change);
@@ -113,8 +113,7 @@ impl<'a, 'e> Draft<'a, 'e> {
         event_id
     }
 
-    /// Appends an event, or lets it wait in the buffer while a worker has a workflow task. Returns its id; 0 when
-    /// it waits.
+    /// Appends an event, or buffers it while a workflow task is running. Returns its id; 0 if it was buffered.
     pub(crate) fn emit_or_buffer(&mut self, attributes: Attributes, extras: EventExtras) -> i64 {
         self.write_speculative_task();
         if self.state.buffers_events() {
@@ -125,7 +124,7 @@ impl<'a, 'e> Draft<'a, 'e> {
         }
     }
 
-    /// Lets an event wait in the buffer. What it ends is over at once.
+    /// Buffers an event. The pending item that it closes is removed immediately.
     pub(crate) fn buffer(&mut self, attributes: Attributes, extras: EventExtras) {
         let id = self.state.volatile.run.next_buffered_id;
         self.state.volatile.run.next_buffered_id += 1;
@@ -133,12 +132,12 @@ impl<'a, 'e> Draft<'a, 'e> {
         self.change(Change::Buffer(Arc::new(records::BufferedEvent { id, event: Some(event) })));
     }
 
-    /// The latest event of this decision that joined the history.
+    /// The last event that this decision appended to the history.
     pub(crate) fn last_event(&self) -> Option<&Arc<HistoryEvent>> {
         self.changes.iter().rev().find_map(Change::event)
     }
 
-    /// Whether an activity was ended by this decision, or by an event that waits in the buffer.
+    /// Whether this decision or a buffered event closed an activity.
     pub(crate) fn ends_activity(&self, scheduled_event_id: i64) -> bool {
         let decided = self.changes.iter().filter_map(Change::event).map(|event| &**event);
         let waiting = self.state.volatile.buffered.iter().filter_map(|waiting| waiting.event.as_ref());

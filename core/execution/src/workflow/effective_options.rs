@@ -1,4 +1,4 @@
-//! Options of an open activity: those of its scheduled event, until they are changed from outside.
+//! The effective options of an open activity: those of its scheduled event, until an operator updates them.
 
 use perdure_proto::{
     Duration as ProtoDuration,
@@ -10,7 +10,7 @@ use perdure_proto::{
     records,
 };
 
-/// Options in force. Durations of zero are "none".
+/// The effective options. A zero duration means no timeout.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct EffectiveOptions<'a> {
     /// Name of the queue that attempts go to.
@@ -21,15 +21,15 @@ pub struct EffectiveOptions<'a> {
     pub schedule_to_start: Option<&'a ProtoDuration>,
     /// From an attempt's start to its end.
     pub start_to_close: Option<&'a ProtoDuration>,
-    /// Between signs of life.
+    /// Between heartbeats.
     pub heartbeat: Option<&'a ProtoDuration>,
-    /// How failed attempts are followed by others.
+    /// The retry policy.
     pub retry_policy: Option<&'a RetryPolicy>,
-    /// The activity's own; without one the workflow's holds.
+    /// The activity's own priority. If unset, the workflow's applies.
     pub priority: Option<&'a Priority>,
 }
 
-/// The options in force for an activity's attempt.
+/// The effective options for an activity's attempt.
 pub fn effective<'a>(
     scheduled: &'a records::ScheduledActivity,
     attempt: &'a records::ActivityAttempt,
@@ -59,8 +59,7 @@ pub fn effective<'a>(
 }
 
 impl EffectiveOptions<'_> {
-    /// As messages carry them, with a task queue of nothing but a name. `start_delay` is not part of a
-    /// workflow's activity.
+    /// Converts to the API message. Only the task queue's name is set. Workflow activities have no `start_delay`.
     pub fn to_message(&self) -> ActivityOptions {
         ActivityOptions {
             task_queue: Some(TaskQueue { name: self.task_queue.to_owned(), ..TaskQueue::default() }),

@@ -1,4 +1,4 @@
-//! Payloads that clients keep in stores of their own: how many a history refers to, and how large they are.
+//! Counts the externally stored payloads that a history refers to, and their size.
 
 use perdure_proto::api::{
     common::{Header, Memo, Payload, Payloads},
@@ -7,7 +7,7 @@ use perdure_proto::api::{
     update::{Outcome, Request, outcome},
 };
 
-/// What was counted. Search attributes do not count.
+/// Count and total size of external payloads, excluding search attributes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct External {
     pub(super) count: i64,
@@ -15,7 +15,7 @@ pub(super) struct External {
 }
 
 impl External {
-    /// What an event refers to.
+    /// Counts an event's external payloads.
     pub(super) fn of(event: &HistoryEvent) -> Self {
         let mut external = Self::default();
         if let Some(metadata) = &event.user_metadata {
@@ -55,7 +55,7 @@ impl External {
                 Some(FailureInfo::TimeoutFailureInfo(info)) => self.all(info.last_heartbeat_details.as_ref()),
                 Some(FailureInfo::CanceledFailureInfo(info)) => self.all(info.details.as_ref()),
                 Some(FailureInfo::ResetWorkflowFailureInfo(info)) => self.all(info.last_heartbeat_details.as_ref()),
-                // The others say nothing in payloads.
+                // The other kinds have no payloads.
                 _ => {}
             }
             next = failure.cause.as_deref();

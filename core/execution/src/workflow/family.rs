@@ -1,7 +1,7 @@
-//! Other workflows that a run deals with: its children, those it signals or cancels, and its parent.
+//! A run's related workflows: its children, its signal and cancellation targets, and its parent.
 //!
-//! What is under way is an item of its own until the event that ends it. The shard does the talking: it is
-//! given a task for each, and brings the outcome back as a call.
+//! Each pending operation is a stored item until the event that ends it. The shard gets a task for each, makes the
+//! request, and reports the outcome as a call.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,10 +21,10 @@ use perdure_proto::{
 
 use super::{change::NewTask, close::SERVER_IDENTITY, draft::Draft, state::WorkflowState};
 
-/// Who closes the children of a parent with many of them: Temporal leaves those to a workflow of its own.
+/// The identity that closes the children of a parent with many children. Temporal uses a system workflow for those.
 const MANY_CHILDREN_IDENTITY: &str = "temporal-sys-parent-close-policy-workflow";
 
-/// Something under way, named by its initiated event.
+/// A pending operation, identified by its initiated event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pending {
     /// A child.
@@ -35,7 +35,7 @@ pub(crate) enum Pending {
     Cancel(i64),
 }
 
-/// What an event says about something under way that an earlier event initiated.
+/// The pending operation that an event refers to.
 pub(crate) fn pending(attributes: &Attributes) -> Option<Pending> {
     use Attributes as A;
     Some(match attributes {
@@ -56,11 +56,11 @@ pub(crate) fn pending(attributes: &Attributes) -> Option<Pending> {
     })
 }
 
-/// How long a child waits for leave to begin before it asks its parent.
+/// How long a child's first task is held before the child checks with its parent.
 const ASK_PARENT_AFTER: Duration = Duration::from_secs(30);
 
 impl WorkflowState {
-    /// This run, as others name it.
+    /// This run's workflow id and run id.
     pub fn execution(&self) -> WorkflowExecution {
         WorkflowExecution { workflow_id: self.workflow_id().to_owned(), run_id: self.run_id().to_owned() }
     }
@@ -70,8 +70,7 @@ impl WorkflowState {
         self.start.root_workflow_execution.clone().unwrap_or_else(|| self.execution())
     }
 
-    /// The id under which a call about something under way is recognised when it comes again. Event versions
-    /// are always 0.
+    /// The request id that deduplicates a pending operation's retries. The event version is always 0.
     pub fn family_request_id(&self, initiated_event_id: i64) -> String {
         format!("{}:{initiated_event_id}:0", self.run_id())
     }
@@ -100,7 +99,7 @@ impl WorkflowState {
         self.children.insert(event.event_id, Arc::new(child));
     }
 
-    /// The child is known to be started. `event_id` is 0 while the event that says so waits in the buffer.
+    /// Marks a child as started. `event_id` is 0 while the started event is buffered.
     pub(super) fn child_started(&mut self, started: &ChildWorkflowExecutionStartedEventAttributes, event_id: i64) {
         let Some(child) = self.children.get(&started.initiated_event_id) else { return };
         let mut child = (**child).clone();
@@ -129,7 +128,7 @@ impl WorkflowState {
         self.external_cancels.insert(event_id, Arc::new(cancel));
     }
 
-    /// Removes what an event ends. Doing it twice is the same as once.
+    /// Removes the pending operation that an event ends. Idempotent.
     pub(super) fn family_ended(&mut self, attributes: &Attributes) {
         match pending(attributes) {
             Some(Pending::Child(id)) => drop(self.children.remove(&id)),
@@ -141,13 +140,14 @@ impl WorkflowState {
 }
 
 impl Draft<'_, '_> {
-    /// A child waits for leave to begin. Its parent gives that in a moment, unless the call that made the child came late.
+    /// Schedules a held child's check with its parent. The parent normally releases the child promptly, unless the
+    /// request that created the child arrived late.
     pub(super) fn ask_parent_later(&mut self) {
         self.state.volatile.run.ask_parent_at = (self.now() + ASK_PARENT_AFTER).as_nanos();
     }
 
-    /// The run has closed: its parent is told unless another run follows or takes its place, and its children are dealt with as
-    /// they were started to be. A child that is not known to be started is left to the task that starts it.
+    /// Notifies the parent of the close, unless another run continues or replaces this one, and applies each child's
+    /// parent close policy. A child whose start is not yet recorded is left to its start task.
     pub(crate) fn tell_family(&mut self) {
         let close_event = self.last_event().map(|event| (**event).clone());
         let state = &self.state;
@@ -170,7 +170,7 @@ impl Draft<'_, '_> {
             })));
         }
         if state.leaves_children_to_reset() {
-            // The run that goes on from this one's history has the children now.
+            // The run created by the reset now owns the children.
             return;
         }
         for child in state.children.values().filter(|child| !child.started_run_id.is_empty()) {

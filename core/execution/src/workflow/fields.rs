@@ -1,18 +1,18 @@
-//! Memos and search attributes: fields by name, of which some stand for "no value".
+//! Memo and search attribute fields, and the handling of null values.
 
 use std::collections::BTreeMap;
 
 use perdure_kernel::{Namespace, search_attributes};
 use perdure_proto::api::common::{Memo, Payload, SearchAttributes};
 
-/// A memo as events carry it: without what stands for "no value", and not at all when nothing is left.
+/// Normalizes a memo for an event: drops null values, and returns `None` if no fields remain.
 pub(crate) fn given_memo(memo: Option<Memo>) -> Option<Memo> {
     let mut memo = memo?;
     memo.fields.retain(|_, payload| !is_null(payload));
     (!memo.fields.is_empty()).then_some(memo)
 }
 
-/// The same for search attributes, which say their types.
+/// Like `given_memo`, for search attributes. Also adds their types.
 pub(crate) fn given_attributes(given: Option<SearchAttributes>, namespace: &Namespace) -> Option<SearchAttributes> {
     let mut given = given?;
     given.indexed_fields.retain(|_, payload| !is_null(payload));
@@ -37,7 +37,7 @@ pub(crate) fn merge_payloads(
     merged
 }
 
-/// Whether a payload stands for "no value".
+/// Whether a payload represents null.
 pub(crate) fn is_null(payload: &Payload) -> bool {
     let encoding = payload.metadata.get("encoding").map(|value| value.as_ref());
     payload.data.is_empty()

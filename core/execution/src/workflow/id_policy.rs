@@ -1,4 +1,4 @@
-//! What a start does about the run that holds its workflow id.
+//! Workflow id reuse and conflict policies.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, Timestamp};
 use perdure_proto::api::enums::{
@@ -14,9 +14,9 @@ use crate::{Env, request_id::is_repeated};
 pub enum Resolution {
     /// Start a run.
     Start,
-    /// End the open run and start one, in one commit.
+    /// Terminate the open run and start a new one, in one commit.
     TerminateAndStart,
-    /// The open run is the answer; nothing is started.
+    /// Return the open run and start nothing.
     UseExisting,
     /// The same request started this run before.
     Repeat,
@@ -27,14 +27,14 @@ pub enum Resolution {
 /// The two policies of a start, as the request gives them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IdPolicies {
-    /// About a closed run.
+    /// Applies if the current run is closed.
     pub reuse: WorkflowIdReusePolicy,
-    /// About an open run.
+    /// Applies if the current run is open.
     pub conflict: WorkflowIdConflictPolicy,
 }
 
 impl IdPolicies {
-    /// Fills unset policies and turns the deprecated terminate-if-running into what it stands for.
+    /// Fills in unset policies and maps the deprecated terminate-if-running to its replacement.
     pub fn normalised(reuse: i32, conflict: i32, default_conflict: WorkflowIdConflictPolicy) -> Self {
         let reuse = WorkflowIdReusePolicy::try_from(reuse).unwrap_or_default();
         let conflict = WorkflowIdConflictPolicy::try_from(conflict).unwrap_or_default();
@@ -60,7 +60,7 @@ pub fn continues_start(current: &WorkflowState, request_id: &str) -> bool {
     is_repeated(request_id, &current.volatile.run.chain_request_id)
 }
 
-/// Decides about the run that holds the id now.
+/// Applies the policies to the id's current run.
 pub fn resolve(
     current: &WorkflowState,
     policies: IdPolicies,
@@ -121,7 +121,7 @@ fn already_started(current: &WorkflowState, what: &str, rule: &str) -> ServiceEr
     ServiceError::new(kind, format!("Workflow execution {what}. WorkflowId: {workflow_id}, RunId: {run_id}.{rule}"))
 }
 
-/// Where that is enforced, runs of one id must not follow each other in a tight loop.
+/// Enforces the minimum interval between starts of one id, if enabled.
 fn spaced(current: &WorkflowState, env: &Env<'_>, what: &str) -> ServiceResult<()> {
     let since_start = env.now.since(Timestamp::from_nanos(current.record.start_time));
     let spacing = env.limits().id_reuse_interval_min;

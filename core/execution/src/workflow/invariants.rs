@@ -1,24 +1,24 @@
-//! What must hold of every transition, tried whenever one is taken over: a few comparisons, which a server can afford.
+//! Invariants of every transition. They take only a few comparisons, so servers check them at run time.
 
 use perdure_kernel::invariants::{Invariant, InvariantViolation};
 
 use super::{Transition, WorkflowState};
 
 impl Transition {
-    /// The promise that it breaks for a run that was like `before`.
+    /// The invariant that this transition violates when applied to `before`, if any.
     pub fn breaks(&self, before: &WorkflowState) -> Option<InvariantViolation> {
         let mut next = before.next_event_id();
         for event in self.events() {
             if event.event_id != next {
-                let found = format!("event {} follows where {next} belongs", event.event_id);
+                let found = format!("expected event {next}, found {}", event.event_id);
                 return Some(broken(Invariant::EventsAreContiguous, before, &found));
             }
             next += 1;
         }
-        // A run that has not begun is not open either.
+        // A run with no events is not open, but is not closed either.
         let closed = !before.is_open() && before.next_event_id() > 1;
         if closed && next != before.next_event_id() {
-            let found = format!("it had closed, and goes on with event {}", before.next_event_id());
+            let found = format!("event {} was appended after the run closed", before.next_event_id());
             return Some(broken(Invariant::ClosedRunsStay, before, &found));
         }
         None
@@ -61,16 +61,16 @@ mod tests {
     }
 
     #[test]
-    fn gaps_and_runs_that_go_on_are_found() {
+    fn detects_gaps_and_events_after_close() {
         use WorkflowExecutionStatus as S;
         let breaks = |ids: &[i64], before| with(ids).breaks(&before).map(|broken| (broken.invariant, broken.found));
         let found = |invariant, text: &str| Some((invariant, format!("run run: {text}")));
         assert_eq!(breaks(&[1, 2], run(1, S::Unspecified)), None);
         assert_eq!(breaks(&[5, 6], run(5, S::Running)), None);
         assert_eq!(breaks(&[], run(5, S::Completed)), None);
-        let gap = found(Invariant::EventsAreContiguous, "event 7 follows where 6 belongs");
+        let gap = found(Invariant::EventsAreContiguous, "expected event 6, found 7");
         assert_eq!(breaks(&[5, 7], run(5, S::Running)), gap);
-        let goes_on = found(Invariant::ClosedRunsStay, "it had closed, and goes on with event 5");
+        let goes_on = found(Invariant::ClosedRunsStay, "event 5 was appended after the run closed");
         assert_eq!(breaks(&[5], run(5, S::Completed)), goes_on);
     }
 }

@@ -1,4 +1,4 @@
-//! Bounds on what a run may grow to.
+//! Limits on a run's size.
 
 use perdure_kernel::{Limits, ServiceError, ServiceResult};
 
@@ -9,7 +9,7 @@ use super::{
 };
 use crate::Env;
 
-/// Why a decision cannot stand and the run must be ended in its place, if it must: with it the run outgrows its bounds.
+/// The termination reason, if the run exceeds a size limit and must be terminated instead of applying `decided`.
 pub fn exceeded(before: &WorkflowState, decided: &Transition, limits: &Limits) -> Option<&'static str> {
     let after = &decided.state;
     let over = |value: i64, bound: usize| usize::try_from(value).unwrap_or(0) > bound;
@@ -26,7 +26,7 @@ pub fn exceeded(before: &WorkflowState, decided: &Transition, limits: &Limits) -
     }
 }
 
-/// The decision, or the end of the run in its place if the run would outgrow its bounds.
+/// Returns `decided`, or a termination if the run exceeds a size limit.
 pub fn bounded(before: &WorkflowState, decided: Transition, env: &mut Env<'_>) -> Transition {
     match exceeded(before, &decided, env.limits()) {
         Some(reason) => terminate::by_server(before, reason, env),
@@ -34,7 +34,7 @@ pub fn bounded(before: &WorkflowState, decided: Transition, env: &mut Env<'_>) -
     }
 }
 
-/// The refusal of a payload over the blob limit.
+/// Rejects a payload over the blob size limit.
 pub fn require_blob(size: usize, limits: &Limits) -> ServiceResult<()> {
     if size > limits.blob_size_max {
         return Err(ServiceError::invalid_argument("Blob data size exceeds limit."));

@@ -55,12 +55,12 @@ pub use state::{Volatile, WorkflowState};
 pub use updates::{PendingUpdate, Standing, UpdateEnd, UpdateNotice};
 pub use visibility::{shown_otherwise, visibility_record};
 
-/// A decision: what changes, and what the caller is told once that is durable.
+/// A decision: a transition, and the response to send once it is durable.
 #[derive(Clone, Debug)]
 pub struct Decision<A> {
     /// What changes; `None` when nothing does.
     pub transition: Option<Transition>,
-    /// What the caller is told.
+    /// The response to the caller.
     pub answer: A,
 }
 

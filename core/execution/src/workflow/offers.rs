@@ -1,12 +1,12 @@
-//! Tasks for workers that come back after a restart.
+//! Recovery of worker tasks after a restart.
 
 use perdure_proto::api::enums::WorkflowExecutionStatus;
 
 use super::{NewTask, WorkflowState, activity_control::with_matching, task};
 
 impl WorkflowState {
-    /// The tasks that must be stored with the shard or in a backlog, or else the run stands still. A workflow task with a
-    /// schedule-to-start timeout is not among them: its timer replaces it.
+    /// The tasks that must be stored with the shard or in a backlog, or the run is stuck. This excludes a workflow task
+    /// with a schedule-to-start timeout, because the timeout reschedules it.
     pub fn undelivered_tasks(&self) -> Vec<NewTask> {
         if self.status() != WorkflowExecutionStatus::Running {
             return Vec::new();
@@ -18,9 +18,9 @@ impl WorkflowState {
         workflow.into_iter().chain(waiting.filter_map(|id| self.activity_task(*id))).collect()
     }
 
-    /// Whether a worker that takes the task now would be given work. What was done under an earlier owner of the
-    /// shard is not offered again: it would wait in its queue, and be counted there, until a worker comes. A workflow
-    /// task is done when it is completed: whether the worker it was given to ever got it nobody may know.
+    /// Whether the task still needs a worker. Tasks that finished under an earlier shard owner are not dispatched
+    /// again, because they would sit in the backlog and inflate its count until a worker polls. A workflow task is
+    /// finished only when it completes: it may be unknown whether a started one reached its worker.
     pub fn awaits_worker(&self, task: &NewTask) -> bool {
         match task {
             NewTask::Workflow(task) => {
@@ -38,7 +38,7 @@ impl WorkflowState {
                         same && attempt.started_time == 0 && attempt.pause.is_none()
                     })
             }
-            // Nobody but the server works on these.
+            // The server runs these itself.
             NewTask::StartChild(_)
             | NewTask::SignalExternal(_)
             | NewTask::CancelExternal(_)

@@ -19,7 +19,7 @@ use perdure_proto::{
 use super::{draft::Draft, draft::EventExtras, state::WorkflowState};
 
 impl WorkflowState {
-    /// The run's priority: as it was changed last, or else as the start gave it.
+    /// The run's priority: the last updated value, or else the one from the start.
     pub fn priority(&self) -> Option<&Priority> {
         match &self.record.options {
             Some(options) => options.priority.as_ref(),
@@ -27,7 +27,7 @@ impl WorkflowState {
         }
     }
 
-    /// The priority of a child or activity: its own where it says something, else this run's.
+    /// The priority of a child or activity: its own fields where set, and this run's otherwise.
     pub fn priority_of(&self, own: Option<&Priority>) -> Option<Priority> {
         merge_priority(self.priority(), own)
     }
@@ -49,7 +49,7 @@ impl WorkflowState {
         }
     }
 
-    /// What an event changes of the options. Doing it twice is the same as once.
+    /// Applies an options-updated event. Idempotent.
     pub(super) fn options_updated(&mut self, updated: &WorkflowExecutionOptionsUpdatedEventAttributes) {
         let overrides = updated.unset_versioning_override || updated.versioning_override.is_some();
         if !overrides && updated.priority.is_none() {
@@ -61,7 +61,7 @@ impl WorkflowState {
             let given = updated.versioning_override.clone().filter(|_| !updated.unset_versioning_override);
             options.versioning_override = given.map(modern);
         }
-        // An event cannot say that there is no priority any more: without one it says nothing about it.
+        // An event cannot clear the priority: an unset field means no change.
         if updated.priority.is_some() {
             options.priority.clone_from(&updated.priority);
         }
@@ -69,8 +69,8 @@ impl WorkflowState {
 }
 
 impl Draft<'_, '_> {
-    /// Merges the masked fields of `given` into the run's options and writes the event that tells so, if
-    /// anything changes. Returns the options as merged, and whether they changed.
+    /// Merges the masked fields of `given` into the run's options, and writes an event if anything changed. Returns the
+    /// merged options and whether they changed.
     pub(crate) fn merge_options(
         &mut self,
         given: &WorkflowExecutionOptions,
@@ -80,7 +80,7 @@ impl Draft<'_, '_> {
         let before = self.state.options();
         let merged = merge(before.clone(), given, mask)
             .map_err(|why| ServiceError::invalid_argument(format!("error applying update_options: {why}")))?;
-        // A fast-forward begins anew whenever it is asked for.
+        // Every request for a fast-forward restarts it.
         let forwards = merged.time_skipping_config.as_ref().is_some_and(|config| config.fast_forward_config.is_some());
         let skips_otherwise = merged.time_skipping_config != before.time_skipping_config
             || forwards && mask.paths.iter().any(|path| path == "time_skipping_config");
@@ -102,8 +102,7 @@ impl Draft<'_, '_> {
         Ok((merged, true))
     }
 
-    /// Writes an event about the run's options. Tasks that wait for a worker are sent again if they would go
-    /// elsewhere or in another order now.
+    /// Writes an options-updated event. Unstarted tasks are dispatched again if their routing or priority changed.
     pub(crate) fn update_options(
         &mut self,
         updated: WorkflowExecutionOptionsUpdatedEventAttributes,
@@ -124,7 +123,7 @@ impl Draft<'_, '_> {
     }
 }
 
-/// A priority with what it leaves out taken from `base`.
+/// Fills the unset fields of `own` from `base`.
 fn merge_priority(base: Option<&Priority>, own: Option<&Priority>) -> Option<Priority> {
     let (Some(base), Some(own)) = (base, own) else { return own.or(base).cloned() };
     Some(Priority {
@@ -221,8 +220,8 @@ fn version_of(text: &str) -> Option<WorkerDeploymentVersion> {
     Some(WorkerDeploymentVersion { deployment_name, build_id })
 }
 
-/// Checks an override that a client asks for. No worker of this server ever registers a deployment version,
-/// so none can be pinned to; the deprecated form that names a deployment is taken unchecked, as it always was.
+/// Validates a versioning override. Workers never register deployment versions with this server, so pinning to one
+/// always fails. The deprecated form that names a deployment is accepted without validation, for compatibility.
 #[expect(deprecated, reason = "clients may still send the old fields")]
 pub(crate) fn check_override(state: &WorkflowState, given: Option<&VersioningOverride>) -> ServiceResult<()> {
     let Some(given) = given else { return Ok(()) };

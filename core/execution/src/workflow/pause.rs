@@ -1,5 +1,6 @@
-//! A paused run takes in what happens to it, and hands out nothing by itself. Activities that a worker had when the
-//! pause began are retried, and whoever unpauses or resets one, or changes its options, has it handed out.
+//! A paused run records incoming events but dispatches no tasks on its own. There are two exceptions. Activities that
+//! were running when the pause began are retried, and an activity is dispatched if an operator unpauses it, resets it
+//! or updates its options.
 
 use perdure_kernel::Timestamp;
 use perdure_proto::api::{
@@ -18,7 +19,7 @@ use super::{
     task::{Delivery, TaskFailure},
 };
 
-/// The search attribute that tells what of a run is paused.
+/// The search attribute that lists a run's paused parts.
 pub const PAUSE_ATTRIBUTE: &str = "TemporalPauseInfo";
 
 impl WorkflowState {
@@ -36,8 +37,8 @@ impl WorkflowState {
         })
     }
 
-    /// The values of [`PAUSE_ATTRIBUTE`]; none when nothing of the run is paused. The run's own pause is told by
-    /// events, those of its activities are not.
+    /// The values of [`PAUSE_ATTRIBUTE`]; empty if nothing is paused. The run's own pause is recorded in events, but
+    /// activity pauses are not.
     pub fn pause_entries(&self) -> Vec<String> {
         let mut entries = Vec::new();
         if let Some(pause) = &self.record.pause {
@@ -50,7 +51,7 @@ impl WorkflowState {
         entries
     }
 
-    /// The pause takes effect. Doing it twice is the same as once.
+    /// Applies a paused event. Idempotent.
     pub(super) fn paused(&mut self, paused: &WorkflowExecutionPausedEventAttributes, at: Timestamp) {
         self.record.set_status(WorkflowExecutionStatus::Paused);
         self.record.pause = Some(records::WorkflowPause {
@@ -61,7 +62,7 @@ impl WorkflowState {
         });
     }
 
-    /// The pause ends.
+    /// Applies an unpaused event.
     pub(super) fn unpaused(&mut self, unpaused: &WorkflowExecutionUnpausedEventAttributes) {
         self.record.set_status(WorkflowExecutionStatus::Running);
         if let Some(pause) = self.record.pause.take() {
@@ -72,13 +73,13 @@ impl WorkflowState {
 }
 
 impl Draft<'_, '_> {
-    /// Pauses the run. A workflow task that no worker has yet fails, for it may not be handed out any more; one
-    /// that a worker has goes on. Activities that no worker has are held back.
+    /// Pauses the run. An unstarted workflow task fails, because it may no longer be dispatched; a running one
+    /// continues. Unstarted activities are held.
     pub(crate) fn pause(&mut self, event: WorkflowExecutionPausedEventAttributes) {
         if self.state.task().is_some_and(|task| task.started_time == 0) {
             let cause = WorkflowTaskFailedCause::WorkflowPauseRequestedBeforeTaskStarted;
             self.fail_task(TaskFailure::by_server(cause));
-            // Nobody's fault: what comes after the pause is a first attempt.
+            // This is not a real failure, so the task after the pause is attempt 1.
             self.state.volatile.run.next_task_attempt = 1;
         }
         self.emit_or_buffer(Attributes::WorkflowExecutionPausedEventAttributes(event), EventExtras::default());
@@ -89,8 +90,8 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Lets the run go on: with a workflow task, and with the activities that were held back. Those that matching was
-    /// given meanwhile are given to it anew.
+    /// Unpauses the run, schedules a workflow task and dispatches the held activities. Attempts that were dispatched
+    /// during the pause are dispatched again.
     pub(crate) fn unpause(&mut self, event: Attributes) {
         self.emit_or_buffer(event, EventExtras::default());
         for (id, mut attempt) in self.without_worker() {
@@ -105,7 +106,7 @@ impl Draft<'_, '_> {
         self.schedule_task(Delivery::Dispatch);
     }
 
-    /// Attempts that no worker has.
+    /// The attempts that have not started.
     fn without_worker(&self) -> Vec<(i64, records::ActivityAttempt)> {
         let waiting = self.state.volatile.attempts.iter().filter(|(_, attempt)| attempt.started_time == 0);
         waiting.map(|(id, attempt)| (*id, (**attempt).clone())).collect()

@@ -1,4 +1,4 @@
-//! What a run waits for, for a server that skips the time in which nothing happens.
+//! What a run is waiting for. A time-skipping server uses this to skip idle time.
 
 use perdure_kernel::{
     time::span,
@@ -9,7 +9,7 @@ use perdure_proto::records;
 use super::{deadline::Deadline, state::WorkflowState};
 
 impl WorkflowState {
-    /// What the run waits for. Its archives and its deletion are no reason to skip time: somebody may still want to read it.
+    /// What the run waits for. Archival and deletion do not count, because a client may still want to read the run.
     pub fn pending(&self) -> Pending {
         if self.is_at_work() {
             return Pending::Work;
@@ -23,7 +23,7 @@ impl WorkflowState {
         }
     }
 
-    /// Whether all that the run waits for is the execution timeout that the test server has given it.
+    /// Whether the run waits only for the test server's implicit execution timeout.
     pub fn waits_for_test_timeout(&self) -> bool {
         let start = &self.start;
         let is_implicit = |timeout: &Option<_>| span(timeout.as_ref()) == TEST_EXECUTION_TIMEOUT;
@@ -34,16 +34,16 @@ impl WorkflowState {
             && (is_implicit(&start.workflow_run_timeout) || span(start.workflow_run_timeout.as_ref()).is_zero())
     }
 
-    /// Whether a worker or another execution has something other than an activity to do for the run. What outlives a run does nothing for it.
+    /// Whether the run waits for a worker or another execution, not counting activities. Always false for a closed run.
     fn is_at_work(&self) -> bool {
-        // A child that runs is a run of its own.
+        // A started child is accounted for as its own run.
         let child = || self.children.values().any(|child| child.started_run_id.is_empty());
         let told = || !self.external_signals.is_empty() || !self.external_cancels.is_empty();
         self.is_open() && (self.task().is_some() || child() || told())
     }
 }
 
-/// Whether a worker has an attempt, or is to get it now.
+/// Whether an attempt is running or ready for a worker.
 pub(crate) fn is_in_progress(attempt: &records::ActivityAttempt) -> bool {
     attempt.started_time != 0 || !(attempt.waits_for_retry || attempt.held || attempt.pause.is_some())
 }

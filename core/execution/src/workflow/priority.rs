@@ -1,11 +1,11 @@
-//! Priorities that commands give.
+//! Validation of priorities in commands.
 
 use perdure_proto::api::common::Priority;
 
-/// Bytes of a fairness key.
+/// Maximum length of a fairness key, in bytes.
 const FAIRNESS_KEY_LENGTH_MAX: usize = 64;
 
-/// What is wrong with a priority that a command gives, if anything is.
+/// The validation error for a command's priority, if any.
 pub(crate) fn flaw(priority: Option<&Priority>) -> Option<&'static str> {
     let priority = priority?;
     if priority.priority_key < 0 {

@@ -8,17 +8,17 @@ use perdure_proto::api::{
 
 use super::state::WorkflowState;
 
-/// Failed attempts of a workflow task from which on queries are not worth waiting for.
+/// The workflow task attempt from which queries fail fast instead of waiting.
 const FAILING_ATTEMPT: i32 = 3;
 
 /// How a query is answered.
 #[derive(Clone, Debug, PartialEq)]
 pub enum QueryPath {
-    /// Not at all: the run's status is one that the caller does not want answers from.
+    /// Rejected, because the run is paused or its status matches the caller's reject condition.
     Rejected(QueryRejected),
-    /// At once, past the workflow task, by a worker that sees the whole history.
+    /// Dispatched directly to a worker that sees the whole history, without a workflow task.
     Direct,
-    /// With the next or running workflow task, so that it sees all that happened before it.
+    /// Attached to the next or running workflow task, so that it observes all earlier events.
     WithTask,
 }
 

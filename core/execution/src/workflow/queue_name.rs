@@ -1,16 +1,16 @@
-//! Which task queues may be given to what belongs to a workflow.
+//! Validation of the task queue names that a workflow uses.
 
 use perdure_kernel::Limits;
 
-/// Begins the names of partitions.
+/// The prefix of partition names.
 const PARTITION_PREFIX: &str = "/_sys/";
-/// Begins the names of queues that the server's own per-namespace workers poll.
+/// The prefix of the queues that internal per-namespace workers poll.
 const PER_NAMESPACE_PREFIX: &str = "temporal-sys-per-ns-";
-/// Another queue of such workers.
+/// Another internal per-namespace queue.
 const WORKER_CONTROLLER: &str = "temporal-sys-worker-controller-per-ns-tq";
 
-/// What is wrong with a queue's name, if anything. `parent` is the queue of the workflow that names it: what belongs to
-/// the server's own workflows may go to their queues.
+/// The validation error for a queue name, if any. `parent` is the calling workflow's queue: only a workflow on an
+/// internal queue may use internal queues.
 pub(crate) fn flaw(name: &str, parent: &str, limits: &Limits) -> Option<String> {
     let internal = |name: &str| name.starts_with(PER_NAMESPACE_PREFIX) || name == WORKER_CONTROLLER;
     if name.is_empty() {

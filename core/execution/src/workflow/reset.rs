@@ -1,5 +1,5 @@
-//! A run made from another one's history: what is taken over from the events before the point, and what is
-//! done again of those after it.
+//! Builds a reset run from another run's history: copies the events before the reset point and reapplies some of the
+//! later ones.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -32,12 +32,12 @@ use super::{
     task::{ResetRuns, TaskFailure, TaskStart},
 };
 
-/// Request id of the start that is written for a workflow task which no worker had taken at the point.
+/// The request id of the synthetic started event for a workflow task that had not started at the reset point.
 const NO_REQUEST_ID: &str = "emptyUuid";
 
 impl WorkflowState {
-    /// A failed workflow task changes nothing, unless a reset failed it: from there on the run is a new one,
-    /// whose times count from now.
+    /// Applies a workflow-task-failed event. It changes state only if a reset caused it: the run is then a new one, and
+    /// its times are measured from `at`.
     pub(super) fn task_failed(&mut self, failed: &WorkflowTaskFailedEventAttributes, at: Timestamp) {
         if failed.cause() != WorkflowTaskFailedCause::ResetWorkflow || failed.new_run_id.is_empty() {
             return;
@@ -69,7 +69,7 @@ impl WorkflowState {
     }
 }
 
-/// What of the events after the point is left out.
+/// The kinds of events after the reset point that are not reapplied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Excluded {
     /// Signals.
@@ -78,12 +78,12 @@ pub struct Excluded {
     pub updates: bool,
     /// Results of Nexus operations.
     pub nexus: bool,
-    /// Requests to cancel: never done again anyway.
+    /// Cancellation requests, which are never reapplied anyway.
     cancel_requests: bool,
 }
 
 impl Excluded {
-    /// What a request leaves out, by its list and by the deprecated type.
+    /// A request's exclusions, from its exclude list and its deprecated reapply type.
     #[expect(deprecated, reason = "clients may still send it")]
     pub fn of(request: &ResetWorkflowExecutionRequest) -> Self {
         let by_type = request.reset_reapply_type();
@@ -97,13 +97,13 @@ impl Excluded {
         }
     }
 
-    /// Whether nothing at all is left: then later events need not even be read.
+    /// Whether every kind is excluded. If so, later events need not be read.
     pub fn everything(self) -> bool {
         self.signals && self.updates && self.nexus && self.cancel_requests
     }
 }
 
-/// Whether a reset may do something again because of an event after its point.
+/// Whether a reset may reapply this event if it follows the reset point.
 pub fn is_reapplied(event: &HistoryEvent) -> bool {
     matches!(
         event.attributes,
@@ -123,7 +123,7 @@ pub fn is_reapplied(event: &HistoryEvent) -> bool {
     )
 }
 
-/// The workflow task that is pending at the end of `events`: its scheduled event, and the id of its started one.
+/// The workflow task that is pending at the end of `events`: its scheduled event and, if any, its started event.
 pub(super) fn pending_task(events: &[Arc<HistoryEvent>]) -> Option<(&HistoryEvent, Option<&HistoryEvent>)> {
     let mut pending = None;
     for event in events {
@@ -137,14 +137,14 @@ pub(super) fn pending_task(events: &[Arc<HistoryEvent>]) -> Option<(&HistoryEven
                 | Attributes::WorkflowTaskFailedEventAttributes(_)
                 | Attributes::WorkflowTaskTimedOutEventAttributes(_),
             ) => pending = None,
-            // No other event says anything about workflow tasks.
+            // No other event affects workflow tasks.
             _ => {}
         }
     }
     pending
 }
 
-/// What events tell of what a run keeps beside its events.
+/// Volatile state that can be recovered from events.
 #[derive(Default)]
 struct Traces<'a> {
     /// Cancel requests of activities: the event's id by the activity's scheduled event.
@@ -168,7 +168,7 @@ impl<'a> Traces<'a> {
                 Some(Attributes::WorkflowExecutionSignaledEventAttributes(signal)) if !signal.request_id.is_empty() => {
                     traces.signals.push(&signal.request_id);
                 }
-                // The state keeps what any other event tells.
+                // All other events are already reflected in the state.
                 _ => {}
             }
         }
@@ -177,7 +177,7 @@ impl<'a> Traces<'a> {
 }
 
 impl Draft<'_, '_> {
-    /// Takes over the events before the point, and fails the workflow task that is pending there.
+    /// Copies the events before the reset point and fails the workflow task that is pending there.
     pub(super) fn fork(&mut self, events: &[Arc<HistoryEvent>], runs: ResetRuns, reason: &str) {
         for event in events {
             self.change(Change::Event(Arc::clone(event)));
@@ -204,8 +204,8 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Lets what was pending at the point begin anew: after everything else, for that may end it, or change how it
-    /// is handed out.
+    /// Restarts the work that was pending at the reset point. Must run last, because reapplied events may close that
+    /// work or change how it is dispatched.
     pub(super) fn begin_again(&mut self, events: &[Arc<HistoryEvent>]) {
         let cancels = Traces::of(events).cancels;
         let open: Vec<i64> = self.state.activities.keys().copied().collect();
@@ -254,11 +254,11 @@ impl Draft<'_, '_> {
             binary_checksum: String::new(),
             reset: Some(runs),
         });
-        // Nobody's fault.
+        // The reset does not count as a task failure.
         self.state.volatile.run.task_problems = 0;
     }
 
-    /// Does again what an event after the point told.
+    /// Reapplies an event from after the reset point.
     pub(super) fn reapply(&mut self, event: &HistoryEvent, excluded: Excluded) {
         match &event.attributes {
             Some(Attributes::WorkflowExecutionSignaledEventAttributes(signal)) if !excluded.signals => {
@@ -281,7 +281,7 @@ impl Draft<'_, '_> {
             Some(Attributes::WorkflowExecutionUpdateAdmittedEventAttributes(update)) if !excluded.updates => {
                 self.admit_again(update.request.clone(), update.origin());
             }
-            // An update that an event had admitted is accepted without its request: that event is done again.
+            // An accepted event without a request follows an admitted event, which is reapplied instead.
             Some(Attributes::WorkflowExecutionUpdateAcceptedEventAttributes(update))
                 if !excluded.updates && update.accepted_request.is_some() =>
             {
@@ -292,7 +292,7 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Admits an update by an event, unless the run knows it: the new run's worker is asked anew.
+    /// Admits an update with an event unless the run already has it, so that the new run's worker handles it again.
     fn admit_again(&mut self, request: Option<Request>, origin: UpdateAdmittedEventOrigin) {
         let Some(request) = request else { return };
         let id = request.meta.as_ref().map_or("", |meta| &meta.update_id);
@@ -301,7 +301,7 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Does again what happened to a child that was started before the point, or is being started.
+    /// Reapplies an event of a child that was initiated before the reset point.
     fn reapply_child(&mut self, told: &Attributes) {
         let Some(Pending::Child(id)) = pending(told) else { return };
         let Some(child) = self.state.children.get(&id) else { return };
@@ -322,7 +322,7 @@ impl Draft<'_, '_> {
 
     fn reapply_options(&mut self, updated: &WorkflowExecutionOptionsUpdatedEventAttributes, event: &HistoryEvent) {
         if self.state.attached_requests.contains_key(&updated.attached_request_id) {
-            // The start that it tells of is attached already, by an event before the point.
+            // An event before the reset point already attached this start request.
             return;
         }
         self.update_options(updated.clone(), EventExtras { links: event.links.clone(), ..Default::default() });

@@ -1,15 +1,15 @@
-//! Points that a run could be reset to because a new worker build took over there.
+//! Auto-reset points: where each new worker build first completed a workflow task.
 
 use perdure_kernel::Timestamp;
 use perdure_proto::api::{history::WorkflowTaskCompletedEventAttributes, workflow::ResetPointInfo};
 
 use super::state::WorkflowState;
 
-/// Points kept per run; the oldest goes first. Temporal's `history.historyMaxAutoResetPoints` default.
-/// A constant, not a setting: the points are rebuilt from history and must not depend on when.
+/// Maximum points per run; the oldest is evicted first. This is Temporal's `history.historyMaxAutoResetPoints` default.
+/// It is a constant, not a setting, because rebuilding the points from history must be deterministic.
 const POINTS_MAX: usize = 20;
 
-/// The checksums of the builds that are remembered, once this run has added one to those that it was born with.
+/// The binary checksums of the reset points. Empty until this run has added a checksum to the inherited ones.
 pub(super) fn checksums(state: &WorkflowState) -> Vec<&str> {
     let points = &state.record.auto_reset_points;
     let has_own = points.iter().any(|point| point.run_id == *state.key.run_id && !point.binary_checksum.is_empty());
@@ -17,7 +17,7 @@ pub(super) fn checksums(state: &WorkflowState) -> Vec<&str> {
     known.filter(|_| has_own).collect()
 }
 
-/// Remembers the first workflow task that a worker build completes. Workers that do not name theirs are one build.
+/// Records the first workflow task that a worker build completes. Workers without a build id count as one build.
 pub(super) fn record(
     state: &mut WorkflowState,
     event_id: i64,

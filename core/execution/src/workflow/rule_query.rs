@@ -1,13 +1,12 @@
-//! The small language in which workflow rules say what they are about: comparisons of fields with values,
-//! joined by `AND` and `OR`.
+//! The query language of workflow rule predicates: field comparisons joined by `AND` and `OR`.
 
-/// Bytes of a query that is looked at; longer ones match nothing.
+/// Maximum query length in bytes. Longer queries match nothing.
 const QUERY_SIZE_MAX: usize = 64 * 1024;
 
-/// Parentheses within each other.
+/// Maximum nesting depth of parentheses.
 const DEPTH_MAX: usize = 100;
 
-/// A query. A chain of parts is one node however long it is: whoever walks it would need a stack as long otherwise.
+/// A parsed query. An `AND` or `OR` chain is one flat node, so that its length does not affect recursion depth.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Query {
     All(Vec<Query>),
@@ -36,12 +35,12 @@ pub(super) enum Value {
     Number(i64),
 }
 
-/// A query that says nothing that can be understood, or asks for what a rule cannot ask for.
+/// The query is invalid, or uses something that rules do not support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Malformed;
 
 impl Query {
-    /// Reads a query.
+    /// Parses a query.
     pub(super) fn parse(text: &str) -> Result<Self, Malformed> {
         if text.len() > QUERY_SIZE_MAX {
             return Err(Malformed);
@@ -54,9 +53,9 @@ impl Query {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Token {
-    /// A field or a word of the language.
+    /// A field name or keyword.
     Word(String),
-    /// A field between back quotes.
+    /// A field name in backticks.
     Field(String),
     Value(Value),
     Operator(Operator),
@@ -94,7 +93,7 @@ fn split(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|letter| !belongs(letter)).unwrap_or(text.len()))
 }
 
-/// What stands between two quotes. A doubled quote and one after a backslash are letters.
+/// Parses a quoted string. A doubled quote or a backslash escapes the quote character.
 fn quoted(text: &str, quote: char) -> Result<(String, &str), Malformed> {
     let mut inner = String::new();
     let mut letters = text.char_indices().skip(1).peekable();
@@ -142,7 +141,7 @@ impl Parser {
         self.chain("and", Self::one, Query::All)
     }
 
-    /// Parts with a word between them.
+    /// Parses operands separated by the keyword `word`.
     fn chain(
         &mut self,
         word: &str,
@@ -201,7 +200,7 @@ impl Parser {
         token
     }
 
-    /// Takes the next token if it is this word of the language.
+    /// Consumes the next token if it is this keyword.
     fn word(&mut self, word: &str) -> bool {
         let found = matches!(self.tokens.get(self.next), Some(Token::Word(next)) if next.eq_ignore_ascii_case(word));
         self.next += usize::from(found);
@@ -221,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_what_rules_may_ask() {
+    fn parses_valid_queries() {
         let compare = |field: &str, operator, value| Query::Compare { field: field.to_owned(), operator, value };
         let text = |text: &str| Value::Text(text.to_owned());
         let a = compare("A", Operator::Equal, text("it's"));
@@ -254,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_the_rest() {
+    fn rejects_invalid_queries() {
         let deep = format!("{}A=1{}", "(".repeat(101), ")".repeat(101));
         for query in [
             "",

@@ -1,7 +1,7 @@
-//! Workflow rules: what a namespace does with activities that match a predicate.
+//! Workflow rules: actions that a namespace applies to activities that match a predicate.
 //!
-//! A rule is looked at when an activity's attempt begins or has failed. One that cannot be understood matches
-//! nothing: the API takes any text.
+//! Rules are evaluated when an attempt starts or fails. The API accepts any predicate text, and an invalid one matches
+//! nothing.
 
 use std::{cmp::Ordering, time::Duration};
 
@@ -21,11 +21,11 @@ use super::{
     state::WorkflowState,
 };
 
-/// Whether something matches, if the question makes sense.
+/// Whether a predicate matches, or an error if it is invalid.
 type Matched = Result<bool, Malformed>;
 
 impl Draft<'_, '_> {
-    /// Pauses an activity that is not paused, if a rule says so. Returns whether one did.
+    /// Pauses an unpaused activity if a rule matches it. Returns whether one did.
     pub(crate) fn pause_by_rule(&mut self, id: i64) -> bool {
         let rules = &self.env.namespace.workflow_rules;
         if rules.is_empty() {
@@ -39,7 +39,7 @@ impl Draft<'_, '_> {
         true
     }
 
-    /// Hands the present attempt to matching, unless a rule pauses the activity.
+    /// Dispatches the current attempt to matching, unless a rule pauses the activity.
     pub(crate) fn dispatch_unless_ruled_out(&mut self, id: i64) {
         if !self.pause_by_rule(id) {
             self.dispatch_activity(id);
@@ -62,7 +62,7 @@ fn matches(spec: &WorkflowRuleSpec, state: &WorkflowState, id: i64) -> Matched {
     Ok(of_workflow && evaluate(&Query::parse(&trigger.predicate)?, &Activity { scheduled, attempt })?)
 }
 
-/// Something with fields.
+/// A value whose fields a query can compare.
 trait Subject {
     fn compare(&self, field: &str, operator: Operator, value: &Value) -> Matched;
     fn between(&self, field: &str, from: &Value, to: &Value) -> Matched;
@@ -77,7 +77,7 @@ fn evaluate(query: &Query, subject: &impl Subject) -> Matched {
     }
 }
 
-/// Whether one of these comes to `wanted`. Those behind it are not looked at.
+/// Whether any part evaluates to `wanted`. Short-circuits.
 fn any(parts: &[Query], subject: &impl Subject, wanted: bool) -> Matched {
     for part in parts {
         if evaluate(part, subject)? == wanted {
@@ -95,7 +95,7 @@ impl Subject for Workflow<'_> {
         let run = self.0;
         match field {
             "WorkflowId" => text(run.workflow_id(), operator, value),
-            // The sides are so in Temporal: it asks whether the value begins with the type.
+            // The operands are swapped, as in Temporal: this tests whether the value starts with the type.
             "WorkflowType" => match value {
                 Value::Text(wanted) if !run.workflow_type().is_empty() => {
                     text(wanted, operator, &Value::Text(run.workflow_type().to_owned()))
@@ -140,7 +140,7 @@ impl Subject for Activity<'_> {
             }
             "ActivityState" => text(&format!("{:?}", self.state()), operator, value),
             "Attempts" => order(i64::from(attempt.attempt), operator, number(value)?),
-            // A first attempt waited for nothing.
+            // A first attempt has no backoff.
             "BackoffInterval" if attempt.attempt < 2 => number(value).map(|_| false),
             "BackoffInterval" => order(self.backoff(), operator, number(value)?),
             "TaskQueue" => text(effective(self.scheduled, attempt).task_queue, operator, value),
@@ -160,8 +160,8 @@ impl Subject for Activity<'_> {
 }
 
 impl Activity<'_> {
-    /// Rules are asked about activities that are not paused. A started one counts as started even when it is to be
-    /// cancelled.
+    /// The activity's state. Rules are never evaluated for paused activities. A started activity counts as started even
+    /// if cancellation was requested.
     fn state(&self) -> PendingActivityState {
         match (self.attempt.started_time != 0, self.attempt.cancel_requested) {
             (true, _) => PendingActivityState::Started,
@@ -170,7 +170,8 @@ impl Activity<'_> {
         }
     }
 
-    /// Whole seconds between the last attempt's end and this one's schedule; negative while this one runs on.
+    /// Whole seconds from the last attempt's end to this attempt's scheduled time; negative while this attempt is still
+    /// running.
     fn backoff(&self) -> i64 {
         let nanos = self.attempt.scheduled_time.saturating_sub(self.attempt.last_attempt_complete_time);
         nanos / i64::try_from(Duration::from_secs(1).as_nanos()).unwrap_or(i64::MAX)

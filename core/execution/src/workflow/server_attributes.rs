@@ -1,4 +1,4 @@
-//! Search attributes that the server itself sets: no event tells of them, and no workflow's code sees them.
+//! Search attributes that the server sets. They are not in history events, and workflow code cannot see them.
 
 use std::sync::Arc;
 
@@ -10,32 +10,32 @@ use perdure_proto::api::{
 
 use super::{draft::Draft, pause::PAUSE_ATTRIBUTE, reset_points, state::WorkflowState};
 
-/// Bytes of all values of `BuildIds` together; the oldest build goes first. Temporal's default of
-/// `frontend.searchAttributesSizeOfValueLimit`. A constant, not a setting: the values are rebuilt from history
-/// and must not depend on when.
+/// Maximum total size of `BuildIds` in bytes; the oldest build is evicted first. This is Temporal's
+/// `frontend.searchAttributesSizeOfValueLimit` default. It is a constant, not a setting, because rebuilding the values
+/// from history must be deterministic.
 const BUILD_IDS_SIZE_MAX: usize = 2048;
 
 const BUILD_IDS: &str = "BuildIds";
 
-/// What older workers named their builds by.
+/// The search attribute for the binary checksums of older workers.
 const CHECKSUMS: &str = "BinaryChecksums";
 
-/// The search attribute that tells of failing workflow tasks.
+/// The search attribute that reports failing workflow tasks.
 const PROBLEMS: &str = "TemporalReportedProblems";
 
-/// What stands for workers without versioning; also what their builds' values begin with.
+/// The `BuildIds` value for unversioned workers, and the prefix of their build ids.
 const UNVERSIONED: &str = "unversioned";
 
-/// How a workflow task failed that counts as a problem.
+/// A workflow task failure that counts as a reported problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TaskProblem {
-    /// A worker or the server said so.
+    /// A worker or the server failed the task.
     Failed(WorkflowTaskFailedCause),
-    /// The worker was not heard of in time.
+    /// The task timed out.
     TimedOut,
 }
 
-/// All search attributes of a run as its description and lists show them: its own, and those that the server sets.
+/// A run's search attributes for describe and visibility: its own plus those that the server sets.
 pub fn search_attributes(state: &WorkflowState) -> Arc<SearchAttributes> {
     let run = &state.volatile.run;
     let paused = state.pause_entries();
@@ -67,7 +67,7 @@ fn set(attributes: &mut SearchAttributes, name: &str, values: &[impl AsRef<str>]
     }
 }
 
-/// Whether lists must be told of a change.
+/// Whether a server-set search attribute changed.
 pub(super) fn is_news(before: &WorkflowState, after: &WorkflowState) -> bool {
     let told = |state: &WorkflowState| {
         let run = &state.volatile.run;
@@ -80,8 +80,8 @@ pub(super) fn is_news(before: &WorkflowState, after: &WorkflowState) -> bool {
         || reset_points::checksums(before) != reset_points::checksums(after)
 }
 
-/// A worker completed a workflow task: its build is remembered behind those that the run has, whoever set them.
-/// What stood for the worker before goes: either the sign for workers without versions, or a version's own.
+/// Appends the build that completed a workflow task to `BuildIds`, after any values that the client set. First removes
+/// the previous `unversioned`, `assigned:` and `pinned:` markers.
 pub(super) fn record_build(state: &mut WorkflowState, worker: Option<&WorkerVersionStamp>) {
     let mut builds = std::mem::take(&mut state.record.build_ids);
     if builds.is_empty() {
@@ -108,7 +108,7 @@ pub(super) fn record_build(state: &mut WorkflowState, worker: Option<&WorkerVers
     state.record.build_ids = builds;
 }
 
-/// Bytes of a text in JSON as Temporal writes it: what a page could mistake for its own is escaped too.
+/// The length of a string in JSON as Temporal encodes it, with HTML characters escaped.
 fn json_length(text: &str) -> usize {
     let length = |letter: char| match letter {
         '"' | '\\' | '\n' | '\r' | '\t' => 2,
@@ -119,7 +119,7 @@ fn json_length(text: &str) -> usize {
     text.chars().map(length).sum()
 }
 
-/// A workflow's own value takes the place of what was remembered.
+/// Clears the recorded builds if the workflow upserts its own `BuildIds`.
 pub(super) fn replace_builds(state: &mut WorkflowState, upserted: &SearchAttributes) {
     if upserted.indexed_fields.contains_key(BUILD_IDS) {
         state.record.build_ids.clear();
@@ -127,7 +127,7 @@ pub(super) fn replace_builds(state: &mut WorkflowState, upserted: &SearchAttribu
 }
 
 impl Draft<'_, '_> {
-    /// A workflow task failed and its end stands in the history.
+    /// Records the cause of a workflow task failure that was written to the history.
     pub(crate) fn note_problem(&mut self, problem: TaskProblem) {
         let run = &mut self.state.volatile.run;
         (run.task_problem_cause, run.task_problem_timeout) = match problem {
@@ -136,7 +136,7 @@ impl Draft<'_, '_> {
         };
     }
 
-    /// A workflow task failed, perhaps once too often: `TemporalReportedProblems` tells of it from then on.
+    /// Enables `TemporalReportedProblems` once consecutive workflow task failures reach the threshold.
     pub(crate) fn report_problem(&mut self) {
         let enough = self.env.limits().workflow_task_problems_to_report;
         let run = &mut self.state.volatile.run;
@@ -144,7 +144,7 @@ impl Draft<'_, '_> {
         run.task_problem_reported |= known && enough > 0 && run.task_problems >= enough;
     }
 
-    /// A workflow task succeeded.
+    /// Clears the reported problems after a workflow task succeeds.
     pub(crate) fn forget_problems(&mut self) {
         let run = &mut self.state.volatile.run;
         run.task_problems = 0;

@@ -1,26 +1,26 @@
-//! How large a run's state is. Inputs do not count: they are part of the history, which has bounds of its own.
+//! Estimates the size of a run's mutable state. Inputs do not count: they are in the history, which has its own limits.
 
 use perdure_proto::records;
 use prost::Message;
 
 use super::state::WorkflowState;
 
-/// Bytes that something pending is taken to need beside its names and what it brought.
+/// Estimated bytes per pending item, excluding its names and payloads.
 const PENDING: usize = 200;
-/// Bytes that an id is taken to need which is only remembered.
+/// Estimated overhead in bytes per id that is kept only for deduplication.
 const REMEMBERED: usize = 24;
 
 impl WorkflowState {
     /// Whether the state takes more than `bound` bytes.
     pub(super) fn outgrows(&self, bound: usize) -> bool {
-        // All but what attempts and waiting events bring is told by events, each of which takes about half as much at
-        // least. So the sum over everything pending is for long histories only.
+        // Everything except attempt data and buffered events comes from history events, and is at most about twice
+        // their size. So the full sum is computed only for long histories.
         let told = usize::try_from(self.record.history_size).unwrap_or(0).saturating_mul(2);
         let brought = self.volatile.attempts_size + self.buffered_size();
         told.saturating_add(brought) > bound && self.size() + brought > bound
     }
 
-    /// Bytes of everything but what attempts and waiting events bring.
+    /// The size in bytes, excluding attempt data and buffered events.
     fn size(&self) -> usize {
         let name = |id: &String| id.len() + PENDING;
         let children = self.children.values().map(|child| name(&child.workflow_id)).sum::<usize>();
@@ -43,7 +43,7 @@ impl WorkflowState {
     }
 }
 
-/// Bytes that an activity's attempt keeps of what workers said.
+/// The size in bytes of an attempt's heartbeat details and last failure.
 pub(crate) fn of_attempt(attempt: &records::ActivityAttempt) -> usize {
     attempt.heartbeat_details.as_ref().map_or(0, Message::encoded_len)
         + attempt.last_failure.as_ref().map_or(0, Message::encoded_len)

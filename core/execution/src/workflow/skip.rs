@@ -1,4 +1,4 @@
-//! When a run skips time: as soon as it has nothing to do but wait, up to what it waits for.
+//! When a run skips time: as soon as it is idle, up to its next deadline.
 
 use perdure_kernel::Timestamp;
 use perdure_proto::{
@@ -15,7 +15,7 @@ use super::{
     state::WorkflowState,
 };
 
-/// Where a skip leads.
+/// The target of a skip.
 struct Stop {
     at: Timestamp,
     /// Whether the run's fast-forward ends there.
@@ -23,7 +23,8 @@ struct Stop {
 }
 
 impl WorkflowState {
-    /// Where the run can go at once, being idle at `now`. Nowhere while something is due: that comes first.
+    /// The time to skip to, if the run is idle at `now`. `None` if a deadline is already due, because that is handled
+    /// first.
     fn next_stop(&self, now: Timestamp) -> Option<Stop> {
         if !self.skips_time() || !self.is_idle() {
             return None;
@@ -31,14 +32,14 @@ impl WorkflowState {
         let at = |nanos: i64| (nanos != 0).then(|| Timestamp::from_nanos(nanos));
         let waits = self.volatile.deadlines.iter().find(|(_, deadline)| leads_on(*deadline)).map(|(at, _)| *at);
         let first_task = at(self.volatile.run.first_task_at);
-        // A run that has not begun is not to time out before it has.
+        // A run must not skip to its timeout before its first workflow task.
         let expires = at(self.record.run_expires_at).filter(|_| self.record.first_task_scheduled);
         let end = self.fast_forward_end();
         let next = [waits, first_task, expires, end].into_iter().flatten().min()?;
         (next > now).then_some(Stop { at: next, ends_fast_forward: end == Some(next) })
     }
 
-    /// Whether nothing goes on: neither here nor, on behalf of the run, elsewhere.
+    /// Whether no work is in progress, in the run or on its behalf.
     fn is_idle(&self) -> bool {
         self.status() == WorkflowExecutionStatus::Running
             && self.task().is_none()
@@ -54,7 +55,7 @@ fn waits_for_retry(attempt: &records::ActivityAttempt) -> bool {
     attempt.waits_for_retry && attempt.pause.is_none() && !attempt.held
 }
 
-/// Whether a run goes on when this comes. Timeouts of activities do not count: none is under way.
+/// Whether this deadline lets the run make progress. Activity timeouts do not count, because no attempt is running.
 fn leads_on(deadline: Deadline) -> bool {
     match deadline {
         Deadline::Timer(_) | Deadline::ActivityRetry(_) => true,
@@ -72,15 +73,14 @@ fn leads_on(deadline: Deadline) -> bool {
 }
 
 impl Draft<'_, '_> {
-    /// Skips time if the run can. Says whether it did. What the run waited for is due then, and comes with its next
-    /// wake-up.
+    /// Skips time if possible, and returns whether it did. The deadline is then due, and the next wake-up handles it.
     pub(super) fn skip_time(&mut self) -> bool {
         let Some(stop) = self.state.next_stop(self.now()) else { return false };
         self.tell_of_skip(Some(stop.at), stop.ends_fast_forward);
         true
     }
 
-    /// The time of a fast-forward is over though the run was busy: it skips no more.
+    /// Ends a fast-forward whose target time passed while the run was busy. This disables time skipping.
     pub(super) fn end_fast_forward(&mut self) {
         self.tell_of_skip(None, true);
     }
@@ -89,7 +89,7 @@ impl Draft<'_, '_> {
         let attributes = WorkflowExecutionTimeSkippingTransitionedEventAttributes {
             target_time: target.map(Timestamp::to_proto),
             disabled_after_fast_forward,
-            // Temporal's, too, is the run's time.
+            // As in Temporal, this is the run's clock despite the field's name.
             wall_clock_time: Some(self.now().to_proto()),
         };
         let attributes = Attributes::WorkflowExecutionTimeSkippingTransitionedEventAttributes(attributes);

@@ -1,8 +1,8 @@
-//! The speculative workflow task: one that is made for updates alone.
+//! The speculative workflow task, which is scheduled only to deliver updates.
 //!
-//! It is in memory only, and its events have ids but are not in the history, so that a task whose updates are all
-//! rejected leaves nothing behind. Whatever else happens to the run makes it an ordinary task, whose events come
-//! before what happened. Losing it is healed by whoever asked for the update, or by its schedule-to-start timeout.
+//! It exists only in memory. Its events have ids but are not in the history, so nothing is written if all its updates
+//! are rejected. Any other change to the run first converts it to a normal task and writes its events. If it is lost,
+//! the client's retry of the update or the schedule-to-start timeout recovers it.
 
 use std::time::Duration;
 
@@ -19,10 +19,10 @@ use super::{
     task::{Delivery, as_nanos, dispatch, nanos},
 };
 
-/// Schedule-to-start timeout on the normal queue: nothing else brings back a task that did not reach matching.
+/// The schedule-to-start timeout on the normal queue. Nothing else recovers a task that did not reach matching.
 const SCHEDULE_TO_START: Duration = Duration::from_secs(5);
 
-/// Name of the one message that writes nothing.
+/// The type name of the only message that writes no event.
 const REJECTION: &str = "temporal.api.update.v1.Rejection";
 
 impl WorkflowState {
@@ -31,8 +31,8 @@ impl WorkflowState {
         self.task().is_some_and(|task| task.speculative)
     }
 
-    /// Whether a speculative task that is answered so leaves nothing behind: nothing is decided, no update is
-    /// accepted, and the worker can take the events that it was sent once more.
+    /// Whether this completion discards a speculative task: it has no commands, accepts no update, and the worker can
+    /// handle receiving the same events again.
     pub(crate) fn drops_task(
         &self,
         task: &records::WorkflowTask,
@@ -58,7 +58,7 @@ impl WorkflowState {
 }
 
 impl Draft<'_, '_> {
-    /// Schedules a workflow task for updates alone. The caller has seen that none is pending.
+    /// Schedules a speculative workflow task. The caller must check that no task is pending.
     pub(crate) fn schedule_speculative_task(&mut self, delivery: Delivery) {
         let default = span(self.state.start.workflow_task_timeout.as_ref());
         let cap = self.env.limits().workflow_task_retry_interval_max;
@@ -82,24 +82,24 @@ impl Draft<'_, '_> {
         if delivery == Delivery::Dispatch {
             self.tasks.push(NewTask::Workflow(dispatch(&self.state, &task)));
         }
-        // The first task's backoff goes on: should this one come to nothing, the run still begins when it is due.
+        // The first task's backoff stays in place, so that the run still starts on time if this task is discarded.
         self.state.volatile.run.task = Some(task);
         self.keeps_speculative = true;
     }
 
-    /// Something else happens to the run: its speculative task becomes an ordinary one, with its events.
+    /// Converts a speculative task to a normal one and writes its events. Called before any other change to the run.
     pub(crate) fn write_speculative_task(&mut self) {
         let Some(task) = self.state.volatile.run.task.as_mut().filter(|task| task.speculative) else { return };
         task.speculative = false;
         let mut task = task.clone();
         self.state.volatile.run.first_task_at = 0;
-        // Who took it is not told: Temporal does not know it any more at this point.
+        // The worker's identity is omitted, because Temporal no longer has it at this point.
         self.write_task_events(&mut task, "", None);
         self.state.volatile.run.task = Some(task);
     }
 
-    /// The worker's answer to a speculative task could not be made out: a fresh one goes to whoever polls next,
-    /// with its updates.
+    /// Replaces a speculative task whose completion was malformed. The new task carries the same updates and goes to
+    /// the normal queue.
     pub(crate) fn renew_speculative_task(&mut self) {
         self.state.volatile.run.task = None;
         self.clear_sticky();

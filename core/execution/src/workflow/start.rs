@@ -1,4 +1,4 @@
-//! The first event of a run, and what follows from it at once.
+//! Starting a run: its first event and the immediate effects.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub struct Signal {
     pub attributes: WorkflowExecutionSignaledEventAttributes,
     /// Dedup id; empty for none.
     pub request_id: String,
-    /// As the client gave them.
+    /// Links from the client.
     pub links: Vec<Link>,
 }
 
@@ -47,21 +47,21 @@ pub struct Signal {
 pub struct NewRun {
     /// Its key, with a fresh run id.
     pub key: ExecutionKey,
-    /// Its first event. `first_workflow_task_backoff` says when its first workflow task comes.
+    /// Its first event. `first_workflow_task_backoff` delays the first workflow task.
     pub start: WorkflowExecutionStartedEventAttributes,
     /// Dedup id of the start.
     pub request_id: String,
-    /// That of the start that began the chain; empty for its first run.
+    /// The request id of the start that began the chain; empty for the chain's first run.
     pub chain_request_id: String,
-    /// As the client gave them.
+    /// Links from the client.
     pub links: Vec<Link>,
-    /// As the client gave it.
+    /// User metadata from the client.
     pub user_metadata: Option<UserMetadata>,
     /// A signal that comes with the start.
     pub signal: Option<Signal>,
     /// An update that comes with the start.
     pub update: Option<Request>,
-    /// Identity of the starter that takes the first workflow task itself, if it may.
+    /// The starter's identity, if it gets the first workflow task eagerly.
     pub eager_identity: Option<String>,
     /// The first workflow task waits until the parent has recorded the start.
     pub held: bool,
@@ -70,7 +70,7 @@ pub struct NewRun {
 }
 
 impl NewRun {
-    /// The run that a start request asks for. The request is validated and has its defaults.
+    /// Builds a run from a start request that is already validated and has its defaults.
     pub fn from_request(key: ExecutionKey, request: StartWorkflowExecutionRequest, env: &Env<'_>) -> Self {
         let limits = env.limits();
         let execution_timeout = span(request.workflow_execution_timeout.as_ref());
@@ -101,7 +101,7 @@ impl NewRun {
             workflow_type: request.workflow_type,
             task_queue: request.task_queue,
             input: request.input,
-            // A zero that the client spelled out is repeated to whoever reads the event.
+            // An explicit zero from the client is preserved in the event.
             workflow_execution_timeout: request.workflow_execution_timeout.map(|_| span_to_proto(execution_timeout)),
             workflow_run_timeout: span_to_proto_opt(run_timeout).or(request.workflow_run_timeout),
             workflow_task_timeout: event_span(task_timeout),
@@ -222,8 +222,8 @@ pub(crate) struct Successor {
 }
 
 impl Draft<'_, '_> {
-    /// Starts the next run of the chain in the same commit. `start` tells what it inherits: type, queue,
-    /// input, timeouts, memo, search attributes, header, policies.
+    /// Starts the next run of the chain in the same commit. `start` holds what it inherits: type, queue, input,
+    /// timeouts, memo, search attributes, header and policies.
     pub(crate) fn continue_chain(&mut self, start: WorkflowExecutionStartedEventAttributes, next: Successor) {
         let previous = self.state.start.clone();
         let backoff = self.spaced_from_this_run(next.backoff);
@@ -285,7 +285,7 @@ impl Draft<'_, '_> {
         self.successor = Some(Box::new(run.begin(self.env)));
     }
 
-    /// The run's reset points for its successor: they are of use while this run's history is kept.
+    /// The reset points for the successor. This run's points expire with its retention.
     fn expiring_reset_points(&self) -> Vec<ResetPointInfo> {
         let expires = self.now() + self.env.namespace.retention;
         let mut points = self.state.record.auto_reset_points.clone();

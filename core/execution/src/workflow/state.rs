@@ -1,4 +1,4 @@
-//! A workflow run as it stands.
+//! The state of a workflow run.
 
 use std::sync::Arc;
 
@@ -17,19 +17,19 @@ use super::{callbacks::CallbackId, deadline::Deadline, draft::TASK_ID_BASE, upda
 
 /// A workflow run.
 ///
-/// Cheap to clone: what can grow is shared. A decision works on a clone and hands it back, so a refused
-/// decision leaves nothing behind.
+/// Cheap to clone: fields that can grow are shared. A decision works on a clone and returns it, so a rejected decision
+/// has no effect.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WorkflowState {
-    /// Which run this is.
+    /// The run's key.
     pub key: ExecutionKey,
-    /// Small facts told by events. Its `volatile` field is always `None` here: see [`Volatile::run`].
+    /// Small fields derived from events. Its `volatile` field is always `None` here: see [`Volatile::run`].
     pub record: records::Workflow,
-    /// What the run needs of the attributes of its first event: see `super::beginning::kept`.
+    /// The retained attributes of the first event: see `super::beginning::kept`.
     pub start: Arc<WorkflowExecutionStartedEventAttributes>,
-    /// Present memo.
+    /// The current memo.
     pub memo: Arc<Memo>,
-    /// Present search attributes.
+    /// The current search attributes.
     pub search_attributes: Arc<SearchAttributes>,
     /// Open activities by the id of their scheduled event.
     pub activities: OrdMap<i64, Arc<records::ScheduledActivity>>,
@@ -41,41 +41,40 @@ pub struct WorkflowState {
     pub timer_ids: OrdMap<String, i64>,
     /// Children that have not closed, by the id of their initiated event.
     pub children: OrdMap<i64, Arc<records::PendingChild>>,
-    /// Signals on their way to other workflows, by the id of their initiated event.
+    /// Pending signals to other workflows, by the id of their initiated event.
     pub external_signals: OrdMap<i64, Arc<records::PendingSignal>>,
-    /// Cancellations on their way to other workflows, by the id of their initiated event.
+    /// Pending cancellations of other workflows, by the id of their initiated event.
     pub external_cancels: OrdMap<i64, Arc<records::PendingCancel>>,
     /// Updates that were accepted, or admitted by an event, by id.
     pub updates: OrdMap<String, records::Update>,
-    /// Completion callbacks, those that are done included. Their `progress` is `None` here: see
-    /// [`Volatile::callbacks`].
+    /// Completion callbacks, including finished ones. Their `progress` is `None` here: see [`Volatile::callbacks`].
     pub callbacks: OrdMap<CallbackId, Arc<records::CompletionCallback>>,
     /// Requests attached to the run after its start, by their id.
     pub attached_requests: OrdMap<String, records::AttachedRequest>,
-    /// What events do not tell.
+    /// State that is not derived from events.
     pub volatile: Volatile,
 }
 
-/// The part of a run's state that only mutations touch. A rebuild from history leaves it at its default.
+/// The part of a run's state that is not derived from events. A rebuild from history leaves it at its default.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Volatile {
     /// Workflow task, stickiness, counters.
     pub run: records::WorkflowVolatile,
     /// Attempts of open activities by the id of their scheduled event.
     pub attempts: OrdMap<i64, Arc<records::ActivityAttempt>>,
-    /// Bytes that these keep of what workers said. Derived from them.
+    /// Total bytes of heartbeat details and failures in `attempts`. Derived from them.
     pub attempts_size: usize,
-    /// Events that wait for the running workflow task to end, in order of arrival.
+    /// Events buffered until the running workflow task ends, in arrival order.
     pub buffered: Vec<Arc<records::BufferedEvent>>,
     /// Request ids of signals received.
     pub signal_requests: OrdSet<String>,
-    /// Updates that no event tells of yet, in order of admission. Not stored.
+    /// Updates that are not yet in the history, in order of admission. Not stored.
     pub updates: Vec<Arc<PendingUpdate>>,
     /// Deadlines of activities and timers, earliest first. Derived from them.
     pub deadlines: OrdSet<(Timestamp, Deadline)>,
     /// Progress of the completion callbacks that were triggered.
     pub callbacks: OrdMap<CallbackId, Arc<records::CallbackProgress>>,
-    /// Callbacks that wait for their next try, earliest first. Derived from their progress.
+    /// Callbacks that are backing off, earliest first. Derived from their progress.
     pub callback_retries: OrdSet<(Timestamp, CallbackId)>,
 }
 
@@ -102,12 +101,12 @@ impl WorkflowState {
         }
     }
 
-    /// Whether the run is open. Everything that changes a run asks this first.
+    /// Whether the run is open. Calls check this before they change a run.
     pub fn is_open(&self) -> bool {
         matches!(self.status(), WorkflowExecutionStatus::Running | WorkflowExecutionStatus::Paused)
     }
 
-    /// Whether the run was left by a reset: the run that goes on from its history has its children now.
+    /// Whether a reset replaced this run. The new run then owns its children.
     pub fn leaves_children_to_reset(&self) -> bool {
         let run = &self.volatile.run;
         run.was_reset && !run.reset_run_id.is_empty()
@@ -133,7 +132,7 @@ impl WorkflowState {
         self.record.next_event_id
     }
 
-    /// Task id from which those of the run's events count on.
+    /// The task id after which the run's event task ids start.
     pub(super) fn task_ids_after(&self) -> i64 {
         self.record.task_ids_after.max(TASK_ID_BASE)
     }
@@ -148,28 +147,27 @@ impl WorkflowState {
         self.volatile.run.task.as_ref()
     }
 
-    /// An instant of the time of day, in the run's time.
+    /// Converts wall-clock time to the run's clock.
     pub(crate) fn in_own_time(&self, time_of_day: Timestamp) -> Timestamp {
         Timestamp::from_nanos(time_of_day.as_nanos().saturating_add(self.volatile.run.ahead))
     }
 
-    /// An instant of the run's time, in the time of day.
+    /// Converts the run's clock to wall-clock time.
     pub(crate) fn in_time_of_day(&self, own: Timestamp) -> Timestamp {
         Timestamp::from_nanos(own.as_nanos().saturating_sub(self.volatile.run.ahead))
     }
 
-    /// An instant of the run's time, in that of the run that follows it: the same where time is skipped, else the time
-    /// of day.
+    /// Converts the run's clock to its successor's: unchanged with time skipping, otherwise wall-clock time.
     pub(crate) fn in_time_of_next_run(&self, own: Timestamp) -> Timestamp {
         if self.record.time_skipping.is_some() { own } else { self.in_time_of_day(own) }
     }
 
-    /// The workflow task that a worker has now.
+    /// The workflow task that a worker is running.
     pub fn started_task(&self) -> Option<&records::WorkflowTask> {
         self.task().filter(|task| task.started_time != 0)
     }
 
-    /// Which attempt the pending workflow task is, or the next one will be.
+    /// The attempt number of the pending or next workflow task.
     pub fn task_attempt(&self) -> i32 {
         self.task().map_or(self.volatile.run.next_task_attempt.max(1), |task| task.attempt)
     }
@@ -179,7 +177,7 @@ impl WorkflowState {
         !self.record.new_execution_run_id.is_empty()
     }
 
-    /// Whether events must wait for the running workflow task to end.
+    /// Whether new events must be buffered, because a workflow task is running.
     pub fn buffers_events(&self) -> bool {
         self.started_task().is_some()
     }
@@ -215,7 +213,7 @@ impl WorkflowState {
         self.record.last_completed_started_event_id > 0
     }
 
-    /// A copy as the store gives it back: without what is in memory only.
+    /// A copy without the in-memory state, as a load from the store would return it.
     pub fn without_memory(&self) -> Self {
         let mut state = self.clone();
         state.volatile.updates.clear();

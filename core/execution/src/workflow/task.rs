@@ -1,8 +1,8 @@
-//! The workflow task: scheduled, started, and ended one way or another.
+//! The workflow task lifecycle: schedule, start, and completion, failure or timeout.
 //!
-//! A first attempt writes its events as they happen. Later attempts after failures are *transient*: they
-//! write nothing until one completes, so that a workflow that keeps failing does not grow. Their events
-//! are shown to the worker under the ids they would have.
+//! A first attempt writes its events as they happen. Retries are *transient*: they write nothing until one completes,
+//! so the history of a workflow that keeps failing does not grow. The worker sees their events with the ids that they
+//! would have.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ use super::{
 pub(crate) enum Delivery {
     /// Through matching.
     Dispatch,
-    /// Started by the same decision and handed to the worker that asked.
+    /// Started in the same decision and returned to the calling worker.
     Inline,
 }
 
@@ -49,7 +49,7 @@ pub(crate) struct TaskFailure {
     pub(crate) failure: Option<Failure>,
     pub(crate) identity: String,
     pub(crate) binary_checksum: String,
-    /// For a reset: the run that is reset, and the one that this makes.
+    /// For a reset: the base run and the new run.
     pub(crate) reset: Option<ResetRuns>,
 }
 
@@ -67,7 +67,7 @@ impl TaskFailure {
     }
 }
 
-/// Who takes a workflow task.
+/// The worker and request that start a workflow task.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TaskStart {
     pub(crate) identity: String,
@@ -134,12 +134,12 @@ impl Draft<'_, '_> {
         if self.state.task().is_some() {
             return;
         }
-        // Waiting events come first: with them, the task is a fresh one and no retry of a failed one.
+        // Flush buffered events first. With new events, the task is a first attempt and not a retry.
         if self.flush_buffer() {
             self.state.volatile.run.next_task_attempt = 1;
         }
         if self.state.is_paused() {
-            // The end of the pause brings one.
+            // Unpausing schedules a task.
             return;
         }
         let attempt = self.state.volatile.run.next_task_attempt.max(1);
@@ -181,7 +181,7 @@ impl Draft<'_, '_> {
         task.history_size = history_size;
         task.suggest_continue_as_new = reasons;
         task.started_time = self.now().as_nanos();
-        // Events came since a transient task was scheduled: its ids are taken, it becomes an ordinary one.
+        // Events were appended since the transient task was scheduled. Its ids are taken, so it becomes a normal task.
         let moved_on = is_unwritten(&task) && task.scheduled_event_id != self.state.next_event_id();
         if moved_on {
             task.attempt = 1;
@@ -198,8 +198,8 @@ impl Draft<'_, '_> {
         self.state.volatile.run.task = Some(task);
     }
 
-    /// Writes the events that a transient or speculative workflow task has had so far, and gives it their ids.
-    /// `identity` is who had it. The task must not be the run's any more, or no speculative one.
+    /// Writes the events of a transient or speculative workflow task so far, and updates its event ids. `identity` is
+    /// its worker. The task must already be removed from the run, or no longer be speculative.
     pub(crate) fn write_task_events(
         &mut self,
         task: &mut records::WorkflowTask,
@@ -217,8 +217,8 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Takes the pending workflow task to end it, as `identity` says or the server sees. The events of a
-    /// speculative one are written first: it did not end well, which must not go unseen.
+    /// Removes the pending workflow task to fail it or time it out. `identity` is the worker that reported the failure,
+    /// if any. A speculative task's events are written first, so that the failure is visible in the history.
     fn take_task_to_end(&mut self, identity: &str) -> Option<records::WorkflowTask> {
         let mut task = self.state.volatile.run.task.take()?;
         if std::mem::take(&mut task.speculative) {
@@ -264,12 +264,12 @@ impl Draft<'_, '_> {
             self.note_problem(TaskProblem::TimedOut);
         }
         self.count_problem(&task);
-        // Whether the workflow still wants to close is not known: signals must not be refused for ever.
+        // It is unknown whether the workflow still wants to close, and signals must not be rejected forever.
         self.state.volatile.run.close_attempted = false;
     }
 
-    /// Ends the scheduled workflow task because the sticky worker did not take it; the next one goes to
-    /// the normal queue. This is nobody's failure: attempts are not counted.
+    /// Times out a scheduled workflow task that the sticky worker did not take. The next task goes to the normal queue.
+    /// This does not count as a failed attempt.
     pub(crate) fn time_out_sticky_task(&mut self) {
         let Some(task) = self.take_task_to_end("") else { return };
         if task.attempt == 1 {
@@ -279,7 +279,7 @@ impl Draft<'_, '_> {
         self.state.volatile.run.next_task_attempt = 1;
     }
 
-    /// Hands the workflow task to matching once more, if no worker has it yet; the one sent before is void.
+    /// Dispatches the workflow task again if it has not started, and invalidates the earlier task.
     pub(crate) fn resend_task(&mut self) {
         let Some(task) = self.state.volatile.run.task.as_mut().filter(|task| task.started_time == 0) else { return };
         task.stamp += 1;
@@ -287,14 +287,14 @@ impl Draft<'_, '_> {
         self.tasks.push(NewTask::Workflow(dispatch(&self.state, &task)));
     }
 
-    /// Forgets the sticky queue.
+    /// Clears the sticky queue.
     pub(crate) fn clear_sticky(&mut self) {
         self.state.volatile.run.sticky_queue.clear();
         self.state.volatile.run.sticky_schedule_to_start = 0;
     }
 
-    /// After a failure: a sticky worker may just have lost its cache, so the task is tried once more on the
-    /// normal queue before it counts as failing.
+    /// Counts a failure. A sticky worker may just have lost its cache, so a sticky task is first retried on the normal
+    /// queue without counting.
     fn count_problem(&mut self, task: &records::WorkflowTask) {
         let run = &mut self.state.volatile.run;
         if run.sticky_queue.is_empty() {
@@ -352,7 +352,7 @@ fn timed_out(task: &records::WorkflowTask, started_event_id: i64, kind: TimeoutT
     })
 }
 
-/// History size as the worker is told, and why it should continue as new, if it should.
+/// The history size to report to the worker, and any reasons to suggest continue-as-new.
 fn suggest_continue_as_new(draft: &Draft<'_, '_>) -> (i64, Vec<i32>) {
     let limits = draft.env.limits();
     let size = draft.history_size_before;

@@ -1,7 +1,6 @@
-//! Time skipping: what a run knows of it, and what events change of that.
+//! A run's time-skipping state, and how events change it.
 //!
-//! A run's time is the time of day and how far the run is ahead of it. A skip puts it further ahead. When a run skips
-//! is decided in `skip`.
+//! A run's clock is wall-clock time plus an offset, and each skip increases the offset. `skip` decides when to skip.
 
 use std::time::Duration;
 
@@ -22,15 +21,16 @@ use perdure_proto::{
 
 use super::state::WorkflowState;
 
-/// What a run hands on to another: what is configured, and how far it got.
+/// The time-skipping configuration and state that one run propagates to another.
 pub(crate) type HandedOn = (Option<TimeSkippingConfig>, Option<TimeSkippingStatePropagation>);
 
-/// How far ahead a run begins that another one has handed its time to.
+/// The initial clock offset of a run that inherits another run's time.
 pub fn begins_ahead(state: Option<&TimeSkippingStatePropagation>) -> Duration {
     span(state.and_then(|state| state.initial_skipped_duration.as_ref()))
 }
 
-/// How far the time of a first event is behind the run's own. As in Temporal, the event of a child has the time of day.
+/// How far the first event's timestamp is behind the run's clock. As in Temporal, a child's first event has wall-clock
+/// time.
 pub(super) fn first_event_behind(start: &WorkflowExecutionStartedEventAttributes) -> Duration {
     if start.continued_execution_run_id.is_empty() {
         begins_ahead(start.time_skipping_state_propagation.as_ref())
@@ -53,7 +53,7 @@ fn stop(skipping: &mut records::WorkflowTimeSkipping) {
     }
 }
 
-/// A configuration that begins to hold at `at`. Its fast-forward ends at `target`, if that is known already.
+/// The state for a configuration that takes effect at `at`. `target` is the end of its fast-forward, if already known.
 fn configured(
     config: Option<TimeSkippingConfig>,
     at: Timestamp,
@@ -74,7 +74,7 @@ fn configured(
 }
 
 impl WorkflowState {
-    /// The first event: the run begins at `at`, in its own time.
+    /// Applies the first event. `at` is the start time on the run's clock.
     pub(super) fn time_skipping_started(&mut self, start: &WorkflowExecutionStartedEventAttributes, at: Timestamp) {
         let before = start.time_skipping_state_propagation.as_ref();
         if start.time_skipping_config.is_none() && before.is_none() {
@@ -91,7 +91,7 @@ impl WorkflowState {
         self.record.time_skipping = Some(Box::new(skipping));
     }
 
-    /// Options were changed at `at`. Doing it twice is the same as once.
+    /// Applies an options update made at `at`. Idempotent.
     pub(super) fn time_skipping_updated(
         &mut self,
         updated: &WorkflowExecutionOptionsUpdatedEventAttributes,
@@ -103,7 +103,7 @@ impl WorkflowState {
         }
     }
 
-    /// The run skips time, if the event says to when. Only an event that joins the history does.
+    /// Advances the run's clock if the event has a target time. Not applied while the event is buffered.
     pub(super) fn time_skipped(
         &mut self,
         skip: &WorkflowExecutionTimeSkippingTransitionedEventAttributes,
@@ -118,8 +118,7 @@ impl WorkflowState {
         }
     }
 
-    /// A fast-forward has come to its end, if the event says so. Doing it twice is the same as once, also when another
-    /// one was asked for since.
+    /// Ends the fast-forward if the event marks its end. Idempotent, even if another fast-forward was requested since.
     pub(super) fn fast_forward_ended(
         &mut self,
         skip: &WorkflowExecutionTimeSkippingTransitionedEventAttributes,
@@ -135,7 +134,7 @@ impl WorkflowState {
         }
     }
 
-    /// The configuration in force.
+    /// The effective configuration.
     pub(super) fn time_skipping_config(&self) -> Option<&TimeSkippingConfig> {
         self.record.time_skipping.as_ref().and_then(|skipping| skipping.config.as_ref())
     }
@@ -145,14 +144,14 @@ impl WorkflowState {
         self.record.time_skipping.as_deref().is_some_and(is_enabled)
     }
 
-    /// Where the fast-forward ends that the run is on.
+    /// The target time of the fast-forward in progress.
     pub(super) fn fast_forward_end(&self) -> Option<Timestamp> {
         let skipping = self.record.time_skipping.as_deref().filter(|skipping| is_enabled(skipping))?;
         let pending = skipping.fast_forward_target != 0 && !skipping.fast_forward_reached;
         pending.then(|| Timestamp::from_nanos(skipping.fast_forward_target))
     }
 
-    /// What the next run of the chain begins with: it goes on in this one's time.
+    /// The time-skipping state for the next run of the chain, which continues this run's clock.
     pub(super) fn time_skipping_for_next_run(&self) -> HandedOn {
         let Some(skipping) = &self.record.time_skipping else { return (None, None) };
         let target = Timestamp::from_nanos(skipping.fast_forward_target);
@@ -164,8 +163,8 @@ impl WorkflowState {
         (skipping.config.clone(), Some(state))
     }
 
-    /// What a child begins with: it has this run's time, and its configuration without the fast-forward unless that
-    /// is not to be handed on.
+    /// The time-skipping state for a child. It inherits this run's clock and, unless propagation is disabled, the
+    /// configuration without the fast-forward.
     pub(super) fn time_skipping_for_child(&self) -> HandedOn {
         let Some(skipping) = &self.record.time_skipping else { return (None, None) };
         let ahead = self.volatile.run.ahead;
@@ -177,7 +176,7 @@ impl WorkflowState {
         (config.map(|config| TimeSkippingConfig { fast_forward_config: None, ..config.clone() }), state)
     }
 
-    /// Time skipping as clients see it at `now`, in the time of day; `None` for a run that never had to do with it.
+    /// The time-skipping info for clients at wall-clock time `now`; `None` if the run never used time skipping.
     pub fn time_skipping_info(&self, now: Timestamp) -> Option<TimeSkippingInfo> {
         let skipping = self.record.time_skipping.as_ref()?;
         Some(TimeSkippingInfo {
@@ -188,7 +187,7 @@ impl WorkflowState {
         })
     }
 
-    /// The fast-forward of the configuration in force, also when it has ended.
+    /// The effective configuration's fast-forward, even if it has ended.
     pub(super) fn fast_forward_info(&self) -> Option<TimeSkippingFastForwardInfo> {
         let skipping = self.record.time_skipping.as_ref()?;
         let forward = skipping.config.as_ref()?.fast_forward_config.as_ref()?;

@@ -1,4 +1,4 @@
-//! What happens when a run's time has come.
+//! Handling of a run's due deadlines.
 
 use perdure_kernel::Timestamp;
 use perdure_proto::api::history::{TimerFiredEventAttributes, history_event::Attributes};
@@ -12,23 +12,23 @@ use super::{
 };
 use crate::Env;
 
-/// Deadlines worked off in one transition; the rest follow in the next one.
+/// Maximum deadlines handled in one transition. The rest are handled in the next.
 const DUE_MAX: usize = 1000;
 
-/// What a wake-up came to.
+/// The result of a wake-up.
 #[derive(Clone, Debug)]
 pub enum Woken {
     /// Nothing was due.
     TooEarly,
-    /// What was due has happened.
+    /// The due deadlines were handled.
     Changed(Box<Transition>),
-    /// The run is closed and to be archived. How that ends is told to [`super::calls::archived`].
+    /// The run is closed and due for archival. Report the result to [`super::calls::archived`].
     Archive,
-    /// The run is closed and its retention is over: remove it.
+    /// The run is closed and its retention has expired: delete it.
     Delete,
 }
 
-/// Works off everything that is due.
+/// Handles the deadlines that are due.
 pub fn decide(state: &WorkflowState, env: &mut Env<'_>) -> Woken {
     let due = |state: &WorkflowState, now: Timestamp| state.next_deadline().filter(|(at, _)| *at <= now);
     let Some((_, first)) = due(state, env.now) else { return Woken::TooEarly };
@@ -54,7 +54,7 @@ pub fn decide(state: &WorkflowState, env: &mut Env<'_>) -> Woken {
 }
 
 impl Draft<'_, '_> {
-    /// Works off one deadline. Returns whether the workflow must hear of it.
+    /// Handles one deadline. Returns whether a workflow task is needed.
     fn reach(&mut self, deadline: Deadline) -> bool {
         match deadline {
             Deadline::FirstTask => {
@@ -62,7 +62,7 @@ impl Draft<'_, '_> {
                 true
             }
             Deadline::AskParent => {
-                // The task goes on until there is an answer.
+                // The task is retried until the parent responds.
                 self.state.volatile.run.ask_parent_at = 0;
                 self.tasks.push(NewTask::AskParent);
                 false
@@ -79,7 +79,7 @@ impl Draft<'_, '_> {
             }
             Deadline::TaskStartToClose => {
                 self.time_out_task();
-                // At once: what waited for the task's end comes before what is due after it.
+                // Schedule immediately, so that buffered events precede those of later deadlines.
                 self.schedule_task(Delivery::Dispatch);
                 false
             }

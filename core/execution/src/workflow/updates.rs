@@ -1,8 +1,8 @@
-//! Updates: requests that the workflow's code accepts or rejects, and then answers.
+//! Updates: requests that workflow code accepts or rejects, and then completes.
 //!
-//! Until it is accepted, an update is in memory only: it is admitted, then sent to a worker with a workflow
-//! task. Losing it costs a repetition by whoever asked, who is still there. From its acceptance on, events tell
-//! of it. A rejection leaves nothing behind.
+//! An update exists only in memory until it is accepted. It is admitted, then sent to a worker with a workflow task. If
+//! it is lost, the client, which is still waiting, retries it. Acceptance and completion are recorded in the history; a
+//! rejection is not.
 
 use std::sync::Arc;
 
@@ -28,35 +28,35 @@ const REQUEST_TYPE: &str = "type.googleapis.com/temporal.api.update.v1.Request";
 pub struct PendingUpdate {
     /// The update's id.
     pub id: String,
-    /// How far it is.
+    /// The update's stage.
     pub stage: PendingStage,
-    /// What is asked; `None` when an event tells it, or nobody will ask any more.
+    /// The request; `None` if it is in a history event or no longer needed.
     pub request: Option<Request>,
 }
 
-/// How far an update is that no event has accepted.
+/// The stage of an update that has not been accepted.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PendingStage {
-    /// It goes out with the next workflow task.
+    /// It will be sent with the next workflow task.
     Admitted,
-    /// A worker has it.
+    /// It was sent to a worker.
     Sent,
-    /// The worker rejected an update that an event had admitted: the event stays, so this is remembered.
+    /// The worker rejected an update that an event admitted. The event remains, so the rejection must be remembered.
     Rejected(Box<Failure>),
-    /// The run closed over it.
+    /// The run closed before accepting it.
     Aborted,
 }
 
-/// What a run knows of an update.
+/// The status of an update in a run.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Standing {
-    /// Nothing.
+    /// The run has no such update.
     Unknown,
-    /// It waits for a worker's word.
+    /// It awaits a worker's acceptance or rejection.
     Admitted,
-    /// The workflow works on it; or has closed over it, when the run is closed.
+    /// The workflow is processing it, or closed without completing it.
     Accepted,
-    /// It is answered: by this event.
+    /// It is completed.
     Completed {
         /// The event with the outcome.
         event_id: i64,
@@ -67,12 +67,12 @@ pub enum Standing {
     Aborted,
 }
 
-/// What became of an update that leaves no trace in the run.
+/// The result of an update that ended without a history event.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UpdateNotice {
     /// The update's id.
     pub id: String,
-    /// What became of it.
+    /// How it ended.
     pub end: UpdateEnd,
 }
 
@@ -81,12 +81,12 @@ pub struct UpdateNotice {
 pub enum UpdateEnd {
     /// The worker rejected it, or the server did in its place.
     Rejected(Box<Failure>),
-    /// It cannot be handled: whoever waits gets this error.
+    /// It cannot be processed. Its waiters get this error.
     Refused(ServiceError),
 }
 
 impl WorkflowState {
-    /// What the run knows of an update.
+    /// The status of an update.
     pub fn find_update(&self, id: &str) -> Standing {
         if let Some(pending) = self.volatile.updates.iter().find(|pending| pending.id == id) {
             return match &pending.stage {
@@ -106,7 +106,7 @@ impl WorkflowState {
         }
     }
 
-    /// Updates that are not over: admitted, sent or accepted.
+    /// The number of updates that are admitted, sent or accepted.
     pub fn updates_in_flight(&self) -> usize {
         let told = self.updates.len() - usize::try_from(self.record.completed_updates).unwrap_or(0);
         told + self.volatile.updates.iter().filter(|pending| pending.request.is_some()).count()
@@ -125,7 +125,7 @@ impl WorkflowState {
         self.volatile.updates.iter().map(size).sum()
     }
 
-    /// Whether an update waits for a workflow task to go out with.
+    /// Whether an update needs a workflow task to deliver it.
     pub(crate) fn has_outgoing_updates(&self) -> bool {
         let waits = |stage: &PendingStage| match stage {
             PendingStage::Admitted | PendingStage::Sent => true,
@@ -134,9 +134,8 @@ impl WorkflowState {
         self.volatile.updates.iter().any(|pending| waits(&pending.stage)) || self.admitted_unseen().next().is_some()
     }
 
-    /// Messages for the worker that has the workflow task: the updates it is asked about. Those that an earlier
-    /// worker has are among them when `again`. A task whose update was admitted by an event carries no message:
-    /// the worker reads the event.
+    /// The update request messages for the current workflow task. With `again`, includes updates that were already
+    /// sent. An update admitted by an event has no message, because the worker reads the event.
     pub fn update_messages(&self, again: bool) -> Vec<Message> {
         let started_event_id = self.task().map_or(0, |task| task.started_event_id);
         let outgoing = self.volatile.updates.iter().filter(|pending| goes_out(&pending.stage, again));
@@ -152,15 +151,15 @@ impl WorkflowState {
         outgoing.filter_map(message).collect()
     }
 
-    /// Ids of the updates that the worker has who is given the workflow task now.
+    /// Ids of the updates that were sent with the current workflow task.
     pub fn sent_updates(&self) -> Vec<String> {
         let sent = self.volatile.updates.iter().filter(|pending| pending.stage == PendingStage::Sent);
         sent.map(|pending| pending.id.clone()).collect()
     }
 
-    /// Updates that an event admitted and that no worker has seen since the run came into memory.
+    /// Updates that an event admitted and that no worker has seen since the run was loaded.
     fn admitted_unseen(&self) -> impl Iterator<Item = &String> {
-        // Seldom: only a reset admits by events.
+        // Rare: only a reset admits updates with events.
         let admitted = (self.record.admitted_updates > 0 && self.is_open()).then_some(&self.updates);
         let unaccepted = admitted.into_iter().flatten().filter(|(_, update)| update.accepted_event_id == 0);
         let ids = unaccepted.map(|(id, _)| id);
@@ -169,7 +168,7 @@ impl WorkflowState {
 }
 
 impl Draft<'_, '_> {
-    /// Marks as sent what [`WorkflowState::update_messages`] gives, and returns it.
+    /// Returns [`WorkflowState::update_messages`] and marks those updates as sent.
     pub(crate) fn send_updates(&mut self, again: bool) -> Vec<Message> {
         let messages = self.state.update_messages(again);
         let unseen: Vec<String> = self.state.admitted_unseen().cloned().collect();
@@ -198,7 +197,7 @@ impl Draft<'_, '_> {
         Some(self.state.volatile.updates.remove(index))
     }
 
-    /// An update is rejected: whoever waits is told, and it is forgotten.
+    /// Rejects an update: notifies its waiters and removes it.
     pub(crate) fn reject_update(&mut self, id: &str, failure: Failure) {
         self.take_update(id);
         let failure = Box::new(failure);
@@ -209,7 +208,7 @@ impl Draft<'_, '_> {
         self.notices.push(UpdateNotice { id: id.to_owned(), end: UpdateEnd::Rejected(failure) });
     }
 
-    /// Has updates go out again that were sent to another worker than the one who answers, and who `had` these.
+    /// Requeues the updates that were sent to a different worker than the responding one, which received only `had`.
     pub(crate) fn recall_updates(&mut self, had: &[String]) {
         for pending in &mut self.state.volatile.updates {
             // One without a request is in the history, which every worker has.
@@ -220,15 +219,15 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Rejects updates that the worker was sent and said nothing of: asking again would not help.
+    /// Rejects the updates that the worker received but ignored. Sending them again would not help.
     pub(crate) fn reject_unprocessed_updates(&mut self) {
         for id in self.state.sent_updates() {
             self.reject_update(&id, unprocessed());
         }
     }
 
-    /// The workflow task could not be completed. Updates that its worker has seen must not be sent again, for
-    /// they may be the reason; the others go out with the next task, unless tasks keep failing.
+    /// Fails updates after a workflow task could not be completed. Updates that its worker saw may be the cause, so
+    /// they are not sent again. The others go with the next task, unless tasks keep failing.
     pub(crate) fn refuse_updates_of_failed_task(&mut self) {
         let failing = self.state.task_attempt() >= FAILING_ATTEMPT;
         for pending in std::mem::take(&mut self.state.volatile.updates) {
@@ -250,7 +249,7 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// The run is closed: what was not accepted will not be. Where another run follows, it may take them.
+    /// Aborts the unaccepted updates of a closed run. If the run has a successor, they can be retried there.
     pub(crate) fn abort_updates(&mut self) {
         if self.state.volatile.updates.is_empty() {
             return;
@@ -268,7 +267,7 @@ impl Draft<'_, '_> {
     }
 }
 
-/// Failed attempts of a workflow task from which on no updates are taken.
+/// The workflow task attempt from which new updates are rejected.
 pub(crate) const FAILING_ATTEMPT: i32 = 3;
 
 /// Id of the message that carries an update's request.
@@ -313,12 +312,12 @@ fn server_failure(message: &str, kind: &str) -> Failure {
     }
 }
 
-/// The run closed before any worker accepted the update.
+/// The error for an update whose run closed before any worker accepted it.
 pub fn aborted_by_closing() -> ServiceError {
     ServiceError::not_found("workflow update was aborted by closing workflow")
 }
 
-/// The workflow is about to close, or goes on in another run: whoever tries again finds that.
+/// The retryable error for a workflow that is about to close or has continued in another run.
 pub fn workflow_is_closing() -> ServiceError {
     ServiceError::exhausted(
         ResourceExhaustedCause::BusyWorkflow,
@@ -327,7 +326,7 @@ pub fn workflow_is_closing() -> ServiceError {
     )
 }
 
-/// What was in memory is lost; the same request may be made again.
+/// The retryable error for an in-memory update that was lost.
 pub fn aborted_by_server() -> ServiceError {
     ServiceError::unavailable("workflow update was aborted")
 }
@@ -336,7 +335,7 @@ fn unexpected_task_failure() -> ServiceError {
     ServiceError::not_ready("Unable to perform workflow execution update due to unexpected workflow task failure.")
 }
 
-/// Workflow tasks fail again and again: an update would only wait.
+/// The error for an update while workflow tasks keep failing.
 pub(crate) fn task_keeps_failing() -> ServiceError {
     ServiceError::not_ready("Unable to perform workflow execution update due to Workflow Task in failed state.")
 }

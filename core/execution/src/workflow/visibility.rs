@@ -1,4 +1,4 @@
-//! A run as lists show it.
+//! The visibility record of a run.
 
 use std::sync::Arc;
 
@@ -7,8 +7,8 @@ use perdure_proto::api::common::SearchAttributes;
 
 use super::{server_attributes, state::WorkflowState};
 
-/// The run's row. It is written when the run starts, when its memo or search attributes change, and when
-/// its status does: see [`shown_otherwise`].
+/// Builds the visibility record. It is written when the run starts and when its memo, search attributes or status
+/// change: see [`shown_otherwise`].
 pub fn visibility_record(state: &WorkflowState) -> VisibilityRecord {
     let record = &state.record;
     let (close_time, execution_time) =
@@ -40,7 +40,7 @@ pub fn visibility_record(state: &WorkflowState) -> VisibilityRecord {
     }
 }
 
-/// The run's search attributes; those of a closed run say what it has kept outside of its history, if anything.
+/// The run's search attributes. For a closed run, includes the count and size of its external payloads, if any.
 fn listed_attributes(state: &WorkflowState) -> Arc<SearchAttributes> {
     let mut attributes = server_attributes::search_attributes(state);
     if tells_of_external_payloads(state) {
@@ -55,8 +55,8 @@ fn tells_of_external_payloads(state: &WorkflowState) -> bool {
     !state.is_open() && state.record.external_payloads > 0
 }
 
-/// How a change shows in lists: `None` where it does not, else whether the search attributes there differ too.
-/// Nothing else that a run goes through writes a row.
+/// `None` if the visibility record is unchanged; otherwise whether its search attributes changed. No other change to a
+/// run writes a visibility record.
 pub fn shown_otherwise(before: &WorkflowState, after: &WorkflowState) -> Option<bool> {
     let attributes = !Arc::ptr_eq(&before.search_attributes, &after.search_attributes)
         || server_attributes::is_news(before, after)

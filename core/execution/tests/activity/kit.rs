@@ -1,4 +1,4 @@
-//! One activity id, and what holds after everything that happens to it.
+//! Test harness for one activity id. Checks invariants after every step.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -28,7 +28,7 @@ use perdure_proto::{
 };
 use prost::Message;
 
-/// One activity id, as its shard has it.
+/// The shard's view of one activity id.
 pub(crate) struct Kit {
     pub(crate) namespace: Namespace,
     pub(crate) key: BusinessKey,
@@ -37,7 +37,7 @@ pub(crate) struct Kit {
     pub(crate) run: Option<ActivityState>,
     stored: BTreeMap<ItemName, Bytes>,
     record: Bytes,
-    /// Whether the last change is one that lists show.
+    /// Whether the last transition changed the visibility record.
     pub(crate) shown: bool,
     pub(crate) tasks: Vec<records::DispatchActivityTask>,
     pub(crate) token: tokens::ActivityTask,
@@ -78,7 +78,7 @@ impl Kit {
         R::from_reply(self.take(verdict).unwrap_or(Reply::Done))
     }
 
-    /// Carries a verdict out, and checks what holds after each.
+    /// Applies a verdict and checks the invariants.
     fn take<T>(&mut self, verdict: Verdict<ActivityState, T>) -> Option<T> {
         let (transition, reply, fresh) = match verdict {
             Verdict::Reply(reply) => return Some(reply),
@@ -130,7 +130,7 @@ impl Kit {
         self.run().status()
     }
 
-    /// Lets time go on, and everything happen that is due meanwhile.
+    /// Advances time, handling each deadline as it falls due.
     pub(crate) fn pass(&mut self, time: Duration) {
         let until = self.now + time;
         for _ in 0..1000 {
@@ -148,7 +148,7 @@ impl Kit {
         panic!("wakes without end");
     }
 
-    /// A worker takes the task offered last.
+    /// A worker starts the last dispatched task.
     pub(crate) fn take_task(&mut self) -> ServiceResult<Box<ws::PollActivityTaskQueueResponse>> {
         let Some(task) = self.tasks.last().cloned() else { return Err(ServiceError::not_found("no task")) };
         let task = records::QueuedTask { attempt: task.attempt, stamp: task.stamp, ..Default::default() };

@@ -1,4 +1,4 @@
-//! What holds whatever happens in whatever order.
+//! Property tests: invariants that hold for any sequence of operations.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use proptest::prelude::*;
 
 use crate::{kit::*, update_options::changes};
 
-/// Something that may happen.
+/// A random operation.
 #[derive(Clone, Debug)]
 enum Happening {
     Start(u8, bool),
@@ -56,8 +56,8 @@ fn happenings() -> impl Strategy<Value = Vec<Happening>> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever happens in whatever order: nothing panics, what is stored is the state, what is closed has an
-    /// outcome and stays as it is, and a refusal changes nothing.
+    /// For any sequence of operations: nothing panics, the state round-trips through storage, a closed activity has an
+    /// outcome and never changes, and a rejected request changes nothing.
     #[test]
     fn laws(happenings in happenings()) {
         let mut kit = Kit::new();
@@ -96,7 +96,7 @@ proptest! {
                 prop_assert_eq!(&before, &kit.run, "a refusal changed something: {:?}", happening);
             }
             if let Some(run) = kit.run.clone() {
-                // Everything that can be asked can be answered.
+                // Reads succeed in every state.
                 kit.info();
                 prop_assert!(kit.ask::<()>(Input::Poll).is_ok());
                 prop_assert!(run.is_closed() || run.next_deadline().is_some(), "an open activity ends some time");

@@ -1,4 +1,4 @@
-//! The machine of standalone activities: a table of what happens, and laws that hold on every way.
+//! Tests of the standalone activity state machine: example cases and property tests.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
@@ -64,7 +64,7 @@ fn a_failed_attempt_is_followed_by_another_after_its_backoff() {
 }
 
 #[test]
-fn a_timeout_that_its_worker_tells_of_is_a_failure_like_others() {
+fn a_worker_reported_timeout_is_an_ordinary_failure() {
     for kind in [TimeoutType::ScheduleToStart, TimeoutType::ScheduleToClose] {
         let mut kit = Kit::started();
         kit.take_task().unwrap();
@@ -76,7 +76,7 @@ fn a_timeout_that_its_worker_tells_of_is_a_failure_like_others() {
 }
 
 #[test]
-fn its_times_run_out() {
+fn timeouts_expire() {
     // (before, seconds, message of the outcome, cause)
     type Case = (fn(&mut Kit), u64, &'static str, Option<&'static str>);
     let cases: [Case; 4] = [
@@ -250,7 +250,7 @@ fn operators_pause_and_reset() {
 }
 
 #[test]
-fn links_are_left_with_the_one_that_is_there() {
+fn links_attach_to_the_existing_activity() {
     let mut kit = Kit::started();
     let attach = |id: &str, job: &str| {
         let mut request = request(id);
@@ -271,7 +271,7 @@ fn links_are_left_with_the_one_that_is_there() {
 }
 
 #[test]
-fn what_is_not_an_activity_is_refused() {
+fn missing_and_corrupt_activities_are_errors() {
     let mut kit = Kit::new();
     assert_eq!(text(kit.ask(Input::Poll)), "activity not found for ID: a");
     let key = ExecutionKey {

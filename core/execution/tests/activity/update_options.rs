@@ -1,4 +1,4 @@
-//! Operators change options.
+//! Updates of a standalone activity's options.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ fn restore() -> Request {
     Request { restore_original: true, ..Default::default() }
 }
 
-/// One of each kind.
+/// One update of each kind.
 pub(crate) fn changes() -> [Request; 5] {
     [queue("other"), delay(7), interval(3), start_to_close(5), restore()]
 }
@@ -72,7 +72,7 @@ fn delayed(seconds: i64) -> Kit {
 }
 
 #[test]
-fn a_waiting_attempt_is_handed_out_anew() {
+fn a_waiting_attempt_is_dispatched_again() {
     let mut kit = Kit::started();
     let before = kit.run().start.options.clone().unwrap();
     let old = kit.tasks.last().cloned().unwrap();
@@ -87,7 +87,7 @@ fn a_waiting_attempt_is_handed_out_anew() {
 }
 
 #[test]
-fn a_repeat_is_answered_with_what_is_in_force() {
+fn a_duplicate_returns_the_effective_options() {
     let mut kit = Kit::started();
     let request = Request { request_id: "r".into(), ..start_to_close(5) };
     update(&mut kit, request).unwrap();
@@ -115,7 +115,7 @@ fn a_running_attempt_keeps_its_worker_under_new_timeouts() {
 }
 
 #[test]
-fn the_whole_ends_by_its_new_timeout() {
+fn an_updated_schedule_to_close_timeout_applies() {
     let mut kit = Kit::started();
     let to_close = ActivityOptions { schedule_to_close_timeout: secs(3), ..Default::default() };
     let options = update(&mut kit, change(&["schedule_to_close_timeout"], to_close)).unwrap();
@@ -175,7 +175,7 @@ fn a_start_delay_counts_before_the_first_attempt() {
 }
 
 #[test]
-fn lists_show_another_queue() {
+fn a_queue_change_updates_visibility() {
     let mut kit = Kit::started();
     update(&mut kit, start_to_close(5)).unwrap();
     assert!(!kit.shown);
@@ -186,7 +186,7 @@ fn lists_show_another_queue() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn invalid_updates_are_rejected() {
     let mut kit = Kit::started();
     let none = change(&["schedule_to_close_timeout", "start_to_close_timeout"], ActivityOptions::default());
     let text = "a valid StartToCloseTimeout or ScheduleToCloseTimeout must be set on the activity. ActivityId=a ActivityType=charge";

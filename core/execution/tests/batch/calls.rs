@@ -1,4 +1,4 @@
-//! What targets are asked.
+//! The requests that a batch sends to its targets.
 
 use perdure_execution::{
     activity,
@@ -24,7 +24,7 @@ fn call(operation: Operation) -> Call {
 }
 
 #[test]
-fn targets_hear_who_asks_and_why() {
+fn requests_carry_identity_and_reason() {
     let details = Some(Payloads::default());
     let identity = "me".to_owned();
     let operation = BatchOperationTermination { details: details.clone(), identity: identity.clone() };
@@ -46,7 +46,7 @@ fn targets_hear_who_asks_and_why() {
 }
 
 #[test]
-fn a_reset_says_where_it_goes_back_to() {
+fn a_reset_carries_its_reset_point() {
     let target = Some(Target::BuildId("b".to_owned()));
     let options = Some(ResetOptions { target, current_run_only: true, ..Default::default() });
     let operation = BatchOperationReset { options, ..Default::default() };

@@ -1,4 +1,4 @@
-//! One batch as its shard has it.
+//! Test harness: the shard's view of one batch.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -29,7 +29,7 @@ pub(crate) struct Kit {
     random: SplitMix,
     pub(crate) state: Option<BatchState>,
     stored: BTreeMap<ItemName, Bytes>,
-    /// What it had enqueued last.
+    /// The last enqueued task.
     pub(crate) task: Option<records::BatchTask>,
 }
 
@@ -47,7 +47,7 @@ impl Kit {
         }
     }
 
-    /// One that has begun.
+    /// A harness with a started batch.
     pub(crate) fn with(request: StartBatchOperationRequest) -> Self {
         let mut kit = Self::new();
         kit.start(request, "first").unwrap();
@@ -69,12 +69,12 @@ impl Kit {
         self.state.as_ref().unwrap()
     }
 
-    /// What the last task asks for.
+    /// The step for the last task.
     pub(crate) fn next_step(&self) -> Option<BatchStep> {
         self.batch().next_step(self.task.as_ref()?)
     }
 
-    /// Reports for the last task.
+    /// Reports the last task's result.
     pub(crate) fn report(&mut self, outcome: Outcome) {
         let errand = self.task.as_ref().unwrap().errand;
         self.ask(Input::Report(BatchReport { errand, outcome: Some(outcome) })).unwrap();
@@ -94,7 +94,7 @@ impl Kit {
         self.report(Outcome::Trouble(BatchTrouble { reason: "no lists".to_owned(), is_final }));
     }
 
-    /// Lets time go on to its next wake-up.
+    /// Advances time to the next wake-up.
     pub(crate) fn wake(&mut self) -> Duration {
         let at = Batches.wake_at(self.batch()).unwrap();
         let waited = at.since(self.now);
@@ -130,7 +130,7 @@ impl Kit {
                 None => self.stored.remove(&item),
             };
         }
-        // What the store has is the batch.
+        // The state round-trips through storage.
         let stored = self.stored.clone().into_iter().collect();
         assert_eq!(Batches.restore(state.key.clone(), Batches.record(&state), stored).unwrap(), state);
         assert!(tasks.len() <= 1);
@@ -145,7 +145,7 @@ impl Kit {
     }
 }
 
-/// Terminates what a query finds.
+/// A request that terminates the matches of a query.
 pub(crate) fn by_query() -> StartBatchOperationRequest {
     StartBatchOperationRequest {
         job_id: "job".to_owned(),
@@ -159,7 +159,7 @@ pub(crate) fn by_query() -> StartBatchOperationRequest {
     }
 }
 
-/// Terminates these.
+/// A request that terminates the given workflows.
 pub(crate) fn by_name(ids: &[&str]) -> StartBatchOperationRequest {
     let execution = |id: &&str| WorkflowExecution { workflow_id: (*id).to_owned(), run_id: String::new() };
     #[expect(deprecated, reason = "clients still send it")]

@@ -1,4 +1,4 @@
-//! Batch operations: how one goes on from errand to errand, and ends.
+//! Tests of the batch operation state machine.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! From its start to its end.
+//! A batch's progress from start to close.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use perdure_proto::{
 use crate::kit::{Kit, by_name, by_query};
 
 #[test]
-fn pages_are_listed_and_worked_off_until_none_is_left() {
+fn pages_are_listed_and_processed_until_none_is_left() {
     let mut kit = Kit::with(by_query());
     assert_eq!(kit.next_step(), Some(BatchStep::List { after: "".into() }));
     kit.list(3, "on");
@@ -67,7 +67,7 @@ fn a_query_that_finds_nothing_is_soon_done() {
 }
 
 #[test]
-fn what_an_errand_of_the_past_says_does_not_count() {
+fn stale_reports_are_ignored() {
     let mut kit = Kit::with(by_query());
     kit.list(3, "");
     let late = BatchReport {
@@ -80,7 +80,7 @@ fn what_an_errand_of_the_past_says_does_not_count() {
 }
 
 #[test]
-fn a_list_that_cannot_be_read_is_tried_again_and_then_fails_the_batch() {
+fn a_failed_listing_is_retried_and_then_fails_the_batch() {
     let mut kit = Kit::with(by_query());
     let mut waited = Duration::ZERO;
     for _ in 1..LIST_TRIES_MAX {

@@ -1,4 +1,4 @@
-//! What clients do to a schedule, and what it tells them and the runs that it starts.
+//! Client requests to a schedule, its responses, and the data that it passes to its runs.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ fn update(kit: &Kit, token: &[u8]) -> Input {
 }
 
 #[test]
-fn a_schedule_is_made_once() {
+fn create_is_idempotent() {
     let mut kit = Kit::with(Policy::Skip);
     let again = kit.create(schedule(every(60), Policy::Skip)).unwrap();
     assert!(matches!(again, Reply::Created(answer) if answer.conflict_token == kit.describe().conflict_token));
@@ -39,7 +39,7 @@ fn a_schedule_is_made_once() {
 }
 
 #[test]
-fn a_stale_change_is_refused_and_loses_nothing() {
+fn a_stale_update_is_rejected_and_loses_nothing() {
     let mut kit = Kit::with(Policy::Skip);
     let token = kit.describe().conflict_token;
     kit.patch(SchedulePatch { pause: "wait".into(), ..Default::default() });
@@ -65,7 +65,7 @@ fn what_was_due_before_a_change_is_still_done() {
 }
 
 #[test]
-fn a_pause_is_not_made_up_for() {
+fn paused_times_are_not_caught_up() {
     let mut kit = Kit::with(Policy::AllowAll);
     kit.patch(SchedulePatch { pause: "wait".into(), ..Default::default() });
     kit.pass(5 * MINUTE);
@@ -88,7 +88,7 @@ fn actions_are_counted_down_when_they_begin() {
     (switches.limited_actions, switches.remaining_actions) = (true, 2);
     kit.create(limited).unwrap();
     assert_eq!(kit.describe().info.unwrap().future_action_times.len(), 2);
-    // A start that is refused is given back.
+    // A rejected start does not use up a remaining action.
     kit.taken.insert("w-2026-01-01T00:01:00Z".into());
     kit.pass(5 * MINUTE);
     assert_eq!(kit.started(), ["00:02:00Z", "00:03:00Z"]);
@@ -114,7 +114,7 @@ fn a_refused_start_is_counted_and_shown() {
 }
 
 #[test]
-fn outcomes_are_handed_on() {
+fn outcomes_are_passed_to_the_next_run() {
     let mut kit = Kit::with(Policy::BufferAll);
     kit.pass(5 * MINUTE);
     let told = |kit: &Kit| {
@@ -140,7 +140,7 @@ fn outcomes_are_handed_on() {
 }
 
 #[test]
-fn a_failure_pauses_if_it_is_to() {
+fn pause_on_failure() {
     for (status, notes) in [
         (Status::Failed, "paused due to workflow failure: w-2026-01-01T00:01:00Z: broken"),
         (Status::TimedOut, "paused due to workflow timeout: w-2026-01-01T00:01:00Z"),
@@ -158,13 +158,13 @@ fn a_failure_pauses_if_it_is_to() {
 }
 
 #[test]
-fn an_end_may_be_heard_before_the_start() {
+fn a_close_may_arrive_before_the_start_response() {
     let mut kit = Kit::with(Policy::Skip);
     kit.now = kit.now + MINUTE;
     kit.wake();
     let task = kit.tasks.pop().unwrap();
     assert_eq!(task.kind(), ScheduleTaskKind::Start);
-    // The workflow runs and ends while the answer is on its way; then the errand is run again.
+    // The workflow closes before the start's response arrives, and then the task is retried.
     let lost = kit.state.clone();
     kit.run_request(&task);
     kit.state = lost;
@@ -176,7 +176,7 @@ fn an_end_may_be_heard_before_the_start() {
 }
 
 #[test]
-fn times_are_made_up_for() {
+fn backfills_start_past_times() {
     let mut kit = Kit::new();
     let mut paused = schedule(every(60), Policy::Skip);
     paused.state.as_mut().unwrap().paused = true;
@@ -184,7 +184,7 @@ fn times_are_made_up_for() {
     kit.patch(backfill(NEW_YEAR - 3 * MINUTE, NEW_YEAR, Policy::AllowAll));
     let ids = ["w-2025-12-31T23:57:00Z", "w-2025-12-31T23:58:00Z", "w-2025-12-31T23:59:00Z", "00:00:00Z"];
     assert_eq!(kit.started(), ids, "both ends count, also in a pause");
-    // Again, one after the other, behind one that is taken.
+    // Backfill again, sequentially, after a start whose id is taken.
     for run in &mut kit.runs {
         run.open = false;
     }
@@ -193,7 +193,7 @@ fn times_are_made_up_for() {
         kit.complete(index);
     }
     assert_eq!(kit.started()[4..], ids);
-    // Many of them.
+    // A large backfill.
     kit.patch(backfill(NEW_YEAR - 700 * MINUTE, NEW_YEAR - 5 * MINUTE, Policy::BufferAll));
     kit.pass(MINUTE);
     assert!(kit.describe().info.unwrap().buffer_size <= 501);
@@ -206,7 +206,7 @@ fn times_are_made_up_for() {
 }
 
 #[test]
-fn a_start_says_whose_it_is() {
+fn a_start_identifies_its_schedule() {
     let mut kit = Kit::with(Policy::Skip);
     kit.pass(MINUTE);
     let request = &kit.runs[0].request;

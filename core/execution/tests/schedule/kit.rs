@@ -1,4 +1,4 @@
-//! One schedule, the workflows that it starts, and what holds after everything that happens.
+//! Test harness for one schedule and the workflows that it starts. Checks invariants after every step.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -42,11 +42,11 @@ pub(crate) struct Run {
     pub(crate) run_id: String,
     pub(crate) request: ws::StartWorkflowExecutionRequest,
     pub(crate) open: bool,
-    /// What it was asked to do.
+    /// The cancel and terminate requests that it received.
     pub(crate) told: Vec<&'static str>,
 }
 
-/// One schedule, as its shard has it, and a world of workflows.
+/// The shard's view of one schedule, with fake workflows.
 pub(crate) struct Kit {
     pub(crate) namespace: Namespace,
     pub(crate) key: BusinessKey,
@@ -56,9 +56,9 @@ pub(crate) struct Kit {
     stored: BTreeMap<ItemName, Bytes>,
     pub(crate) tasks: Vec<records::ScheduleTask>,
     pub(crate) runs: Vec<Run>,
-    /// Ids that are taken by others.
+    /// Workflow ids that are already in use.
     pub(crate) taken: BTreeSet<String>,
-    /// Requests of starts that were ever made.
+    /// The request ids of all starts so far.
     requests: BTreeSet<String>,
 }
 
@@ -98,7 +98,7 @@ impl Kit {
         Ok(self.take(verdict))
     }
 
-    /// Carries a verdict out, and checks what holds after each.
+    /// Applies a verdict and checks the invariants.
     fn take<T>(&mut self, verdict: Verdict<ScheduleState, T>) -> T {
         let (transition, reply) = match verdict {
             Verdict::Reply(reply) => return reply,
@@ -140,7 +140,7 @@ impl Kit {
         &self.state().record
     }
 
-    /// Does what the schedule wants done, until it wants nothing any more.
+    /// Runs the schedule's tasks until none are left.
     pub(crate) fn run_requests(&mut self) {
         while !self.tasks.is_empty() {
             let task = self.tasks.remove(0);
@@ -185,7 +185,7 @@ impl Kit {
         run.told.push(what);
     }
 
-    /// As a shard starts workflows: a request that comes again gets the same run.
+    /// Starts a workflow as a shard does: a duplicate request gets the same run.
     fn start(&mut self, request: ws::StartWorkflowExecutionRequest) -> Outcome {
         let id = request.workflow_id.clone();
         if let Some(run) = self.runs.iter().find(|run| run.request.request_id == request.request_id) {
@@ -200,7 +200,7 @@ impl Kit {
         Outcome::Started(run_id)
     }
 
-    /// A workflow ends, and its schedule hears of it.
+    /// Closes a workflow and notifies its schedule.
     pub(crate) fn end(&mut self, index: usize, status: WorkflowExecutionStatus, result: Option<&'static str>) {
         let run = &mut self.runs[index];
         run.open = false;
@@ -223,7 +223,7 @@ impl Kit {
         self.run_requests();
     }
 
-    /// Lets time go on, and everything happen that is due meanwhile.
+    /// Advances time, handling each deadline as it falls due.
     pub(crate) fn pass(&mut self, time: Duration) {
         let until = self.now + time;
         for _ in 0..100_000 {

@@ -1,4 +1,4 @@
-//! What holds whatever happens in whatever order.
+//! Property tests: invariants that hold for any sequence of operations.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::kit::*;
 #[derive(Clone, Debug)]
 enum Happening {
     Pass(u16),
-    /// Nobody is there to do anything.
+    /// The server is down.
     Outage(u16),
     End(u8, u8),
-    /// A workflow goes without a word.
+    /// A workflow disappears without notifying the schedule.
     Vanish(u8),
     Trigger(u8),
     Backfill(u8, u8),
@@ -94,8 +94,8 @@ fn happen(kit: &mut Kit, happening: &Happening) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever happens: what is stored is the state, lists are told what they show, each action starts once, at most one
-    /// run is waited for, and in the end nothing hangs.
+    /// For any sequence of operations: the state round-trips through storage, visibility stays current, each action
+    /// starts once, at most one run is awaited, and the schedule never gets stuck.
     #[test]
     fn a_schedule_never_stops_silently(policy in 0_u8..7, happenings in happenings()) {
         let mut kit = Kit::with(POLICIES[usize::from(policy)]);
@@ -104,7 +104,7 @@ proptest! {
             let running = kit.describe().info.unwrap().running_workflows;
             prop_assert!(running.len() <= 1, "{running:?}");
         }
-        // Everything ends, nothing is in the way any more, and the next time comes.
+        // Once all workflows have closed, the next scheduled action must start.
         let mut changed = schedule(every(600), Policy::Skip);
         changed.policies.as_mut().unwrap().pause_on_failure = false;
         kit.ask(Input::Update(Box::new(ws::UpdateScheduleRequest { schedule: Some(changed), ..Default::default() }))).unwrap();

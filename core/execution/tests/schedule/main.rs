@@ -1,4 +1,4 @@
-//! Schedules: the times of their specs, and what the machine does when they come.
+//! Tests of schedule specs and the schedule state machine.
 
 #![allow(clippy::unwrap_used)]
 

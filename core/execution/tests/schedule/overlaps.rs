@@ -7,14 +7,14 @@ use perdure_proto::api::{
 
 use crate::kit::*;
 
-/// Three minutes with a workflow that does not end.
+/// Three minutes with a workflow that keeps running.
 fn busy(policy: Policy) -> Kit {
     let mut kit = Kit::with(policy);
     kit.pass(3 * MINUTE);
     kit
 }
 
-/// Four minutes without a server.
+/// A four-minute outage.
 fn after_outage(policy: Policy) -> Kit {
     let mut kit = Kit::with(policy);
     kit.now = kit.now + 4 * MINUTE;
@@ -107,7 +107,7 @@ fn allow_all() {
 }
 
 #[test]
-fn a_run_that_is_gone_without_a_word_holds_nothing_up() {
+fn a_vanished_run_does_not_block_the_schedule() {
     let mut kit = busy(Policy::BufferAll);
     kit.runs[0].open = false;
     kit.pass(6 * MINUTE);
@@ -125,7 +125,7 @@ fn an_outage_loses_nothing_that_may_still_be_done() {
 }
 
 #[test]
-fn what_is_too_late_is_counted() {
+fn missed_catchup_windows_are_counted() {
     let mut kit = Kit::new();
     let mut late = schedule(every(60), Policy::AllowAll);
     late.policies.as_mut().unwrap().catchup_window = Some(perdure_proto::Duration { seconds: 150, nanos: 0 });
@@ -137,7 +137,7 @@ fn what_is_too_late_is_counted() {
 }
 
 #[test]
-fn more_than_can_wait_is_dropped_and_counted() {
+fn buffer_overflow_is_dropped_and_counted() {
     let mut kit = Kit::new();
     kit.create(schedule(every(1), Policy::BufferAll)).unwrap();
     kit.pass(20 * MINUTE);

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Asks a Temporal server what it makes of schedule specs, and prints the answers as JSON.
+"""Records a Temporal server's responses to schedule specs, and prints them as JSON.
 
     temporal server start-dev --headless --port 17233
     python record.py 127.0.0.1:17233 > recorded.json
 
-Needs the package temporalio. The test beside it holds our own answers against the file.
+Needs the package temporalio. recorded.rs compares Perdure's results with the file.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from temporalio.api.workflowservice.v1 import (
 from temporalio.client import Client
 from temporalio.service import RPCError
 
-# Times are asked for from each of these on, so many days long.
+# The ranges to list matching times for: start, and length in days.
 WINDOWS = [("2026-01-01T00:00:00Z", 3), ("2026-03-07T12:00:00Z", 3), ("2026-10-31T12:00:00Z", 3)]
 LONG = [("2026-01-01T00:00:00Z", 1500), ("2099-11-01T00:00:00Z", 500)]
 TIMES_SHOWN = 12
@@ -316,7 +316,7 @@ async def main() -> None:
         "namespace_id": namespace.namespace_info.id,
         "answers": answers,
     }
-    # A line for each answer, so that differences between versions can be read.
+    # One line per response, so that diffs between versions are readable.
     head = {name: value for name, value in recorded.items() if name != "answers"}
     print(json.dumps(head)[:-1] + ', "answers": [')
     print(",\n".join(json.dumps(answer, ensure_ascii=False) for answer in answers))

@@ -1,4 +1,4 @@
-//! Specs, and what Temporal's server made of them (`record.py` asked it).
+//! Compares specs with the responses of a Temporal server, recorded by `record.py`.
 
 use perdure_execution::schedule::spec::{Spec, canonical};
 use perdure_kernel::Timestamp;
@@ -22,7 +22,7 @@ fn number(value: &Value, name: &str) -> i32 {
     i32::try_from(value[name].as_i64().unwrap_or_default()).unwrap()
 }
 
-/// `1.5s`, as JSON has durations.
+/// Parses a JSON duration such as `1.5s`.
 fn duration(value: &Value, name: &str) -> Option<Duration> {
     let seconds = value[name].as_str()?.strip_suffix('s')?;
     let (whole, part) = seconds.split_once('.').unwrap_or((seconds, ""));
@@ -86,7 +86,7 @@ fn spec(value: &Value) -> ScheduleSpec {
         end_time: time("endTime"),
         jitter: duration(value, "jitter"),
         timezone_name: text(value, "timezoneName"),
-        // What it holds is the same to everybody: no rules.
+        // The recorded data is not valid TZif, so its exact bytes do not matter.
         timezone_data: text(value, "timezoneData").into(),
     }
 }

@@ -1,4 +1,4 @@
-//! The times of a spec against a reference that looks at every second.
+//! Compares a spec's times with a brute-force reference that tests every second.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use perdure_kernel::Timestamp;
 use perdure_proto::api::schedule::{IntervalSpec, Range, ScheduleSpec, StructuredCalendarSpec};
 use proptest::prelude::*;
 
-/// Seconds that the reference looks at.
+/// The number of seconds that the reference searches.
 const WINDOW: i64 = 86_400;
 
-/// Seconds near which clocks change somewhere, or a year ends.
+/// Instants near a daylight saving transition or a calendar boundary.
 const EDGES: [i64; 6] =
     // New York in March and November, Lord Howe in April and October 2026, a leap day, the end of a year.
     [1_772_953_200, 1_793_509_200, 1_775_314_800, 1_791_041_400, 1_835_395_200, 1_798_761_600];
@@ -74,7 +74,7 @@ fn matches(calendar: &StructuredCalendarSpec, local: DateTime) -> bool {
         && allows(&calendar.day_of_week, local.weekday().to_sunday_zero_offset())
 }
 
-/// The first time after `second`, if it comes soon.
+/// The first matching time after `second`, if it is within `WINDOW`.
 fn slowly(spec: &ScheduleSpec, second: i64) -> Option<i64> {
     let zone = if spec.timezone_name.is_empty() { TimeZone::UTC } else { TimeZone::get(&spec.timezone_name).unwrap() };
     (second + 1..=second + WINDOW).find(|second| {

@@ -65,7 +65,7 @@ fn an_attempt_goes_to_one_poller() {
     assert_eq!(kit.state, before);
 }
 
-/// After a restart a shard offers again what a worker would get, and nothing else.
+/// After a restart, a shard dispatches again only the tasks that still need a worker.
 #[test]
 fn an_activity_is_awaited_until_a_worker_has_it_and_a_workflow_task_until_it_is_done() {
     let mut kit = Kit::new();
@@ -86,7 +86,7 @@ fn an_activity_is_awaited_until_a_worker_has_it_and_a_workflow_task_until_it_is_
 }
 
 #[test]
-fn reports_on_attempts_that_are_over_are_refused() {
+fn reports_on_ended_attempts_are_rejected() {
     let mut kit = with_activity();
     let unstarted = kit.activity_token(5);
     for outcome in [completed(), failed(failure("kind")), Outcome::Canceled { details: None }] {
@@ -108,7 +108,7 @@ fn reports_on_attempts_that_are_over_are_refused() {
 }
 
 #[test]
-fn a_failed_attempt_is_followed_by_another_after_a_growing_wait() {
+fn a_failed_attempt_is_retried_with_exponential_backoff() {
     let mut kit = with_activity();
     let token = kit.start_activity("a");
     kit.skip_news();
@@ -134,7 +134,7 @@ fn a_failed_attempt_is_followed_by_another_after_a_growing_wait() {
 }
 
 #[test]
-fn why_no_other_attempt_follows() {
+fn retry_states_of_final_failures() {
     let mut stubborn = failure("kind");
     if let Some(FailureInfo::ApplicationFailureInfo(info)) = &mut stubborn.failure_info {
         info.non_retryable = true;
@@ -180,7 +180,7 @@ fn heartbeat_details_reach_the_next_attempt() {
 }
 
 #[test]
-fn a_large_failure_is_kept_in_short() {
+fn a_large_failure_is_truncated() {
     let mut kit = with_activity();
     let token = kit.start_activity("a");
     let mut large = failure("kind");
@@ -188,7 +188,7 @@ fn a_large_failure_is_kept_in_short() {
     large.source = "GoSDK".to_owned();
     kit.finish(&token, failed(large.clone())).unwrap();
     let kept = kit.attempt("a").last_failure.clone().unwrap();
-    // What workflows look at when they decide: the type, and where it comes from.
+    // The fields that workflow code inspects survive truncation: the type and the source.
     let cause = kept.cause.unwrap();
     assert!(prost::Message::encoded_len(&*cause) <= kit.namespace.limits.activity_failure_size_max);
     assert!(cause.message.starts_with("üü"));
@@ -198,7 +198,7 @@ fn a_large_failure_is_kept_in_short() {
 #[test]
 fn an_activity_can_be_completed_by_its_id() {
     let by_id = tokens::ActivityTask { activity_id: "a".to_owned(), ..Default::default() };
-    // Before a worker took it: whoever completes it is shown as having started it.
+    // Before it starts: the caller that completes it is recorded as having started it.
     let mut kit = with_activity();
     kit.skip_news();
     assert_eq!(kit.finish(&by_id, failed(failure("kind"))).unwrap_err().kind, ErrorKind::NotFound);
@@ -237,9 +237,9 @@ fn an_eager_activity_goes_to_the_worker_that_scheduled_it() {
     assert_eq!(last!(kit, ActivityTaskStartedEventAttributes).identity, "worker");
 }
 
-/// A worker whose node died before it had the answer asks again, at another one.
+/// The node dies before it responds, and the worker retries on another node.
 #[test]
-fn a_worker_that_did_not_hear_of_its_eager_activities_is_told_again() {
+fn a_retried_completion_returns_its_eager_activities_again() {
     let mut kit = Kit::new();
     kit.start_task();
     let task = kit.token();

@@ -1,4 +1,4 @@
-//! Options of activities, changed from outside.
+//! Updates of a workflow activity's options.
 
 use perdure_execution::workflow::{NewTask, calls::activity_outcome::Outcome, describe::describe};
 use perdure_proto::api::{
@@ -59,7 +59,7 @@ fn changed_timeouts_move_deadlines() {
     kit.heartbeat(&token, None).unwrap();
     let options = ActivityOptions { schedule_to_close_timeout: secs(5), ..Default::default() };
     kit.update_activity(&activity_update("a", options, &["schedule_to_close_timeout"])).unwrap();
-    // The others are cut to it.
+    // The other timeouts are capped to it.
     let told = shown(&kit);
     assert_eq!((told.start_to_close_timeout, told.heartbeat_timeout), (secs(5), secs(5)));
     kit.pass(5 * SECOND);
@@ -75,7 +75,7 @@ fn a_changed_policy_changes_the_wait() {
     let options = ActivityOptions { retry_policy: Some(policy), ..Default::default() };
     let paths = ["retry_policy.initial_interval", "retry_policy.maximum_attempts"];
     kit.update_activity(&activity_update("a", options, &paths)).unwrap();
-    // As Temporal: the wait is that of the attempt to come.
+    // As in Temporal, the backoff is that of the next attempt.
     assert_eq!(kit.due_in(), Some(14 * SECOND));
     let told = describe(&kit.state, &kit.namespace).pending_activities.remove(0);
     assert_eq!((told.maximum_attempts, told.current_retry_interval, told.last_failure), (9, secs(14), None));
@@ -85,7 +85,7 @@ fn a_changed_policy_changes_the_wait() {
         kit.pass(100 * SECOND);
     }
     assert_eq!(kit.attempt("a").attempt, 4);
-    // Error types stay those of the schedule.
+    // The non-retryable error types stay as originally scheduled.
     let token = kit.start_activity("a");
     kit.finish(&token, Outcome::Failed { failure: Some(failure("Fatal").into()), last_heartbeat_details: None })
         .unwrap();
@@ -105,7 +105,7 @@ fn a_reset_restores_all_but_the_priority() {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused() {
+fn invalid_options_are_rejected() {
     let options = |adjust: fn(&mut ActivityOptions)| {
         let mut options = ActivityOptions::default();
         adjust(&mut options);

@@ -1,4 +1,4 @@
-//! Activities that people pause, unpause and reset.
+//! Pausing, unpausing and resetting activities.
 
 use perdure_execution::workflow::{calls::activity_outcome::Outcome, describe::describe, search_attributes};
 use perdure_kernel::time::span;
@@ -27,7 +27,7 @@ fn shown(kit: &Kit) -> PendingActivityInfo {
     describe(&kit.state, &kit.namespace).pending_activities.remove(0)
 }
 
-/// A run with an activity `a` that no worker has.
+/// A run with an unstarted activity `a`.
 fn waiting() -> Kit {
     let mut kit = Kit::new();
     kit.turn(vec![schedule("a")]);
@@ -41,7 +41,7 @@ fn pause_entries(kit: &Kit) -> Option<String> {
 }
 
 #[test]
-fn a_paused_activity_is_handed_out_when_the_pause_ends() {
+fn a_paused_activity_is_dispatched_on_unpause() {
     let mut kit = waiting();
     let before = kit.dispatched(kit.activity("a")).unwrap();
     kit.pause_activity(&activity_pause("a")).unwrap();
@@ -55,7 +55,7 @@ fn a_paused_activity_is_handed_out_when_the_pause_ends() {
     kit.pass(2 * HOUR);
     assert_eq!((kit.news(), kit.new_tasks().len()), (vec![], 0), "no deadline passes");
 
-    // Repeating the request is nothing new; another one is refused.
+    // A duplicate request is a no-op; a different one is rejected.
     kit.pause_activity(&activity_pause("a")).unwrap();
     let mut other = activity_pause("a");
     other.request_id = "pause-2".to_owned();
@@ -68,12 +68,12 @@ fn a_paused_activity_is_handed_out_when_the_pause_ends() {
     assert!(
         span(shown(&kit).next_attempt_schedule_time.map(|_| perdure_proto::Duration::default()).as_ref()).is_zero()
     );
-    // Nor is it when it arrives late.
+    // A duplicate that arrives late is also a no-op.
     kit.pause_activity(&activity_pause("a")).unwrap();
     assert_eq!(shown(&kit).state(), PendingActivityState::Scheduled);
     let wait = kit.due_in().unwrap();
     assert!(wait < 10 * SECOND, "{wait:?}");
-    // The hour of schedule-to-close is long over.
+    // The one-hour schedule-to-close timeout expired long ago.
     kit.wake();
     assert_eq!(kit.news(), [EventType::ActivityTaskTimedOut, EventType::WorkflowTaskScheduled]);
 }
@@ -120,12 +120,12 @@ fn a_paused_attempt_may_complete_and_attempts_do_not_run_out() {
     kit.pause_activity(&activity_pause("a")).unwrap();
     kit.finish(&token, completed()).unwrap();
     assert!(kit.state.activities.is_empty());
-    // As Temporal: named until the next pause or end of one.
+    // As in Temporal, it stays listed until the next pause or unpause.
     assert_eq!(pause_entries(&kit).as_deref(), Some(r#"["property:activityType=deed"]"#));
 }
 
 #[test]
-fn a_paused_activity_fails_for_good_or_is_cancelled() {
+fn a_paused_activity_fails_permanently_or_is_cancelled() {
     let mut kit = waiting();
     let token = kit.start_activity("a");
     kit.pause_activity(&activity_pause("a")).unwrap();
@@ -141,7 +141,7 @@ fn a_paused_activity_fails_for_good_or_is_cancelled() {
 }
 
 #[test]
-fn unpausing_sets_back_what_is_asked_for() {
+fn unpausing_resets_the_requested_fields() {
     let mut kit = waiting();
     let first = kit.start_activity("a");
     kit.heartbeat(&first, payloads("half")).unwrap();
@@ -153,7 +153,7 @@ fn unpausing_sets_back_what_is_asked_for() {
     kit.unpause_activity(&request).unwrap();
     let token = kit.start_activity("a");
     assert_eq!((token.attempt, &kit.attempt("a").heartbeat_details), (1, &None));
-    // What is not paused stays as it is.
+    // Unpausing an activity that is not paused changes nothing.
     let before = kit.state.clone();
     kit.unpause_activity(&request).unwrap();
     assert_eq!(kit.state, before);
@@ -172,7 +172,7 @@ fn a_reset_begins_again() {
     assert_eq!((told.attempt, told.heartbeat_details, told.next_attempt_schedule_time), (1, None, None));
     assert_eq!(kit.news(), []);
 
-    // One that runs goes on, knows of it, and is followed by a second attempt without progress.
+    // A running attempt continues and learns of the reset. The second attempt has no heartbeat details.
     let token = kit.start_activity("a");
     kit.reset_activity(&request).unwrap();
     let told = kit.heartbeat(&token, payloads("more")).unwrap();
@@ -182,7 +182,7 @@ fn a_reset_begins_again() {
     kit.pass(SECOND);
     let token = kit.start_activity("a");
     assert!(!kit.heartbeat(&token, None).unwrap().activity_reset);
-    // The token of a later attempt is void then, as in Temporal.
+    // As in Temporal, the reset invalidates the token of a later attempt.
     kit.reset_activity(&activity_reset("a")).unwrap();
     assert!(kit.finish(&token, completed()).is_err());
 }
@@ -233,7 +233,7 @@ fn activities_are_named_by_type_or_all_at_once() {
 }
 
 #[test]
-fn what_is_not_there_is_not_found() {
+fn unknown_activities_are_not_found() {
     let mut kit = waiting();
     let refusals = |kit: &mut Kit| {
         [

@@ -1,4 +1,4 @@
-//! What the scheduled event of an activity says when its command leaves things out.
+//! Defaults in an activity's scheduled event.
 
 use perdure_kernel::time::span;
 use perdure_proto::api::common::RetryPolicy;

@@ -20,7 +20,7 @@ fn with(adjust: impl Fn(&mut ScheduleActivityTaskCommandAttributes)) -> Kit {
     kit
 }
 
-/// Which timeout the event tells of, and why there was no other attempt.
+/// The event's timeout type and retry state.
 fn told(event: &ActivityTaskTimedOutEventAttributes) -> (TimeoutType, RetryState) {
     let failure = event.failure.as_ref().unwrap();
     let Some(FailureInfo::TimeoutFailureInfo(info)) = &failure.failure_info else { panic!("{failure:?}") };
@@ -39,7 +39,7 @@ fn schedule_to_start_ends_the_activity() {
 }
 
 #[test]
-fn schedule_to_start_begins_anew_with_each_attempt() {
+fn schedule_to_start_restarts_with_each_attempt() {
     let mut kit = with(|activity| activity.schedule_to_start_timeout = secs(5));
     kit.pass(4 * SECOND);
     let token = kit.start_activity("a");
@@ -54,7 +54,7 @@ fn schedule_to_start_begins_anew_with_each_attempt() {
 }
 
 #[test]
-fn start_to_close_is_tried_again_and_then_ends_the_activity() {
+fn start_to_close_is_retried_and_then_ends_the_activity() {
     let mut kit = with(|activity| activity.retry_policy = retries(2));
     kit.start_activity("a");
     kit.pass(10 * SECOND);
@@ -90,7 +90,7 @@ fn a_heartbeat_keeps_the_attempt_alive() {
 }
 
 #[test]
-fn a_worker_that_never_beats_is_given_up() {
+fn an_attempt_without_heartbeats_times_out() {
     let mut kit = with(|activity| activity.heartbeat_timeout = secs(3));
     kit.start_activity("a");
     kit.pass(3 * SECOND);
@@ -105,7 +105,7 @@ fn schedule_to_close_ends_the_activity_in_any_state() {
         activity.start_to_close_timeout = secs(8);
         activity.retry_policy.as_mut().unwrap().initial_interval = secs(5);
     };
-    // Not started: the wait to start is over at the same time, and comes first, as with Temporal.
+    // Not started: schedule-to-start expires at the same time and wins, as in Temporal.
     let mut kit = with(close);
     kit.pass(8 * SECOND);
     assert_eq!(kit.news(), [K::ActivityTaskTimedOut, K::WorkflowTaskScheduled]);
@@ -132,7 +132,7 @@ fn schedule_to_close_ends_the_activity_in_any_state() {
 }
 
 #[test]
-fn an_attempt_that_times_out_too_late_for_another_is_told_as_schedule_to_close() {
+fn a_timeout_too_late_for_a_retry_is_reported_as_schedule_to_close() {
     let mut kit = with(|activity| {
         activity.schedule_to_close_timeout = secs(10);
         activity.start_to_close_timeout = secs(8);
@@ -146,7 +146,7 @@ fn an_attempt_that_times_out_too_late_for_another_is_told_as_schedule_to_close()
 }
 
 #[test]
-fn named_timeouts_are_not_tried_again() {
+fn non_retryable_timeouts_are_not_retried() {
     for (name, kind) in [("StartToClose", TimeoutType::StartToClose), ("Heartbeat", TimeoutType::Heartbeat)] {
         let mut kit = with(|activity| {
             activity.heartbeat_timeout = secs(if kind == TimeoutType::Heartbeat { 3 } else { 10 });

@@ -1,4 +1,4 @@
-//! Closed runs go to archives before they are deleted.
+//! Closed runs are archived before they are deleted.
 
 use std::time::Duration;
 
@@ -27,12 +27,12 @@ fn a_run_is_archived_within_minutes_and_deleted_when_its_time_is_over() {
 }
 
 #[test]
-fn an_archive_that_is_away_delays_the_deletion() {
+fn an_unavailable_archive_delays_the_deletion() {
     let mut kit = closed();
     kit.archive_is_away = true;
     kit.pass(DAY * 3);
     assert!(!kit.deleted);
-    // Waits double until they are half an hour.
+    // The backoff doubles up to half an hour.
     assert!((120..200).contains(&kit.archived), "{}", kit.archived);
     kit.archive_is_away = false;
     kit.pass(Duration::from_secs(40 * 60));
@@ -40,7 +40,7 @@ fn an_archive_that_is_away_delays_the_deletion() {
 }
 
 #[test]
-fn who_deletes_a_run_does_not_want_it_archived() {
+fn deleting_a_run_cancels_its_archival() {
     let mut kit = closed();
     kit.delete();
     assert!(kit.wake());

@@ -1,4 +1,4 @@
-//! Events that come while a worker has a workflow task wait until it ends.
+//! Events that arrive while a workflow task is running are buffered until it ends.
 
 use perdure_execution::workflow::calls::activity_outcome::Outcome;
 use perdure_kernel::ErrorKind;
@@ -9,7 +9,7 @@ use crate::{
     kit::{Kit, last, make::*},
 };
 
-/// A run with activities `a`, `b` and a timer of a minute, whose worker decides about a signal.
+/// A run with activities `a` and `b`, a one-minute timer, and a running workflow task for a signal.
 fn deciding() -> Kit {
     let mut kit = Kit::new();
     kit.turn(vec![schedule("a"), schedule("b"), start_timer("t", 60)]);
@@ -62,7 +62,7 @@ fn a_retry_of_an_activity_does_not_wait() {
 }
 
 #[test]
-fn what_waits_joins_the_history_however_the_task_ends() {
+fn the_buffer_is_flushed_however_the_task_ends() {
     type End = fn(&mut Kit);
     let ends: [(End, K); 4] = [
         (|kit| drop(kit.complete(vec![]).unwrap()), K::WorkflowTaskCompleted),
@@ -80,7 +80,7 @@ fn what_waits_joins_the_history_however_the_task_ends() {
 }
 
 #[test]
-fn an_end_that_waits_is_over_for_everybody() {
+fn a_buffered_close_takes_effect_immediately() {
     let mut kit = deciding();
     let a = kit.start_activity("a");
     kit.finish(&a, completed()).unwrap();
@@ -91,7 +91,7 @@ fn an_end_that_waits_is_over_for_everybody() {
 }
 
 #[test]
-fn the_id_of_an_end_that_waits_can_be_used_again() {
+fn an_id_is_reusable_while_its_close_is_buffered() {
     let mut kit = deciding();
     let a = kit.start_activity("a");
     kit.finish(&a, completed()).unwrap();
@@ -142,7 +142,7 @@ fn a_repeated_signal_is_recorded_once() {
 }
 
 #[test]
-fn too_many_waiting_events_end_the_task() {
+fn too_many_buffered_events_fail_the_task() {
     let mut kit = Kit::new();
     kit.start_task();
     kit.skip_news();
@@ -160,7 +160,7 @@ fn too_many_waiting_events_end_the_task() {
 }
 
 #[test]
-fn too_large_waiting_events_end_the_task() {
+fn too_large_buffered_events_fail_the_task() {
     let mut kit = Kit::new();
     kit.start_task();
     kit.skip_news();
@@ -176,7 +176,7 @@ fn too_large_waiting_events_end_the_task() {
 }
 
 #[test]
-fn signals_have_a_limit_waiting_ones_included() {
+fn the_signal_limit_includes_buffered_signals() {
     let mut kit = Kit::new();
     kit.namespace.limits.signals_per_execution_max = 3;
     kit.signal("one").unwrap();
@@ -189,14 +189,14 @@ fn signals_have_a_limit_waiting_ones_included() {
 }
 
 #[test]
-fn a_run_may_not_close_over_what_waits() {
+fn a_run_cannot_close_with_buffered_events() {
     for close in [complete("done"), fail(failure("kind")), cancel_workflow(), continue_with(|_| {})] {
         let mut kit = deciding();
         kit.signal("waits").unwrap();
         assert_eq!(kit.refused(vec![close.clone()]), "UnhandledCommand");
         assert_eq!(last!(kit, WorkflowTaskFailedEventAttributes).cause(), Cause::UnhandledCommand);
         assert_eq!(kit.news(), [K::WorkflowTaskFailed, K::WorkflowExecutionSignaled, K::WorkflowTaskScheduled]);
-        // While the worker tries again, signals may not get in its way for ever.
+        // Signals must not keep the retried task from closing the workflow forever.
         kit.signal("fits in").unwrap();
         kit.start_task();
         let error = kit.signal("too late").unwrap_err();
@@ -207,7 +207,7 @@ fn a_run_may_not_close_over_what_waits() {
 }
 
 #[test]
-fn a_lost_task_no_longer_wants_to_close() {
+fn a_task_timeout_clears_the_close_attempt() {
     for timeout in [true, false] {
         let mut kit = deciding();
         kit.signal("waits").unwrap();
@@ -224,7 +224,7 @@ fn a_lost_task_no_longer_wants_to_close() {
 }
 
 #[test]
-fn a_workflow_that_thinks_again_no_longer_wants_to_close() {
+fn a_completed_task_clears_the_close_attempt() {
     let mut kit = deciding();
     kit.signal("waits").unwrap();
     kit.refused(vec![complete("done")]);

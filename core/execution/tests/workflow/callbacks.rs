@@ -51,7 +51,7 @@ fn tried(kit: &mut Kit, id: &CallbackId, attempt: i32, delivery: &Delivery) {
     kit.decide(|state, env| Ok(callback_tried::decide(state, id, attempt, delivery.clone(), env))).unwrap();
 }
 
-/// Callbacks to deliver since the last look: request, place and attempt.
+/// Callback tasks since the last call: request id, index and attempt.
 fn sent(kit: &mut Kit) -> Vec<(String, i32, i32)> {
     let tasks = kit.new_tasks().into_iter();
     tasks
@@ -94,7 +94,7 @@ fn callbacks_stand_by_until_the_end_and_are_then_delivered_once() {
 }
 
 #[test]
-fn tries_back_off_up_to_an_hour() {
+fn retries_back_off_up_to_an_hour() {
     let mut kit = with_callbacks(1);
     kit.terminate().unwrap();
     let mut waits = Vec::new();
@@ -118,7 +118,7 @@ fn tries_back_off_up_to_an_hour() {
 }
 
 #[test]
-fn the_next_run_of_a_chain_inherits_what_stands_by() {
+fn the_next_run_inherits_standby_callbacks() {
     let mut kit = with_callbacks(1);
     attach(&mut kit, "later", 1).unwrap();
     finish(&mut kit, continue_with(|_| {}));
@@ -146,7 +146,7 @@ fn a_retry_carries_on_and_the_last_failure_ends() {
 }
 
 #[test]
-fn cron_tells_of_its_first_run() {
+fn cron_callbacks_fire_after_the_first_run() {
     let mut kit = Kit::start(|request| {
         request.completion_callbacks = vec![callback("http://a")];
         request.cron_schedule = "* * * * *".to_owned();
@@ -185,7 +185,7 @@ fn a_start_attaches_to_the_run_it_finds_also_while_a_worker_decides() {
 }
 
 #[test]
-fn there_is_room_for_so_many() {
+fn callbacks_are_limited() {
     let mut namespace = Kit::new().namespace;
     namespace.limits.callbacks_per_execution_max = 3;
     let mut kit = Kit::start_in(namespace, |request| request.completion_callbacks = vec![callback("http://a")]);
@@ -197,7 +197,7 @@ fn there_is_room_for_so_many() {
 }
 
 #[test]
-fn what_is_told_of_each_end() {
+fn completions_of_each_close_event() {
     let told = |end: &dyn Fn(&mut Kit), name: &str| {
         let mut kit = with_callbacks(1);
         attach(&mut kit, "r", 1).unwrap();

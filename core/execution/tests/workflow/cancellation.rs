@@ -12,7 +12,7 @@ use crate::{
     kit::{Kit, last, make::*},
 };
 
-/// A run with one scheduled activity, and a workflow task that a worker has.
+/// A run with one scheduled activity and a running workflow task.
 fn deciding() -> Kit {
     let mut kit = Kit::new();
     kit.turn(vec![schedule("a")]);
@@ -62,7 +62,7 @@ fn what_follows_from_commands_comes_after_their_own_events() {
 }
 
 #[test]
-fn a_command_that_closes_the_run_has_the_last_word() {
+fn a_closing_command_drops_follow_up_events() {
     let mut kit = deciding();
     kit.start_task();
     kit.skip_news();
@@ -83,7 +83,7 @@ fn an_activity_between_attempts_is_cancelled_at_once() {
 }
 
 #[test]
-fn a_running_activity_hears_of_it_with_its_heartbeat() {
+fn heartbeat_responses_report_cancellation() {
     let mut kit = deciding();
     let token = kit.start_activity("a");
     let canceled = Outcome::Canceled { details: payloads("details") };
@@ -102,7 +102,7 @@ fn a_running_activity_hears_of_it_with_its_heartbeat() {
 }
 
 #[test]
-fn a_cancelled_activity_may_still_complete_or_fail_for_good() {
+fn a_cancelled_activity_may_still_complete_or_fail_permanently() {
     let asked = || {
         let mut kit = deciding();
         let token = kit.start_activity("a");
@@ -133,7 +133,7 @@ fn an_activity_is_cancelled_once() {
 
 #[test]
 fn cancelling_what_just_ended_is_written_down_and_does_nothing() {
-    // It ended while the worker decided.
+    // It closed during the workflow task.
     let mut kit = deciding();
     let token = kit.start_activity("a");
     kit.start_task();
@@ -150,10 +150,10 @@ fn cancelling_what_just_ended_is_written_down_and_does_nothing() {
             K::WorkflowTaskScheduled
         ]
     );
-    // It was cancelled by the command before.
+    // The previous command cancelled it.
     let mut kit = deciding();
     kit.turn(vec![cancel_activity(5), cancel_activity(5)]);
-    // The worker has seen its end: cancelling it is a mistake.
+    // The worker has seen it close, so cancelling it is an error.
     let mut kit = deciding();
     let token = kit.start_activity("a");
     kit.finish(&token, completed()).unwrap();

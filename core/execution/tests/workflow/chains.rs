@@ -11,7 +11,7 @@ use perdure_proto::api::{
 
 use crate::kit::{BEGIN, Kit, last, make::*};
 
-/// When the first workflow task of a run is due, from now; zero when it is scheduled already.
+/// The time until a run's first workflow task is due; zero if it is already scheduled.
 fn backoff(kit: &Kit) -> Duration {
     let at = Timestamp::from_nanos(kit.state.volatile.run.first_task_at);
     assert_eq!(at.is_unset(), kit.state.task().is_some());
@@ -68,7 +68,7 @@ fn task_ids_grow_from_run_to_run() {
 }
 
 #[test]
-fn values_that_stand_for_none_leave_nothing_in_the_first_event() {
+fn null_values_are_dropped_from_the_first_event() {
     let none = || [("key".to_owned(), Payload::default())].into();
     let memo = || Some(Memo { fields: none() });
     let attributes = || Some(SearchAttributes { indexed_fields: none() });
@@ -124,7 +124,7 @@ fn runs_of_a_chain_are_a_second_apart() {
     kit.tick(Duration::from_millis(300));
     kit.turn(vec![continue_with(|_| {})]);
     assert_eq!(backoff(kit.next()), Duration::from_millis(700));
-    // A run's life begins when it was due, not when it was created.
+    // A run's lifetime counts from its execution time, not from its creation.
     let mut kit = Kit::start(|request| request.workflow_start_delay = secs(60));
     kit.pass(60 * SECOND);
     kit.turn(vec![continue_with(|_| {})]);
@@ -132,7 +132,7 @@ fn runs_of_a_chain_are_a_second_apart() {
 }
 
 #[test]
-fn a_failed_run_is_tried_again() {
+fn a_failed_run_is_retried() {
     let mut kit = Kit::start(|request| {
         request.retry_policy = retries(3);
         request.last_completion_result = payloads("earlier");
@@ -161,7 +161,7 @@ fn a_failed_run_is_tried_again() {
 }
 
 #[test]
-fn why_a_run_is_not_tried_again() {
+fn retry_states_of_runs_that_are_not_retried() {
     let with_policy = || {
         let mut kit = Kit::start(|request| {
             request.retry_policy = retries(0);
@@ -191,7 +191,7 @@ fn why_a_run_is_not_tried_again() {
 }
 
 #[test]
-fn a_run_out_of_time_is_tried_again_until_the_execution_is() {
+fn a_timed_out_run_is_retried_until_the_execution_expires() {
     let mut kit = Kit::start(|request| {
         request.retry_policy = retries(0);
         request.workflow_run_timeout = secs(20);
@@ -206,7 +206,7 @@ fn a_run_out_of_time_is_tried_again_until_the_execution_is() {
     assert_eq!((kit.state.start.attempt, kit.state.start.last_completion_result.clone()), (2, payloads("earlier")));
     assert_eq!(backoff(&kit), SECOND);
     kit.pass(21 * SECOND);
-    // The third run would outlive the execution: it gets what is left.
+    // The third run would outlive the execution, so it gets only the remaining time.
     let mut kit = kit.next().clone();
     assert_eq!(kit.due_in(), Some(2 * SECOND));
     kit.pass(9 * SECOND);
@@ -231,7 +231,7 @@ fn a_cron_schedule_starts_the_next_run() {
     assert_eq!((start.initiator(), start.attempt, start.cron_schedule.as_str()), (By::CronSchedule, 1, "* * * * *"));
     assert_eq!((start.last_completion_result.clone(), start.continued_failure.clone()), (payloads("first"), None));
     assert_eq!((start.input.clone(), backoff(&kit)), (payloads("input"), 50 * SECOND));
-    // A failure goes on to the next run, and so does the last result. Ticks that passed meanwhile are skipped.
+    // The next run receives the failure and the last result. Missed ticks are skipped.
     kit.pass(50 * SECOND);
     kit.tick(150 * SECOND);
     kit.turn(vec![fail(failure("kind"))]);

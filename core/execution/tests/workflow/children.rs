@@ -1,4 +1,4 @@
-//! Children, and signals and cancellations of other workflows: what the machine makes of them.
+//! Child workflows, and signals and cancellations of other workflows.
 
 use perdure_execution::workflow::{NewTask, calls, describe::describe};
 use perdure_kernel::{ErrorKind, Namespace, NamespaceId};
@@ -13,7 +13,7 @@ use perdure_proto::api::{
 
 use crate::kit::{BEGIN, Kit, family::*, last, make::*};
 
-/// A run that is itself a child, and waits for its parent to have recorded that.
+/// A child run whose first task is held until its parent records the start.
 fn held(backoff: i64) -> Kit {
     let namespace = Namespace::new(NamespaceId::from("namespace-id"), "namespace");
     Kit::start_run(
@@ -40,7 +40,7 @@ fn a_child_from_start_to_end() {
         assert_eq!(describe(&kit.state, &kit.namespace).pending_children[0].run_id, "");
         kit.child_runs(id, CHILD_RUN).unwrap();
         assert_eq!(describe(&kit.state, &kit.namespace).pending_children[0].run_id, CHILD_RUN);
-        // Once more: a repeat.
+        // A duplicate.
         kit.skip_news();
         kit.child_runs(id, CHILD_RUN).unwrap();
         assert_eq!(kit.news(), []);
@@ -54,7 +54,7 @@ fn a_child_from_start_to_end() {
 }
 
 #[test]
-fn a_child_that_is_quicker_than_the_news_of_its_start() {
+fn a_child_closes_before_its_start_is_recorded() {
     let mut kit = Kit::new();
     kit.turn(vec![child("c")]);
     kit.skip_news();
@@ -66,7 +66,7 @@ fn a_child_that_is_quicker_than_the_news_of_its_start() {
 }
 
 #[test]
-fn what_comes_while_a_worker_decides_waits_and_keeps_its_links() {
+fn buffered_child_events_keep_their_links() {
     let mut kit = Kit::new();
     kit.turn(vec![child("c"), child("d")]);
     kit.signal("wake").unwrap();
@@ -75,7 +75,7 @@ fn what_comes_while_a_worker_decides_waits_and_keeps_its_links() {
     kit.child_runs(c, CHILD_RUN).unwrap();
     kit.child_closes(c, CHILD_RUN, &ends()[0]).unwrap();
     kit.child_runs(d, CHILD_RUN).unwrap();
-    // It is known to run, whatever the history says.
+    // The state shows it as started while the event is still buffered.
     assert_eq!(kit.state.children[&d].started_run_id, CHILD_RUN);
     kit.skip_news();
     kit.complete(Vec::new()).unwrap();
@@ -136,14 +136,14 @@ fn a_child_begins_when_its_parent_has_recorded_it() {
     assert_eq!(kit.news(), [K::WorkflowTaskScheduled]);
     kit.first_task().unwrap();
     assert_eq!(kit.news(), []);
-    // With a backoff it begins to wait.
+    // With a backoff, the release starts the backoff.
     let mut kit = held(60);
     kit.pass(30 * SECOND);
     kit.first_task().unwrap();
     kit.skip_news();
     kit.pass(31 * SECOND);
     assert_eq!(kit.news(), [K::WorkflowTaskScheduled]);
-    // A signal may be quicker.
+    // A signal may arrive first.
     let mut kit = held(0);
     kit.signal("s").unwrap();
     kit.skip_news();
@@ -152,14 +152,14 @@ fn a_child_begins_when_its_parent_has_recorded_it() {
 }
 
 #[test]
-fn a_chain_tells_its_parent_once() {
+fn a_chain_notifies_its_parent_once() {
     let mut kit = held(0);
     kit.first_task().unwrap();
     kit.turn(vec![continue_with(|_| {})]);
     let reports = |kit: &Kit| kit.tasks.iter().filter(|task| matches!(task, NewTask::ReportClose(_))).count();
     assert_eq!(reports(&kit), 0);
     let mut next = kit.next().clone();
-    // Runs of one chain keep a distance.
+    // Runs of one chain start a minimum interval apart.
     next.pass(2 * SECOND);
     next.turn(vec![complete("result")]);
     assert_eq!(reports(&next), 1);
@@ -194,7 +194,7 @@ fn signals_and_cancellations_of_others() {
 }
 
 #[test]
-fn what_is_meant_for_children_reaches_nobody_else() {
+fn child_only_requests_reach_only_children() {
     let mut kit = held(0);
     let signal = signal("s", "id-1");
     let stranger = kit

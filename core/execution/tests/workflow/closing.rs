@@ -1,4 +1,4 @@
-//! The end of a run, and what a closed run says.
+//! Closing a run, and the behaviour of a closed run.
 
 use perdure_execution::workflow::{
     Durability, Signal, Transition,
@@ -88,7 +88,7 @@ fn termination_may_name_the_chain() {
 }
 
 #[test]
-fn a_run_ends_with_its_time() {
+fn a_run_times_out() {
     let mut kit = Kit::start(|request| request.workflow_run_timeout = secs(30));
     kit.start_task();
     kit.complete_with(vec![], |request| request.force_create_new_workflow_task = true).unwrap();
@@ -103,7 +103,7 @@ fn a_run_ends_with_its_time() {
 }
 
 #[test]
-fn a_closed_run_refuses_everything() {
+fn a_closed_run_rejects_everything() {
     let mut kit = Kit::new();
     kit.turn(vec![schedule("a"), schedule("b"), start_timer("t", 60)]);
     let activity = kit.start_activity("a");
@@ -141,7 +141,7 @@ fn a_closed_run_waits_for_its_deletion_only() {
     assert_eq!(kit.news(), []);
 }
 
-/// Why the run must be ended as it stands, if it must.
+/// The termination reason, if the run exceeds a size limit.
 fn outgrown(kit: &Kit) -> Option<&'static str> {
     outgrown_since(&kit.state, kit)
 }
@@ -187,11 +187,11 @@ fn limits_end_a_run_on_the_servers_behalf() {
     assert_eq!(outgrown(&kit), None, "a closed run is over its limits in peace");
 }
 
-/// Lets a run's state grow.
+/// A way to grow a run's state.
 type Way<'a> = &'a dyn Fn(&mut Kit);
 
 #[test]
-fn a_run_may_not_keep_more_than_its_state_may_hold() {
+fn mutable_state_size_is_limited() {
     const BOUND: usize = 20_000;
     let long = |number: usize| format!("{}{number}", "x".repeat(900));
     let bulky = |kit: &mut Kit| {

@@ -1,4 +1,4 @@
-//! Commands that cannot be carried out: what fails the workflow task, what ends the run, what is refused.
+//! Invalid commands: those that fail the workflow task, those that terminate the run, and those that are rejected.
 
 use perdure_kernel::{ErrorKind, Namespace, NamespaceId};
 use perdure_proto::api::{
@@ -14,7 +14,7 @@ use perdure_proto::api::{
 
 use crate::kit::{Kit, last, make::*};
 
-/// Limits that are easy to break.
+/// A namespace with low limits.
 fn narrow() -> Namespace {
     let mut namespace = Namespace::new(NamespaceId::from("namespace-id"), "namespace");
     namespace.limits.id_length_max = 20;
@@ -179,7 +179,7 @@ fn what_fails_the_task() {
         kit.start_task();
         kit.signal("waits").unwrap();
         kit.skip_news();
-        // Commands before the one that fails leave nothing behind either.
+        // Commands before the failing one have no effect either.
         let closes = matches!(
             cause,
             Cause::BadFailWorkflowExecutionAttributes | Cause::BadContinueAsNewAttributes | Cause::BadSearchAttributes
@@ -258,7 +258,7 @@ fn what_ends_the_run() {
         assert_eq!((&terminated.reason, terminated.identity.as_str()), (&text, "history-service"));
         assert!(kit.state.timers.is_empty());
 
-        // On a later attempt the answer is dropped before its size matters.
+        // On a retry, the completion is dropped before its size matters.
         let mut kit = Kit::start_in(narrow(), |_| {});
         kit.start_task();
         kit.refused(vec![start_timer("", 1)]);
@@ -269,7 +269,7 @@ fn what_ends_the_run() {
 }
 
 #[test]
-fn waiting_events_come_before_the_end_by_a_limit() {
+fn buffered_events_precede_a_termination_by_limit() {
     let mut kit = Kit::start_in(narrow(), |_| {});
     kit.start_task();
     kit.signal("waits").unwrap();
@@ -279,7 +279,7 @@ fn waiting_events_come_before_the_end_by_a_limit() {
 }
 
 #[test]
-fn answers_that_make_no_sense_are_refused() {
+fn malformed_completions_are_rejected() {
     let unknown = Command { command_type: 4711, ..Default::default() };
     for commands in [vec![unknown], vec![complete("x"), marker("after")], vec![complete("x"), complete("y")]] {
         let mut kit = Kit::new();
@@ -313,7 +313,7 @@ fn search_attributes_and_memo_change() {
 }
 
 #[test]
-fn what_a_command_brings_along_goes_onto_its_event() {
+fn command_metadata_is_copied_to_its_event() {
     let user_metadata = perdure_proto::api::sdk::UserMetadata { summary: Some(payload("why")), details: None };
     let mut kit = Kit::new();
     let commands = [schedule("a"), start_timer("t", 1), marker("m")];

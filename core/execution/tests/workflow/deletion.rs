@@ -30,7 +30,7 @@ fn a_closed_run_is_removed_without_waiting_for_retention() {
     kit.tick(SECOND);
     kit.delete();
     assert_eq!(kit.news(), []);
-    // Asking again changes nothing.
+    // A retry changes nothing.
     let before = kit.state.clone();
     kit.delete();
     assert_eq!(kit.state, before);

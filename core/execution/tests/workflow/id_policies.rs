@@ -20,7 +20,7 @@ fn ask(kit: &Kit, reuse: Reuse, conflict: Conflict, request_id: &str) -> Result<
     resolve(&kit.state, policies, request_id, &env).map_err(|error| error.kind)
 }
 
-/// Whether an answer is the refusal that names the run in the way.
+/// Whether the result is an already-started error that names the existing run.
 fn refused(answer: &Result<Resolution, ErrorKind>) -> bool {
     let Err(ErrorKind::WorkflowExecutionAlreadyStarted { start_request_id, run_id, first_execution_run_id }) = answer
     else {
@@ -46,7 +46,7 @@ fn an_open_run_answers_to_the_conflict_policy() {
 }
 
 #[test]
-fn a_start_that_uses_the_open_run_leaves_its_mark() {
+fn a_start_that_uses_the_open_run_attaches_to_it() {
     let mut kit = Kit::new();
     let leave = |kit: &mut Kit, request_id: &str| {
         let attachment = || Attachment { request_id: request_id.to_owned(), ..Attachment::default() };

@@ -1,5 +1,5 @@
-//! The workflow machine, driven from outside through every call. [`kit::Kit`] checks the machine's laws
-//! after each step, so a test only says what is special about it.
+//! Black-box tests of the workflow state machine, covering every call. [`kit::Kit`] checks the invariants after each
+//! step, so a test asserts only what is specific to it.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

@@ -74,7 +74,7 @@ fn a_mask_says_what_changes() {
     let paths = ["priority.priority_key", "priority.fairness_weight"];
     assert_eq!(merged(&mut kit, &paths, weighty), Some(all.clone()));
     assert_eq!(describe(&kit.state, &kit.namespace).workflow_execution_info.unwrap().priority, Some(all.clone()));
-    // An event cannot say that there is no priority: it stays.
+    // An event cannot clear the priority, so it stays.
     let none = ask(&mut kit, &["priority"], WorkflowExecutionOptions::default()).unwrap();
     assert_eq!(none.workflow_execution_options.unwrap().priority, None);
     assert_eq!(kit.state.priority(), Some(&all));
@@ -83,7 +83,7 @@ fn a_mask_says_what_changes() {
 }
 
 #[test]
-fn what_waits_for_a_worker_is_sent_again() {
+fn unstarted_tasks_are_dispatched_again() {
     let mut kit = Kit::new();
     kit.turn(vec![schedule("a"), schedule_with("b", |b| b.priority = Some(priority(5))), schedule("runs")]);
     kit.start_activity("runs");
@@ -101,7 +101,7 @@ fn what_waits_for_a_worker_is_sent_again() {
         })
         .collect();
     assert_eq!(keys, [(kit.activity("a"), 2), (kit.activity("b"), 5), (before.scheduled_event_id, 2)]);
-    // The old tasks are void, the new ones are not.
+    // The old tasks are stale and the new ones are valid.
     let old = kit.dispatched(kit.activity("a")).map(|task| perdure_proto::records::QueuedTask { stamp: 0, ..task });
     assert!(kit.start_queued(&old.unwrap(), "poll-1").is_err());
     kit.start_activity("a");

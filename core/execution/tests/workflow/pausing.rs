@@ -54,7 +54,7 @@ fn a_task_that_no_worker_has_fails() {
 }
 
 #[test]
-fn requests_that_come_again_late_change_nothing() {
+fn late_duplicates_change_nothing() {
     let mut kit = Kit::new();
     kit.pause("p").unwrap();
     kit.unpause_by("u").unwrap();
@@ -124,7 +124,7 @@ fn a_task_that_a_worker_has_goes_on_and_is_the_last() {
 }
 
 #[test]
-fn a_run_does_not_close_over_a_pause_that_it_has_not_seen() {
+fn a_run_cannot_close_with_a_buffered_pause() {
     let mut kit = Kit::new();
     kit.start_task();
     kit.pause("p").unwrap();
@@ -171,7 +171,7 @@ fn a_retry_whose_time_comes_after_the_pause_waits_for_it() {
 }
 
 #[test]
-fn what_happens_to_an_activity_during_the_pause_has_it_handed_out() {
+fn changing_an_activity_during_the_pause_dispatches_it() {
     let mut kit = Kit::new();
     kit.turn(["fails", "is unpaused", "is reset", "is changed", "waits"].map(schedule).to_vec());
     let token = kit.start_activity("fails");

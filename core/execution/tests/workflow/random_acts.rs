@@ -1,4 +1,4 @@
-//! What may happen to a run at random, where it takes more than a line.
+//! The random steps that need more than one line.
 
 use perdure_execution::workflow::{
     callbacks::Delivery,
@@ -15,7 +15,7 @@ use perdure_proto::api::{
 
 use crate::kit::Kit;
 
-/// A start finds the run open.
+/// Attaches a start request to the open run.
 pub(crate) fn attach(kit: &mut Kit, request: u8, callbacks: usize) {
     let request_id = if request == 0 { String::new() } else { format!("attach-{request}") };
     let callbacks = vec![some_callback(); callbacks];
@@ -28,7 +28,7 @@ pub(crate) fn some_callback() -> Callback {
     Callback { variant: Some(callback::Variant::Nexus(nexus)), ..Default::default() }
 }
 
-/// A try to deliver one of the callbacks ends.
+/// Ends a delivery attempt of one of the callbacks.
 pub(crate) fn deliver(kit: &mut Kit, pick: u8, end: u8, stale: bool) {
     let count = kit.state.callbacks.len().max(1);
     let Some(id) = kit.state.callbacks.keys().nth(usize::from(pick) % count).cloned() else { return };

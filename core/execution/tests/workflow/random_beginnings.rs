@@ -1,4 +1,4 @@
-//! How the runs of [`crate::random_runs`] begin.
+//! Random start options for [`crate::random_runs`].
 
 use perdure_kernel::{Namespace, NamespaceId};
 use perdure_proto::{
@@ -17,7 +17,7 @@ use crate::{
     time_skipping::any_skipping,
 };
 
-/// How a run begins.
+/// The start options of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Beginning {
     timeouts: [Option<ProtoDuration>; 3],
@@ -26,7 +26,7 @@ pub(crate) struct Beginning {
     policy: Option<RetryPolicy>,
     eager: bool,
     signal: bool,
-    /// A child; it may begin at once, or waits for its parent.
+    /// Set for a child: whether it is held until its parent releases it.
     child: Option<bool>,
     callbacks: usize,
     skipping: Option<TimeSkippingConfig>,
@@ -35,7 +35,7 @@ pub(crate) struct Beginning {
 pub(crate) fn any_beginning() -> impl Strategy<Value = Beginning> {
     let spans = || prop_oneof![10 => Just(None), 1 => any_span()];
     let cron = prop::sample::select(vec!["", "", "", "* * * * *", "@every 7s"]);
-    // The frontend lets no invalid policy through.
+    // The frontend rejects invalid policies.
     let policy = prop_oneof![Just(None), (0..4i32).prop_map(retries)];
     let child = prop_oneof![3 => Just(None), 1 => Just(Some(false)), 1 => Just(Some(true))];
     let rest = (child, 0..3usize, any_skipping());
@@ -54,7 +54,7 @@ pub(crate) fn any_beginning() -> impl Strategy<Value = Beginning> {
     )
 }
 
-/// A run in a namespace whose limits are soon met.
+/// A run in a namespace with low limits.
 pub(crate) fn begin(beginning: &Beginning) -> Kit {
     let mut namespace = Namespace::new(NamespaceId::from("namespace-id"), "namespace");
     namespace.limits.id_length_max = 10;

@@ -1,4 +1,4 @@
-//! Random things that people and rules do to activities.
+//! Random operator and rule actions on activities.
 
 use perdure_proto::{
     Duration as ProtoDuration,
@@ -91,7 +91,7 @@ pub(crate) fn any_operation() -> impl Strategy<Value = Operation> {
     ]
 }
 
-/// Does it to the activity `id`, or to all. Refusals are as good as anything.
+/// Applies the operation to the activity `id`, or to all. Errors are acceptable.
 pub(crate) fn operate(kit: &mut Kit, id: &str, operation: &Operation) {
     match operation {
         Operation::Pause { request } => {

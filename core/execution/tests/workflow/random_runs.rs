@@ -1,4 +1,4 @@
-//! Runs at the mercy of chance: any sequence of requests, sensible or not, keeps the laws.
+//! Property test: any sequence of requests, valid or not, preserves the invariants.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ use crate::random_operations::{Operation, any_operation, any_policy, any_span, o
 use crate::random_words::{Word, any_words, reapply, words_of};
 use crate::time_skipping::{any_skipping, configure};
 
-/// One thing that happens.
+/// One random step.
 #[derive(Clone, Debug)]
 enum Step {
     StartTask { stale: bool, sticky: bool, request: bool },
@@ -63,23 +63,23 @@ enum Step {
     Oversleep(Duration),
 }
 
-/// How a worker answers a workflow task.
+/// A random workflow task completion.
 #[derive(Clone, Debug)]
 struct Completion {
     commands: Vec<Command>,
     /// First cancels one of the open activities.
     cancel: Option<u8>,
-    /// First cancels timers that have fired meanwhile.
+    /// First cancels the timers whose fired events are buffered.
     take_back: bool,
-    /// Takes the pending task first.
+    /// Starts the pending task first.
     start: bool,
     force: bool,
     inline: bool,
     sticky: bool,
     stale: bool,
-    /// What is said of updates, as far as it makes sense; and of some that it does not.
+    /// Update protocol messages: mostly valid, sometimes not.
     words: Vec<(Word, u8)>,
-    /// The worker can take events once more.
+    /// The worker supports discarding a speculative task that has events.
     discards: bool,
 }
 
@@ -89,7 +89,7 @@ fn any_id() -> impl Strategy<Value = String> {
     prop_oneof![40 => usual, 1 => odd].prop_map(str::to_owned)
 }
 
-/// Sizes of payloads, seldom over the limit.
+/// Payload sizes, rarely over the limit.
 fn any_size() -> impl Strategy<Value = usize> {
     prop_oneof![40 => 0..150usize, 1 => 200..400usize]
 }
@@ -176,7 +176,7 @@ fn any_command_type() -> impl Strategy<Value = i32> {
     0..20i32
 }
 
-/// Commands that mostly make sense together.
+/// Command lists that are mostly valid.
 fn any_commands() -> impl Strategy<Value = Vec<Command>> {
     prop::collection::vec(any_command(), 0..5)
 }
@@ -267,19 +267,19 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The scheduled event of one of the open activities; of none when there is none.
+/// The scheduled event id of one of the open activities; 0 if there are none.
 fn pick_activity(kit: &Kit, pick: u8) -> i64 {
     let count = kit.state.activities.len().max(1);
     kit.state.activities.keys().nth(usize::from(pick) % count).copied().unwrap_or_default()
 }
 
-/// One of the ids; of nothing when there is none.
+/// One of the ids; 0 if there are none.
 fn pick_pending<'a>(ids: impl Iterator<Item = &'a i64>, pick: u8) -> i64 {
     let ids: Vec<i64> = ids.copied().collect();
     ids.get(usize::from(pick) % ids.len().max(1)).copied().unwrap_or_default()
 }
 
-/// Timers that fired while a worker decides.
+/// Timers that fired during the running workflow task.
 fn fired_timers(kit: &Kit) -> impl Iterator<Item = String> {
     let waiting = kit.state.volatile.buffered.iter().filter_map(|waiting| waiting.event.as_ref()?.attributes.as_ref());
     waiting.filter_map(|attributes| match attributes {
@@ -288,7 +288,7 @@ fn fired_timers(kit: &Kit) -> impl Iterator<Item = String> {
     })
 }
 
-/// Lets something happen. Refusals are as good as anything: the kit checks that they change nothing.
+/// Runs one step. Errors are acceptable: the harness checks that they change nothing.
 fn happen(kit: &mut Kit, step: &Step) {
     match step {
         Step::StartTask { stale, sticky, request } => {
@@ -416,7 +416,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_laws_hold(beginning in any_beginning(), steps in prop::collection::vec(any_step(), 1..80)) {
+    fn the_invariants_hold(beginning in any_beginning(), steps in prop::collection::vec(any_step(), 1..80)) {
         let mut kit = begin(&beginning);
         for step in &steps {
             happen(&mut kit, step);

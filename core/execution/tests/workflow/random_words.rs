@@ -1,4 +1,4 @@
-//! What the workers of [`crate::random_runs`] say of updates.
+//! Random update protocol messages for [`crate::random_runs`].
 
 use perdure_execution::workflow::{Standing, calls};
 use perdure_proto::api::{
@@ -10,7 +10,7 @@ use proptest::prelude::*;
 
 use crate::kit::{Kit, make::*};
 
-/// What a worker says of an update.
+/// A kind of update protocol message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Word {
     Accept,
@@ -34,7 +34,7 @@ pub(crate) fn any_words() -> impl Strategy<Value = Vec<(Word, u8)>> {
     prop::collection::vec((word, 0..8u8), 0..5)
 }
 
-/// A reset takes an update along, once.
+/// Reapplies an update as a reset does, at most once.
 pub(crate) fn reapply(kit: &mut Kit, id: u8) {
     let id = id.to_string();
     let waits = kit.state.volatile.buffered.iter().filter_map(|waiting| waiting.event.as_ref());
@@ -46,7 +46,7 @@ pub(crate) fn reapply(kit: &mut Kit, id: u8) {
     }
 }
 
-/// What the worker says of updates.
+/// Builds the worker's update messages and the commands that reference them.
 pub(crate) fn words_of(kit: &Kit, words: &[(Word, u8)], careless: bool) -> (Vec<Message>, Vec<Command>) {
     let (mut messages, mut places) = (Vec::new(), Vec::new());
     let fits = |kit: &Kit, id: &str, word: Word| match word {

@@ -1,4 +1,4 @@
-//! What can be asked of a run: its description, and how a query reaches a worker.
+//! Reads of a run: describe, and query routing.
 
 use perdure_execution::workflow::{
     describe::describe,
@@ -77,7 +77,7 @@ fn pending_things_described() {
 }
 
 #[test]
-fn a_cancel_request_is_told_while_it_waits() {
+fn a_buffered_cancel_request_is_described() {
     let mut kit = Kit::new();
     kit.start_task();
     kit.cancel().unwrap();

@@ -24,14 +24,14 @@ use perdure_proto::{
 
 use crate::kit::{BEGIN, Kit, last, make::*};
 
-/// The run that a reset makes.
+/// Resets the run and returns the new one.
 fn after_reset(kit: &mut Kit, finish_event_id: i64) -> Kit {
     kit.reset(finish_event_id, |_| {}).unwrap();
     *kit.successor.take().unwrap()
 }
 
 #[test]
-fn a_run_goes_on_from_an_answered_task() {
+fn a_run_is_reset_to_a_completed_task() {
     let mut kit = Kit::start(|request| {
         request.workflow_execution_timeout = secs(1000);
         request.workflow_run_timeout = secs(100);
@@ -72,7 +72,7 @@ fn a_run_goes_on_from_an_answered_task() {
     assert_eq!(more.original_start_time, Some(BEGIN.to_proto()));
     assert_eq!(more.execution_expiration_time, Some((kit.now + 1000 * SECOND).to_proto()));
     assert_eq!(more.run_expiration_time, Some((kit.now + 100 * SECOND).to_proto()));
-    // A signal that was done again is known by its request id, and the start by its own.
+    // The reapplied signal and the start are still deduplicated by request id.
     next.skip_news();
     next.signal_with(once, false).unwrap();
     assert_eq!(next.news(), []);
@@ -95,7 +95,7 @@ fn a_task_that_no_worker_had_is_written_as_started() {
 }
 
 #[test]
-fn what_was_pending_at_the_point_begins_anew() {
+fn work_pending_at_the_reset_point_restarts() {
     let mut kit = Kit::new();
     kit.turn(vec![schedule("waits"), schedule("runs"), schedule("done"), start_timer("t", 60)]);
     let token = kit.start_activity("done");
@@ -115,18 +115,18 @@ fn what_was_pending_at_the_point_begins_anew() {
     assert!(!next.attempt("waits").cancel_requested);
     let tasks = next.new_tasks();
     assert!(matches!(tasks[..], [NewTask::Activity(_), NewTask::Activity(_), NewTask::Workflow(_)]), "{tasks:?}");
-    // The worker of the old run has nothing to say here; a new one gets the activity.
+    // The old run's attempt does not carry over; a new worker gets the activity.
     let token = next.start_activity("waits");
     next.skip_news();
     next.finish(&token, Outcome::Completed { result: None }).unwrap();
-    // The timer keeps its time.
+    // The timer keeps its fire time.
     next.pass(31 * SECOND);
     assert!(next.news().contains(&E::TimerFired));
     next.turn(vec![complete("done")]);
 }
 
 #[test]
-fn events_that_waited_are_done_again() {
+fn buffered_events_are_reapplied() {
     let mut kit = Kit::new();
     kit.start_task();
     kit.signal("waiting").unwrap();
@@ -147,7 +147,7 @@ fn events_that_waited_are_done_again() {
 }
 
 #[test]
-fn what_is_excluded_is_not_done_again() {
+fn excluded_events_are_not_reapplied() {
     let mut kit = Kit::new();
     kit.turn(Vec::new());
     kit.signal("s").unwrap();
@@ -169,7 +169,7 @@ fn what_is_excluded_is_not_done_again() {
 }
 
 #[test]
-fn points_that_are_none() {
+fn invalid_reset_points() {
     let mut kit = Kit::new();
     kit.turn(vec![start_timer("t", 60)]);
     kit.signal("s").unwrap();
@@ -201,7 +201,7 @@ fn points_that_are_none() {
 }
 
 #[test]
-fn afterwards() {
+fn post_reset_operations() {
     let mut kit = Kit::new();
     kit.turn(Vec::new());
     let update = |paths: &[&str], priority_key| {

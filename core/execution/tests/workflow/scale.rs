@@ -1,4 +1,4 @@
-//! A commit's cost does not grow with what is pending.
+//! A commit's cost does not grow with the number of pending items.
 
 use perdure_execution::workflow::{calls::task_completed, commands::Neighbours};
 use perdure_proto::api::workflowservice::RespondWorkflowTaskCompletedRequest;
@@ -8,7 +8,7 @@ use crate::{
     kit::{Kit, make::*},
 };
 
-/// A run with so many open activities, timers and signal ids, and a workflow task that a worker has.
+/// A run with `count` open activities, timers and signal ids each, and a running workflow task.
 fn with_pending(count: usize) -> Kit {
     let mut kit = Kit::new();
     let activities = (0..count).map(|n| schedule(&format!("activity {n}")));
@@ -33,7 +33,7 @@ fn what_a_decision_touches_does_not_grow_with_what_is_pending() {
         let decision =
             task_completed::decide(&kit.state, &kit.token(), request, &Neighbours::default(), &mut env).unwrap();
         let transition = decision.transition.unwrap();
-        // What was pending is shared with the state before, not copied.
+        // Pending items are shared with the previous state, not copied.
         let shared = |id: i64| {
             let (before, after) = (&kit.state.activities[&id], &transition.state.activities[&id]);
             std::sync::Arc::ptr_eq(before, after)

@@ -25,7 +25,7 @@ fn failing_workflow_tasks_are_reported_until_one_succeeds() {
         kit.start_task();
         kit.fail_task(WorkflowTaskFailedCause::WorkflowWorkerUnhandledFailure).unwrap();
         if count == 2 {
-            // Later attempts write no events and do not change what is told.
+            // Later attempts write no events and do not change the reported problem.
             kit.start_task();
             kit.pass(2 * MINUTE);
             break;
@@ -121,9 +121,9 @@ fn builds_join_those_that_a_client_set() {
         value(kit, "BuildIds")
     };
     assert_eq!(turn(&mut kit, "b1", false, vec![]).as_deref(), Some(r#"["unversioned","mine","b2","unversioned:b1"]"#));
-    // With a version, the sign for workers without goes.
+    // A versioned worker removes the `unversioned` marker.
     assert_eq!(turn(&mut kit, "v", true, vec![]).as_deref(), Some(r#"["mine","b2","unversioned:b1","versioned:v"]"#));
-    // The workflow's own word comes after its task.
+    // The workflow's own upsert applies after the task's build is recorded.
     let attributes = UpsertWorkflowSearchAttributesCommandAttributes { search_attributes: Some(set(r#"["up"]"#)) };
     let attributes = Attributes::UpsertWorkflowSearchAttributesCommandAttributes(attributes);
     let upsert = command(CommandType::UpsertWorkflowSearchAttributes, attributes);

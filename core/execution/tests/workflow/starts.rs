@@ -1,4 +1,4 @@
-//! The beginning of a run.
+//! Starting a run.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ fn namespace() -> Namespace {
 }
 
 #[test]
-fn the_first_event_tells_all() {
+fn the_first_event_records_the_request() {
     let kit = Kit::start(|request| {
         request.memo =
             Some(Memo { fields: [("key".to_owned(), payload("value")), ("no".to_owned(), Payload::default())].into() });
@@ -33,9 +33,9 @@ fn the_first_event_tells_all() {
     assert_eq!(kit.due_in(), None);
 }
 
-/// An input is written once, in the first event, unless the next run may begin with it.
+/// The input is stored only in the first event, unless a successor run may need it.
 #[test]
-fn a_run_keeps_of_its_beginning_what_it_needs() {
+fn a_run_keeps_only_the_start_attributes_it_needs() {
     let bytes = |kit: &Kit| kit.stored.values().map(|value| value.len()).sum::<usize>();
     let start = |edit: fn(&mut StartWorkflowExecutionRequest)| {
         Kit::start(|request| {
@@ -54,9 +54,9 @@ fn a_run_keeps_of_its_beginning_what_it_needs() {
     }
 }
 
-/// Earlier versions wrote all attributes of the first event beside the record, for every run.
+/// Earlier versions stored all attributes of the first event as an item, for every run.
 #[test]
-fn a_run_of_an_earlier_version_is_taken_over() {
+fn a_run_of_an_earlier_version_loads() {
     for policy in [None, retries(3)] {
         let mut kit = Kit::start(|request| request.retry_policy = policy.clone());
         let whole = last!(kit, WorkflowExecutionStartedEventAttributes);
@@ -68,7 +68,7 @@ fn a_run_of_an_earlier_version_is_taken_over() {
 }
 
 #[test]
-fn timeouts_are_held_together() {
+fn timeouts_are_defaulted_and_capped() {
     // execution, run, task -> run, task; seconds.
     let cases = [
         ((0, 0, 0), (0, 10)),
@@ -162,7 +162,7 @@ fn an_eager_start_hands_out_the_first_task() {
     assert!(kit.state.start.eager_execution_accepted);
     assert_eq!(last!(kit, WorkflowTaskStartedEventAttributes).identity, "client");
     kit.complete(vec![complete("done")]).unwrap();
-    // Not when there is nothing to hand out yet, and not when it is switched off.
+    // No eager start if the first task is delayed, or if the feature is disabled.
     let kit = Kit::start(|request| {
         request.request_eager_execution = true;
         request.workflow_start_delay = secs(60);

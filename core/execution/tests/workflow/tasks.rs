@@ -1,4 +1,4 @@
-//! The workflow task: attempts, timeouts, heartbeats, answers out of turn.
+//! The workflow task: attempts, timeouts, heartbeats and stale completions.
 
 use perdure_execution::workflow::calls::start_task::{self, Match};
 use perdure_kernel::{ErrorKind, Namespace, NamespaceId};
@@ -35,7 +35,7 @@ fn later_attempts_write_nothing_until_one_completes() {
     kit.skip_news();
     for attempt in 2..=4 {
         assert_eq!(kit.start_task().attempt, attempt);
-        // Events of this attempt are shown to the worker under the ids they would have.
+        // The worker sees this attempt's events with the ids that they would have.
         let tail = kit.state.transient_tail();
         assert_eq!(tail.iter().map(|event| event.event_id).collect::<Vec<_>>(), [5, 6]);
         assert_eq!(tail[0].event_type(), K::WorkflowTaskScheduled);
@@ -125,7 +125,7 @@ fn attempts_after_the_third_get_more_time() {
 }
 
 #[test]
-fn tokens_of_other_tasks_are_refused() {
+fn tokens_of_other_tasks_are_rejected() {
     let mut kit = Kit::new();
     let good = kit.start_task();
     let stale = [
@@ -215,7 +215,7 @@ fn a_forced_task_comes_inline_when_the_worker_wants_it() {
 }
 
 #[test]
-fn a_refused_answer_is_not_followed_inline() {
+fn a_rejected_completion_returns_no_inline_task() {
     let mut kit = Kit::new();
     kit.start_task();
     kit.skip_news();
@@ -288,7 +288,7 @@ fn an_answer_too_large_to_send_ends_the_run() {
 }
 
 #[test]
-fn marked_binaries_are_refused() {
+fn bad_binaries_are_rejected() {
     let mut namespace = Namespace::new(NamespaceId::from("namespace-id"), "namespace");
     namespace.bad_binaries.insert("broken".to_owned(), "it crashes".to_owned());
     let mut kit = Kit::start_in(namespace, |_| {});

@@ -1,4 +1,4 @@
-//! Runs that skip the time in which they have nothing to do.
+//! Time skipping in idle runs.
 
 use std::time::Duration;
 
@@ -32,14 +32,14 @@ fn forward(id: &str, seconds: i64) -> TimeSkippingConfig {
     TimeSkippingConfig { fast_forward_config: Some(fast_forward), ..skipping() }
 }
 
-/// A run that skips time, after its worker's first answer.
+/// A time-skipping run after its first workflow task.
 fn after(config: TimeSkippingConfig, commands: Vec<perdure_proto::api::command::Command>) -> Kit {
     let mut kit = Kit::start(|request| request.time_skipping_config = Some(config.clone()));
     kit.turn(commands);
     kit
 }
 
-/// Any configuration that the frontend lets through.
+/// Any configuration that the frontend accepts.
 pub(crate) fn any_skipping() -> impl Strategy<Value = Option<TimeSkippingConfig>> {
     let forward = prop::option::of((0..3u8, prop::sample::select(vec![1, 10, 100, i64::MAX])));
     let config = (any::<bool>(), forward, any::<bool>(), prop::sample::select(vec![1, 3, 200]));
@@ -52,7 +52,7 @@ pub(crate) fn any_skipping() -> impl Strategy<Value = Option<TimeSkippingConfig>
     prop_oneof![2 => Just(None), 1 => config.prop_map(Some)]
 }
 
-/// Asks for a configuration, or for none. Returns the one in force then.
+/// Sets or clears the configuration. Returns the effective one.
 pub(crate) fn configure(
     kit: &mut Kit,
     config: Option<TimeSkippingConfig>,
@@ -67,7 +67,7 @@ pub(crate) fn configure(
     Ok(answer.workflow_execution_options.and_then(|options| options.time_skipping_config))
 }
 
-/// How far the run's time is ahead of the clock.
+/// How far the run's clock is ahead of wall-clock time.
 fn ahead(kit: &Kit) -> Duration {
     let info = kit.state.time_skipping_info(kit.now).unwrap();
     Timestamp::from_proto(&info.current_time.unwrap()).since(kit.now)
@@ -113,13 +113,13 @@ fn an_idle_run_goes_to_its_next_timer_at_once() {
     kit.pass(Duration::ZERO);
     kit.turn(vec![complete("done")]);
     assert_eq!((kit.now, ahead(&kit)), (BEGIN, 2 * HOUR));
-    // Retention is for those who look at it.
+    // Retention is not skipped, because clients may still read the run.
     kit.pass(DAY);
     assert!(kit.deleted || kit.due_in().unwrap() <= 30 * MINUTE);
 }
 
 #[test]
-fn nothing_is_skipped_while_something_is_under_way() {
+fn nothing_is_skipped_while_work_is_in_flight() {
     let busy = [schedule("a"), child("other"), signal_other("other"), cancel_other("other")];
     for command in busy {
         let kit = after(skipping(), vec![start_timer("t", 60), command]);
@@ -179,14 +179,14 @@ fn a_run_stops_skipping_after_as_many_skips_as_its_client_allows() {
 }
 
 #[test]
-fn a_fast_forward_ends_where_it_was_to() {
+fn a_fast_forward_ends_at_its_target() {
     let mut kit = after(forward("f", 90), vec![start_timer("1", 60), start_timer("2", 120)]);
     assert_eq!((ahead(&kit), polled(&kit, "f").0), (MINUTE, Polled::PollTimeout));
     kit.pass(Duration::ZERO);
     kit.turn(Vec::new());
     assert_eq!((last_skip(&kit), is_enabled(&kit)), ((Some(90 * SECOND), true), false));
     assert_eq!((polled(&kit, "f").0, kit.due_in()), (Polled::FastForwardCompleted, Some(30 * SECOND)));
-    // The same again is another one.
+    // Repeating the request starts a new fast-forward.
     let answer = configure(&mut kit, Some(forward("f", 30))).unwrap();
     assert_eq!(answer.map(|config| config.enabled), Some(false), "it has ended by now");
     assert_eq!((last_skip(&kit), kit.due_in()), ((Some(2 * MINUTE), true), Some(Duration::ZERO)));
@@ -221,7 +221,7 @@ fn a_fast_forward_may_end_while_a_worker_decides() {
     kit.start_task();
     kit.pass(5 * SECOND);
     assert_eq!((polled(&kit, "f").0, kit.state.volatile.buffered.len()), (Polled::FastForwardCompleted, 1));
-    // Another one is not ended by the event that waits.
+    // The buffered event does not end a newer fast-forward.
     configure(&mut kit, Some(forward("g", 60))).unwrap();
     assert_eq!(polled(&kit, "g").0, Polled::PollTimeout);
     kit.complete(vec![start_timer("t", 600)]).unwrap();
@@ -231,7 +231,7 @@ fn a_fast_forward_may_end_while_a_worker_decides() {
 }
 
 #[test]
-fn a_run_can_be_told_to_skip_time_and_not_to_any_more() {
+fn time_skipping_can_be_enabled_and_disabled() {
     let mut kit = Kit::new();
     kit.turn(vec![start_timer("1", 60), start_timer("2", 120)]);
     assert_eq!(kit.state.time_skipping_info(kit.now), None);
@@ -316,7 +316,7 @@ fn children_begin_in_the_time_of_their_parent() {
     part.first_task().unwrap();
     part.turn(vec![start_timer("t", 3600)]);
     assert_eq!(ahead(&part), 2 * HOUR);
-    // Without the parent's configuration it has the parent's time all the same.
+    // A child inherits the parent's clock even without its configuration.
     let mut part = begin(None, state);
     part.first_task().unwrap();
     part.turn(vec![start_timer("t", 3600)]);

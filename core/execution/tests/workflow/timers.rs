@@ -64,7 +64,7 @@ fn a_cancelled_timer_does_not_fire() {
     assert_eq!(kit.news(), []);
 }
 
-/// A run whose worker decides while its timer has fired already.
+/// A run whose timer fired during the running workflow task.
 fn fired_while_deciding() -> Kit {
     let mut kit = Kit::new();
     kit.turn(vec![start_timer("t", 5)]);
@@ -77,19 +77,19 @@ fn fired_while_deciding() -> Kit {
 }
 
 #[test]
-fn cancelling_takes_back_a_fired_timer_that_waits() {
+fn cancelling_removes_a_buffered_fired_event() {
     let mut kit = fired_while_deciding();
     kit.complete(vec![cancel_timer("t")]).unwrap();
     assert_eq!(kit.news(), [K::WorkflowTaskCompleted, K::TimerCanceled], "and nothing wakes the workflow");
     assert_eq!(kit.state.task(), None);
-    // With that the workflow has seen everything, so it may close.
+    // That empties the buffer, so the workflow may close.
     let mut kit = fired_while_deciding();
     kit.complete(vec![cancel_timer("t"), complete("done")]).unwrap();
     assert_eq!(kit.news(), [K::WorkflowTaskCompleted, K::TimerCanceled, K::WorkflowExecutionCompleted]);
 }
 
 #[test]
-fn other_waiting_events_stay() {
+fn other_buffered_events_stay() {
     let mut kit = fired_while_deciding();
     kit.signal("more").unwrap();
     let text = kit.refused(vec![cancel_timer("t"), complete("done")]);
@@ -137,7 +137,7 @@ fn absurdly_long_timers_wait_a_hundred_years() {
 }
 
 #[test]
-fn what_waits_for_a_lost_task_comes_before_what_is_due_after_it() {
+fn buffered_events_of_a_timed_out_task_precede_later_deadlines() {
     let mut kit = Kit::new();
     kit.turn(vec![start_timer("t", 15)]);
     kit.signal("go").unwrap();

@@ -1,4 +1,4 @@
-//! Updates that are not taken, and words of workers that make no sense.
+//! Rejected update requests and invalid update protocol messages.
 
 use perdure_execution::workflow::{Standing, UpdateEnd};
 use perdure_kernel::{ErrorKind, Namespace, NamespaceId};
@@ -29,7 +29,7 @@ fn bounds() {
     let error = kit.update("v").unwrap_err();
     assert_eq!(error.kind, exhausted);
     assert_eq!(error.message, "limit on number of concurrent in-flight updates has been reached (1)");
-    // A rejected one makes room, and does not count.
+    // A rejected update frees its slot and does not count towards the total.
     kit.start_task();
     kit.say(vec![reject("u")]);
     kit.update("v").unwrap();
@@ -53,7 +53,7 @@ fn bounds() {
 }
 
 #[test]
-fn runs_that_take_none() {
+fn runs_that_reject_updates() {
     let mut kit = Kit::new();
     let mut request = update("u");
     request.first_execution_run_id = "another".to_owned();
@@ -66,7 +66,7 @@ fn runs_that_take_none() {
 }
 
 #[test]
-fn a_run_whose_tasks_keep_failing_takes_none() {
+fn a_run_whose_tasks_keep_failing_rejects_updates() {
     let mut kit = Kit::new();
     for _ in 0..2 {
         kit.start_task();
@@ -78,7 +78,7 @@ fn a_run_whose_tasks_keep_failing_takes_none() {
     assert_eq!(error.message, "Unable to perform workflow execution update due to Workflow Task in failed state.");
 }
 
-/// The worker answers a speculative task for `u` so.
+/// Completes a speculative task for the update `u` with `messages`.
 fn answered(messages: Vec<Message>) -> (Kit, String) {
     let mut kit = Kit::new();
     kit.turn(Vec::new());
@@ -91,7 +91,7 @@ fn answered(messages: Vec<Message>) -> (Kit, String) {
 }
 
 #[test]
-fn words_that_make_no_sense_fail_the_task() {
+fn invalid_messages_fail_the_task() {
     let with = |mut message: Message, adjust: fn(&mut Message)| {
         adjust(&mut message);
         message
@@ -134,7 +134,7 @@ fn words_that_make_no_sense_fail_the_task() {
             [EventType::WorkflowTaskScheduled, EventType::WorkflowTaskStarted, EventType::WorkflowTaskFailed,]
         );
         assert_eq!(last!(kit, WorkflowTaskFailedEventAttributes).identity, "worker");
-        // Its worker has seen the update: it may be the reason.
+        // The worker saw the update, so it may have caused the failure.
         assert_eq!(kit.state.find_update("u"), Standing::Unknown);
         let [notice] = &kit.notices[..] else { panic!("{:?}", kit.notices) };
         let UpdateEnd::Refused(error) = &notice.end else { panic!("{notice:?}") };
@@ -148,7 +148,7 @@ fn words_that_make_no_sense_fail_the_task() {
 }
 
 #[test]
-fn places_without_messages() {
+fn commands_that_reference_no_message() {
     let mut kit = Kit::new();
     kit.start_task();
     let text = kit.refused(vec![place("nothing")]);
@@ -160,7 +160,7 @@ fn places_without_messages() {
 }
 
 #[test]
-fn an_answer_that_cannot_be_made_out_renews_the_task() {
+fn a_malformed_completion_renews_the_task() {
     let mut nameless = accept("u");
     nameless.body = None;
     let (mut kit, text) = answered(vec![nameless]);
@@ -172,7 +172,7 @@ fn an_answer_that_cannot_be_made_out_renews_the_task() {
 }
 
 #[test]
-fn a_word_too_large_ends_the_run() {
+fn an_oversized_message_terminates_the_run() {
     let mut kit = limited(|limits| limits.blob_size_max = 10);
     kit.update("u").unwrap();
     kit.start_task();

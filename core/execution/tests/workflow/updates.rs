@@ -9,7 +9,7 @@ use perdure_proto::api::{
 
 use crate::kit::{Kit, Worker, last, make::*};
 
-/// A run whose worker has answered its first task.
+/// A run whose first workflow task has completed.
 fn idle() -> Kit {
     let mut kit = Kit::new();
     kit.turn(Vec::new());
@@ -28,7 +28,7 @@ fn an_update_is_admitted_in_memory_and_its_task_goes_out() {
     let tasks = kit.new_tasks();
     let [NewTask::Workflow(task)] = &tasks[..] else { panic!("{tasks:?}") };
     assert_eq!((task.scheduled_event_id, task.attempt, task.schedule_to_start), (5, 1, 5_000_000_000));
-    // The same again is the same.
+    // A duplicate is a no-op.
     kit.update("u").unwrap();
     assert_eq!(kit.new_tasks(), []);
 }
@@ -81,7 +81,7 @@ fn a_rejection_leaves_nothing_behind() {
 }
 
 #[test]
-fn an_update_that_the_worker_passes_over_is_rejected() {
+fn an_update_that_the_worker_ignores_is_rejected() {
     let mut kit = idle();
     kit.update("u").unwrap();
     kit.start_task();
@@ -94,7 +94,8 @@ fn an_update_that_the_worker_passes_over_is_rejected() {
 #[test]
 fn an_update_is_not_rejected_for_the_silence_of_a_worker_that_never_had_it() {
     for heartbeat in [false, true] {
-        // The first start is lost with its shard's memory. On a clock that is behind the run's, the second has its time.
+        // The first start is lost with the shard's memory. If wall-clock time is behind the run's clock, the second
+        // start has the same timestamp.
         let (mut lost, mut kit) = (Kit::new(), Kit::new());
         let token = lost.start_task();
         kit.update("u").unwrap();
@@ -129,7 +130,7 @@ fn a_heartbeat_says_nothing_of_updates_and_makes_the_task_an_ordinary_one() {
 #[test]
 fn events_come_with_a_rejected_update_only_to_workers_that_take_them_again() {
     let wake = |kit: &mut Kit| {
-        // Options change without a task of their own.
+        // An options update schedules no workflow task.
         let attachment = perdure_execution::workflow::calls::attach::Attachment {
             request_id: "request".to_owned(),
             ..Default::default()
@@ -188,7 +189,7 @@ fn also_when_a_worker_has_it() {
 }
 
 #[test]
-fn a_task_that_nobody_takes_becomes_an_ordinary_one() {
+fn an_unstarted_speculative_task_times_out_into_a_normal_one() {
     let mut kit = idle();
     kit.update("u").unwrap();
     kit.new_tasks();
@@ -204,7 +205,7 @@ fn a_task_that_nobody_takes_becomes_an_ordinary_one() {
 }
 
 #[test]
-fn a_worker_that_is_lost_is_told_of_in_the_history_and_the_update_goes_out_again() {
+fn a_task_timeout_is_recorded_and_the_update_is_sent_again() {
     let mut kit = idle();
     kit.update("u").unwrap();
     kit.start_task();
@@ -233,7 +234,7 @@ fn an_update_that_comes_while_a_worker_decides_goes_out_with_the_next_task() {
     assert_eq!(kit.news(), [EventType::WorkflowTaskCompleted]);
     kit.say(vec![reject("u")]);
     assert_eq!(kit.news(), []);
-    // A worker that does not take the next task at once gets an ordinary one.
+    // If the worker does not take the next task inline, that task is a normal one.
     kit.update("v").unwrap();
     kit.start_task();
     kit.update("w").unwrap();
@@ -262,7 +263,7 @@ fn a_message_has_its_place_among_the_commands() {
 }
 
 #[test]
-fn what_the_server_lost_a_worker_brings_back() {
+fn a_lost_update_is_recovered_from_the_worker() {
     let mut kit = Kit::new();
     kit.start_task();
     kit.say(vec![accept_as("u", Some(update_request("u")))]);

@@ -1,4 +1,4 @@
-//! What a run that closes does about its updates.
+//! Updates of a run that closes.
 
 use perdure_execution::workflow::{Standing, updates::abandoned};
 use perdure_proto::api::{enums::EventType, failure::failure::FailureInfo, update::outcome};
@@ -40,7 +40,7 @@ fn updates_end_with_the_run() {
         let [completed, accepted, sent, admitted] = standings(&kit);
         assert!(matches!(completed, Standing::Completed { .. }), "{name}");
         assert_eq!((accepted, sent, admitted), (Standing::Accepted, Standing::Aborted, Standing::Aborted), "{name}");
-        // Whoever asks again hears the same; an update that was never asked for is refused.
+        // Retries of known updates succeed; a new update is rejected.
         for id in ["completed", "accepted", "sent", "admitted"] {
             kit.update(id).unwrap();
         }
@@ -69,7 +69,7 @@ fn a_run_that_continues_leaves_its_updates_to_the_next() {
 }
 
 #[test]
-fn what_is_said_of_updates_in_the_closing_task_counts_unless_it_comes_after_the_end() {
+fn update_messages_in_the_closing_task_apply_only_before_the_close() {
     let mut kit = busy();
     let commands = vec![place("sent/Acceptance"), complete("result")];
     kit.complete_with(commands, |request| request.messages = vec![accept("sent"), respond("accepted")]).unwrap();
@@ -79,7 +79,7 @@ fn what_is_said_of_updates_in_the_closing_task_counts_unless_it_comes_after_the_
 }
 
 #[test]
-fn a_task_that_nobody_has_ends_without_events() {
+fn an_unstarted_task_ends_without_events() {
     let mut kit = Kit::new();
     kit.turn(Vec::new());
     kit.update("u").unwrap();

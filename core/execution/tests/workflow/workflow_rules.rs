@@ -1,4 +1,4 @@
-//! Rules of a namespace, and what they do with activities.
+//! Workflow rules and their effect on activities.
 
 use perdure_execution::workflow::{calls::activity_outcome::Outcome, describe::describe};
 use perdure_kernel::{Namespace, NamespaceId};
@@ -29,7 +29,7 @@ pub(crate) fn rule(predicate: &str) -> WorkflowRule {
     }
 }
 
-/// A run with an activity that no worker has, under a rule.
+/// A run with an unstarted activity, in a namespace with `rule`.
 fn under(rule: WorkflowRule) -> Kit {
     let mut namespace = Namespace::new(NamespaceId::from("namespace-id"), "namespace");
     namespace.workflow_rules.insert("rule".to_owned(), rule);
@@ -39,7 +39,7 @@ fn under(rule: WorkflowRule) -> Kit {
     kit
 }
 
-/// Whether the first attempt meets the rule.
+/// Whether the rule pauses the first attempt.
 fn pauses(rule: WorkflowRule) -> bool {
     let mut kit = under(rule);
     let task = kit.dispatched(kit.activity("a")).unwrap();
@@ -56,7 +56,7 @@ fn a_first_attempt_is_held_back() {
     let told = describe(&kit.state, &kit.namespace).pending_activities.remove(0);
     let by = PausedBy::Rule(Rule { rule_id: "rule".into(), identity: "author".into(), reason: "on purpose".into() });
     assert_eq!(told.pause_info.unwrap().paused_by, Some(by));
-    // While the rule stands, the end of a pause is the beginning of the next.
+    // While the rule exists, it pauses the activity again as soon as it is unpaused.
     kit.unpause_activity(&activity_unpause("a")).unwrap();
     assert!(kit.attempt("a").pause.is_some());
     kit.namespace.workflow_rules.clear();
@@ -100,7 +100,7 @@ fn predicates() {
         ("StartedTime < '2000-01-01T00:00:00Z'", true),
         ("StartedTime BETWEEN 0 AND 5", false),
         ("StartedTime NOT BETWEEN 0 AND 5", true),
-        // Not understood.
+        // Invalid predicates.
         ("", false),
         ("%%", false),
         ("ActivityType = 5", false),
@@ -126,7 +126,7 @@ fn rules_may_ask_about_the_workflow() {
         ("WorkflowId = 'workflow'", true),
         ("WorkflowId starts_with 'work' AND WorkflowType = 'kind'", true),
         ("WorkflowType = 'other'", false),
-        // The value begins with the type, not the other way round.
+        // This tests whether the value starts with the type, not the reverse.
         ("WorkflowType starts_with 'kinds'", true),
         ("WorkflowType starts_with 'ki'", false),
         ("ExecutionStatus = 'Running'", true),

@@ -1,4 +1,4 @@
-//! A calendar: the seconds whose local time matches in every field.
+//! A calendar matches the seconds whose local time matches every field.
 
 use jiff::{
     civil::{Date, DateTime},
@@ -6,13 +6,13 @@ use jiff::{
 };
 use perdure_proto::api::schedule::{Range, StructuredCalendarSpec};
 
-/// The years that specs know.
+/// The supported years.
 pub(super) const YEARS: std::ops::RangeInclusive<i32> = 2000..=2100;
 
-/// The last second that any spec names: 2100-12-31T23:59:59Z.
+/// The last supported second: 2100-12-31T23:59:59Z.
 pub(super) const LAST_SECOND: i64 = 4_133_980_799;
 
-/// What each field allows: bit n stands for the value n, of years for the year 2000 + n.
+/// A bitset of allowed values for each field. Bit n is the value n, or for years 2000 + n.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Calendar {
     seconds: u64,
@@ -33,7 +33,7 @@ impl Calendar {
     pub(super) fn new(spec: &StructuredCalendarSpec) -> Self {
         let small = |ranges: &[Range]| u64::try_from(values(ranges, 0) & u128::from(u64::MAX)).unwrap_or(0);
         Self {
-            // A value that no clock shows may be in what is excluded.
+            // Exclusions are not validated, so they may contain out-of-range values.
             seconds: small(&spec.second) & MINUTES_OF_HOUR,
             minutes: small(&spec.minute) & MINUTES_OF_HOUR,
             hours: small(&spec.hour) & HOURS_OF_DAY,
@@ -44,10 +44,10 @@ impl Calendar {
         }
     }
 
-    /// The first second later than `second` that matches.
+    /// The first matching second after `second`.
     ///
-    /// Between two changes of clocks local time runs evenly, so each such stretch is plain calendar arithmetic; a match
-    /// beyond the end of its stretch does not exist, and the next stretch is searched.
+    /// The UTC offset is constant between two time zone transitions, so each such period needs only calendar
+    /// arithmetic. A match past the end of its period is discarded, and the next period is searched.
     pub(super) fn next_after(&self, zone: &TimeZone, second: i64) -> Option<i64> {
         let mut from = jiff::Timestamp::from_second(second.checked_add(1)?).ok()?;
         loop {
@@ -62,7 +62,7 @@ impl Calendar {
                 }
             }
             let next = stretch_end?;
-            // What matches never again does so only if clocks are set back to before it.
+            // With no match left, only a transition that sets the clock back can produce one.
             if found.is_none() && zone.to_datetime(next) >= local {
                 return None;
             }
@@ -70,7 +70,8 @@ impl Calendar {
         }
     }
 
-    /// When `second` matches: the last second of the stretch of matching ones that it is in, or an earlier one of them.
+    /// If `second` matches, returns a lower bound for the end of the contiguous range of matching seconds that contains
+    /// it.
     pub(super) fn last_of_match(&self, zone: &TimeZone, second: i64) -> Option<i64> {
         let from = jiff::Timestamp::from_second(second).ok()?;
         let local = zone.to_datetime(from);
@@ -87,7 +88,7 @@ impl Calendar {
         } else {
             86_399 - hour * 3600 - minute * 60 - of_minute
         };
-        // Behind a change of clocks the day has another rest.
+        // A time zone transition changes how much of the day is left.
         let change = zone.following(from).next().map(|change| change.timestamp().as_second());
         let last = second + rest;
         Some(change.map_or(last, |change| last.min((change - 1).max(second))))
@@ -112,7 +113,7 @@ impl Calendar {
         self.years == u128::MAX || bit.is_some_and(|bit| self.years.checked_shr(bit).is_some_and(|rest| rest & 1 == 1))
     }
 
-    /// The earliest local time from `from` on that matches.
+    /// The earliest matching local time at or after `from`.
     fn first_match(&self, from: DateTime) -> Option<DateTime> {
         let earliest = self.time_from(0, 0, 0)?;
         let mut date = from.date();
@@ -138,7 +139,7 @@ impl Calendar {
         None
     }
 
-    /// The earliest time of a day that matches and is not before the one given.
+    /// The earliest matching time of day at or after the given one.
     fn time_from(&self, hour: i8, minute: i8, second: i8) -> Option<(i8, i8, i8)> {
         if has(self.hours, hour) {
             if has(self.minutes, minute)
@@ -158,13 +159,13 @@ fn at(date: Date, (hour, minute, second): (i8, i8, i8)) -> DateTime {
     date.at(hour, minute, second, 0)
 }
 
-/// The values of ranges, as bits above `least`. What lies outside is left out.
+/// Converts ranges to a bitset whose bit 0 is `least`. Out-of-range values are dropped.
 fn values(ranges: &[Range], least: i32) -> u128 {
     let mut bits = 0;
     for range in ranges {
         let stride = usize::try_from(range.step).unwrap_or(0).max(1);
         let within = range.start.max(least)..=range.end.min(least.saturating_add(127));
-        // Steps count from the start as it was given.
+        // Steps count from the original start, not the clamped one.
         let skipped = usize::try_from(within.start().saturating_sub(range.start)).unwrap_or(0);
         let first = (stride - skipped % stride) % stride;
         for value in within.skip(first).step_by(stride) {
@@ -178,7 +179,7 @@ fn has(values: u64, value: i8) -> bool {
     u32::try_from(value).is_ok_and(|value| values.checked_shr(value).is_some_and(|rest| rest & 1 == 1))
 }
 
-/// The least value that is not below `least`.
+/// The smallest value in the bitset that is at least `least`.
 fn first_from(values: u64, least: i8) -> Option<i8> {
     let least = u32::try_from(least).ok()?;
     let rest = values.checked_shr(least)?;

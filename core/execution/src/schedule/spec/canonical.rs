@@ -1,4 +1,4 @@
-//! From what clients write to the form that is stored and shown.
+//! Converts a client's spec to the canonical form that is stored and returned.
 
 use std::collections::BTreeSet;
 
@@ -12,11 +12,11 @@ use super::{
     fields, zone,
 };
 
-/// Checks a spec and turns all that is text into numbers.
+/// Validates a spec and converts its text fields to structured ones.
 ///
 /// # Errors
 ///
-/// What is wrong with it, in Temporal's words.
+/// The validation error, in Temporal's wording.
 pub fn canonical(mut spec: ScheduleSpec) -> Result<ScheduleSpec, String> {
     for calendar in std::mem::take(&mut spec.calendar) {
         spec.structured_calendar.push(fields::read(&calendar)?);
@@ -36,7 +36,7 @@ pub fn canonical(mut spec: ScheduleSpec) -> Result<ScheduleSpec, String> {
     for calendar in excluded {
         spec.exclude_structured_calendar.push(fields::read(&calendar)?);
     }
-    // What is excluded may name times that do not exist.
+    // Exclusions are not validated: they may name times that do not exist.
     spec.structured_calendar.iter().try_for_each(fields::check)?;
     spec.structured_calendar.iter_mut().chain(&mut spec.exclude_structured_calendar).for_each(fields::fill);
     spec.interval.iter().try_for_each(check_interval)?;
@@ -44,7 +44,7 @@ pub fn canonical(mut spec: ScheduleSpec) -> Result<ScheduleSpec, String> {
     Ok(spec)
 }
 
-/// Takes over the one time zone that all cron strings name.
+/// Sets the spec's time zone from its cron strings, which must all name the same one.
 fn take_zone(spec: &mut ScheduleSpec, mut zones: BTreeSet<String>) -> Result<(), String> {
     let conflict = || Err("conflicting timezone names".to_owned());
     let zone = zones.pop_last().unwrap_or_default();
@@ -77,5 +77,5 @@ fn check_interval(spec: &IntervalSpec) -> Result<(), String> {
     Err(problem.to_owned())
 }
 
-/// Nanoseconds of a second, which is the shortest interval.
+/// Nanoseconds per second. One second is the minimum interval.
 const NANOS: i128 = 1_000_000_000;

@@ -1,9 +1,9 @@
-//! Cron strings, which are calendars or intervals in other words.
+//! Parses cron strings into calendars or intervals.
 
 use perdure_kernel::{go_duration, time::nanos_to_proto};
 use perdure_proto::api::schedule::{CalendarSpec, IntervalSpec};
 
-/// What a cron string says.
+/// A parsed cron string.
 pub(super) struct Cron {
     /// The time zone that it names; empty for none.
     pub(super) zone: String,
@@ -15,7 +15,7 @@ pub(super) enum When {
     Every(IntervalSpec),
 }
 
-/// Strings that have a name.
+/// Predefined schedules.
 const NAMED: [(&str, &str); 7] = [
     ("@yearly", "0 0 1 1 *"),
     ("@annually", "0 0 1 1 *"),
@@ -26,7 +26,7 @@ const NAMED: [(&str, &str); 7] = [
     ("@hourly", "0 * * * *"),
 ];
 
-/// Reads a cron string: five fields, a sixth for the year, a seventh before them for the second.
+/// Parses a cron string: five fields, six with a trailing year, or seven with a leading second as well.
 pub(super) fn read(text: &str) -> Result<Cron, String> {
     let (text, comment) = text.split_once('#').unwrap_or((text, ""));
     let mut text = text.trim();
@@ -61,7 +61,7 @@ pub(super) fn read(text: &str) -> Result<Cron, String> {
     Ok(Cron { zone: zone.to_owned(), when: When::Calendar(calendar) })
 }
 
-/// `<interval>` or `<interval>/<phase>` behind a blank.
+/// Parses `<interval>` or `<interval>/<phase>` after a space.
 fn every(text: &str) -> Result<IntervalSpec, String> {
     let text = text.strip_prefix(' ').ok_or("CronString does not have interval after @every")?;
     let (interval, phase) = match text.split_once('/') {
@@ -72,7 +72,7 @@ fn every(text: &str) -> Result<IntervalSpec, String> {
     Ok(IntervalSpec { interval: Some(span(interval)?), phase: phase.map(span).transpose()? })
 }
 
-/// What Go says about a text that is no duration.
+/// Go's error message for an invalid duration.
 fn no_duration(text: &str) -> String {
     let is_number = |letter: char| letter.is_ascii_digit() || letter == '.';
     let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);

@@ -5,12 +5,12 @@ use perdure_proto::api::schedule::{CalendarSpec, Range, StructuredCalendarSpec};
 /// Longest comment of a calendar, in bytes.
 const COMMENT_MAX: usize = 200;
 
-/// What a field may hold, and by which names.
+/// A field's valid range and value names.
 struct Bounds {
     name: &'static str,
     min: i32,
     max: i32,
-    /// Names of `min`, `min + 1`, ... in lower case, and how many letters of one are enough.
+    /// Lower-case names of `min`, `min + 1`, ..., and the minimum length of an abbreviation.
     words: (&'static [&'static str], usize),
 }
 
@@ -44,7 +44,7 @@ const DAY_OF_WEEK: Bounds = bounds("DayOfWeek", 0, 6);
 /// As text, where 7 is Sunday too.
 const DAY_OF_WEEK_TEXT: Bounds = Bounds { words: (&WEEKDAYS, 2), ..bounds("DayOfWeek", 0, 7) };
 
-/// A calendar whose fields are texts, with numbers instead.
+/// Parses a text calendar into a structured one.
 pub(super) fn read(spec: &CalendarSpec) -> Result<StructuredCalendarSpec, String> {
     let mut problems = Vec::new();
     let mut field = |text: &str, default: &str, bounds: &Bounds| {
@@ -60,7 +60,7 @@ pub(super) fn read(spec: &CalendarSpec) -> Result<StructuredCalendarSpec, String
     let day_of_week = field(&spec.day_of_week, "*", &DAY_OF_WEEK_TEXT);
     let day_of_month = field(&spec.day_of_month, "*", &DAY_OF_MONTH);
     let month = field(&spec.month, "*", &MONTH);
-    // Every year is no year.
+    // An empty list means every year.
     let year = if matches!(spec.year.trim(), "" | "*") { Vec::new() } else { field(&spec.year, "*", &YEAR) };
     if !problems.is_empty() {
         return Err(problems.join(", "));
@@ -78,7 +78,7 @@ pub(super) fn read(spec: &CalendarSpec) -> Result<StructuredCalendarSpec, String
     })
 }
 
-/// A list of `*`, `a` and `a-b`, each with a step behind it or not; `a/step` runs from `a` to the field's end.
+/// Parses a list of `*`, `a` and `a-b`, each with an optional `/step`. `a/step` runs from `a` to the field's maximum.
 fn ranges(text: &str, bounds: &Bounds) -> Result<Vec<Range>, String> {
     text.split(',').map(|part| range(part, bounds)).collect()
 }
@@ -130,7 +130,7 @@ fn value(text: &str, bounds: &Bounds) -> Option<i32> {
     }
 }
 
-/// Makes a 0 of the other Sunday, which is 7.
+/// Normalizes Sunday from 7 to 0.
 fn sundays(ranges: Vec<Range>) -> Vec<Range> {
     let mut split = Vec::with_capacity(ranges.len() + 1);
     for range in ranges {
@@ -167,7 +167,7 @@ pub(super) fn fill(spec: &mut StructuredCalendarSpec) {
     }
 }
 
-/// Checks a calendar whose fields are numbers.
+/// Validates a structured calendar.
 pub(super) fn check(spec: &StructuredCalendarSpec) -> Result<(), String> {
     let mut problems = Vec::new();
     for (ranges, bounds) in [

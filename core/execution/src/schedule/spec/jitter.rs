@@ -1,17 +1,17 @@
-//! Jitter that is the same at every look, and the same as Temporal's.
+//! Deterministic jitter, identical to Temporal's.
 
 use std::time::Duration;
 
 /// Seconds from the year 1 to 1970.
 const YEAR_ONE: i64 = 62_135_596_800;
 
-/// How much later than `second` a schedule is due: less than `max`.
+/// The jitter to add to `second`. Always less than `max`.
 pub(super) fn of(second: i64, max: Duration, seed: &str) -> Duration {
     let max = u64::from(u32::try_from(max.as_millis()).unwrap_or(u32::MAX));
     let mut bytes = Vec::with_capacity(15 + seed.len());
     bytes.push(1);
     bytes.extend(second.saturating_add(YEAR_ONE).to_be_bytes());
-    // No part of a second, and UTC.
+    // Zero nanoseconds, and UTC.
     bytes.extend([0, 0, 0, 0, 0xff, 0xff]);
     bytes.extend(seed.as_bytes());
     Duration::from_millis((u64::from(fingerprint(&bytes)) * max) >> 32)
@@ -21,7 +21,7 @@ const C1: u32 = 0xcc9e_2d51;
 const C2: u32 = 0x1b87_3593;
 const C3: u32 = 0xe654_6b64;
 
-/// FarmHash's 32-bit fingerprint of more than 24 bytes: a seed holds the 36 of a namespace's id.
+/// FarmHash's 32-bit fingerprint, for inputs over 24 bytes only. The seed always contains a 36-byte namespace id.
 fn fingerprint(bytes: &[u8]) -> u32 {
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     let word =

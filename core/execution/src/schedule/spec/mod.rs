@@ -1,7 +1,7 @@
-//! When a schedule is due: the times that its spec names.
+//! Schedule specs, which define when a schedule is due.
 //!
-//! [`canonical`] checks a spec as clients write it and turns it into the form that is stored and shown. [`Spec`] is that
-//! form made ready to be asked for times. Times are whole seconds; jitter moves them, always by the same amount.
+//! [`canonical`] validates a client's spec and converts it to the form that is stored and returned. [`Spec`] is the
+//! compiled form, which computes times. Nominal times are whole seconds, and jitter shifts each deterministically.
 
 mod calendar;
 mod canonical;
@@ -19,13 +19,13 @@ use perdure_proto::api::schedule::{IntervalSpec, ScheduleSpec};
 use self::calendar::Calendar;
 pub use self::canonical::canonical;
 
-/// Excluded times that are passed over in a row. A spec with more of them has no next time.
+/// Maximum consecutive excluded times to skip. A spec with more has no next time.
 const EXCLUDED_MAX: usize = 100_000;
 
-/// Most times that are listed at once.
+/// Maximum number of times in one listing.
 pub const LISTED_MAX: usize = 1000;
 
-/// A spec that can be asked for times.
+/// A compiled spec.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Spec {
     calendars: Vec<Calendar>,
@@ -35,7 +35,7 @@ pub struct Spec {
     start: Option<Timestamp>,
     end: Option<Timestamp>,
     jitter: Duration,
-    /// What makes the jitter of one schedule differ from that of others.
+    /// The jitter seed, which differs between schedules.
     seed: String,
 }
 
@@ -49,23 +49,23 @@ struct Interval {
 /// A time at which a schedule is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Due {
-    /// With its jitter: when it is due.
+    /// The actual time, including jitter.
     pub at: Timestamp,
-    /// As the spec names it.
+    /// The time given by the spec, without jitter.
     pub nominal: Timestamp,
 }
 
-/// So many times in a row are excluded that the search for the next one was given up.
+/// The search for the next time stopped after too many consecutive exclusions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the schedule calendar specification has too many exclusions. Please modify the specification.")]
 pub struct TooManyExclusions;
 
 impl Spec {
-    /// Makes a canonical spec ready. The seed is `<namespace id>-<schedule id>`.
+    /// Compiles a canonical spec. The seed is `<namespace id>-<schedule id>`.
     ///
     /// # Errors
     ///
-    /// Its time zone is not known here (any more).
+    /// The spec's time zone is unknown on this server.
     pub fn new(spec: &ScheduleSpec, seed: String) -> Result<Self, String> {
         Ok(Self {
             calendars: spec.structured_calendar.iter().map(Calendar::new).collect(),
@@ -87,7 +87,7 @@ impl Spec {
     pub fn next_after(&self, after: Timestamp) -> Result<Option<Due>, TooManyExclusions> {
         let mut second = whole_seconds(after);
         if let Some(start) = self.start {
-            // The second of the start counts.
+            // The start time is inclusive.
             second = second.max(whole_seconds(start) - 1);
         }
         for _ in 0..EXCLUDED_MAX {
@@ -129,7 +129,7 @@ impl Spec {
         calendars.chain(intervals).min().filter(|next| *next <= calendar::LAST_SECOND)
     }
 
-    /// How much later than its nominal time a run is due: less than the way to the next one.
+    /// The jitter for a nominal time. Always less than the gap to the next time.
     fn jitter_of(&self, second: i64) -> Duration {
         if self.jitter.is_zero() {
             return Duration::ZERO;

@@ -3,7 +3,7 @@
 use jiff::tz::TimeZone;
 use perdure_kernel::time_zones;
 
-/// The zone of a name, or the one whose rules are given.
+/// Loads a time zone from TZif data if given, or else by name.
 pub(super) fn load(name: &str, data: &[u8]) -> Result<TimeZone, String> {
     if !data.is_empty() {
         return TimeZone::tzif(name, data).map_err(|_| "malformed time zone information".to_owned());

@@ -1,4 +1,4 @@
-//! A worker reports how an activity went.
+//! A worker reports an activity's outcome.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::{
     },
 };
 
-/// The outcome, free of how it was reported.
+/// An attempt's outcome, independent of the RPC that reported it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
     /// It succeeded.
@@ -37,19 +37,19 @@ pub enum Outcome {
     },
     /// The attempt failed.
     Failed {
-        /// How.
+        /// The failure.
         failure: Option<Box<Failure>>,
         /// Progress to resume from.
         last_heartbeat_details: Option<Payloads>,
     },
     /// It confirmed its cancellation.
     Canceled {
-        /// What it has to say.
+        /// The cancellation details.
         details: Option<Payloads>,
     },
 }
 
-/// Who reports.
+/// The worker that reports an outcome.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reporter {
     /// The worker's identity.
@@ -80,12 +80,12 @@ pub(crate) fn find(
     attempt.map(|attempt| (id, Arc::clone(attempt))).ok_or_else(task_not_found)
 }
 
-/// The refusal of reports on an attempt that is over, or was never started.
+/// The error for a report on an attempt that has ended or never started.
 pub(crate) fn task_not_found() -> ServiceError {
     ServiceError::not_found("invalid activityID or activity already timed out or invoking workflow is completed")
 }
 
-/// Ends the activity, or arranges its next attempt.
+/// Closes the activity or schedules its next attempt.
 pub fn decide(
     state: &WorkflowState,
     token: &tokens::ActivityTask,
@@ -96,7 +96,7 @@ pub fn decide(
     let (id, attempt) = find(state, token)?;
     let by_id = token.scheduled_event_id == 0;
     let started = attempt.started_time != 0;
-    // Somebody who knows the activity by its id may complete it before any worker took it.
+    // A by-id request may complete an activity that no worker has started.
     let completes = matches!(outcome, Outcome::Completed { .. });
     let may_report = started || (by_id && completes);
     if !may_report {
@@ -182,7 +182,7 @@ impl Draft<'_, '_> {
         self.emit_or_buffer(Attributes::ActivityTaskCanceledEventAttributes(canceled), EventExtras::default());
     }
 
-    /// An activity that is completed before any worker took it is shown as started by whoever completes it.
+    /// Marks an unstarted activity as started by the caller that completes it.
     fn start_if_waiting(&mut self, id: i64, reporter: &Reporter) {
         let Some(attempt) = self.state.attempt(id).filter(|attempt| attempt.started_time == 0) else { return };
         let mut next = (**attempt).clone();

@@ -16,11 +16,11 @@ pub enum ActivityTarget<'a> {
 }
 
 impl ActivityTarget<'_> {
-    /// Scheduled event ids of the open activities meant, in order.
+    /// Scheduled event ids of the matching open activities, in order.
     ///
     /// # Errors
     ///
-    /// `NOT_FOUND` when there is none.
+    /// `NOT_FOUND` if there are none.
     pub(crate) fn find(self, state: &WorkflowState) -> ServiceResult<Vec<i64>> {
         let found: Vec<i64> = match self {
             Self::Id(id) => state.activity_ids.get(id).copied().into_iter().collect(),
@@ -41,7 +41,7 @@ impl ActivityTarget<'_> {
     }
 }
 
-/// The refusal of requests that name no activity. The frontend lets none through.
+/// The error for a request that names no activity. The frontend already rejects those.
 pub(crate) fn not_named() -> ServiceError {
     ServiceError::invalid_argument("Either Activity.Id or Activity.Type should be set on request.")
 }

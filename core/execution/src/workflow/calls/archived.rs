@@ -1,4 +1,4 @@
-//! A try to archive a closed run has ended.
+//! Records the result of an attempt to archive a closed run.
 
 use std::time::Duration;
 
@@ -9,14 +9,14 @@ use crate::{
     workflow::{Decision, WorkflowState, change::Durability, draft::Draft},
 };
 
-/// Shortest wait before the next try.
+/// The minimum retry backoff.
 const WAIT_MIN: Duration = Duration::from_secs(10);
 
-/// Longest wait before the next try.
+/// The maximum retry backoff.
 const WAIT_MAX: Duration = Duration::from_secs(30 * 60);
 
-/// Records whether the run is archived now. If not, the next try comes after as long as the run has been closed by now, within
-/// bounds: so waits double, and nobody counts tries.
+/// Records whether the run is now archived. If not, the backoff equals the time since the run closed, clamped to the
+/// bounds. This doubles the backoff without an attempt counter.
 pub fn decide(state: &WorkflowState, done: bool, env: &mut Env<'_>) -> Decision<()> {
     if state.volatile.run.archive_at == 0 {
         return Decision::nothing(());

@@ -1,4 +1,4 @@
-//! A start that found its workflow running leaves its mark on the run that is used instead.
+//! Attaches a start request to the running workflow that it found.
 
 use perdure_kernel::{ServiceError, ServiceResult};
 use perdure_proto::api::{
@@ -16,14 +16,14 @@ use crate::{
     },
 };
 
-/// What the start leaves. It leaves an event even when all of it is empty.
+/// The data to attach. An event is written even if all fields are empty.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Attachment {
-    /// Its request id: repeats of the start find this run by it. Empty to leave none.
+    /// The request id, which deduplicates retries of the start. May be empty.
     pub request_id: String,
-    /// Its completion callbacks. Empty to leave none.
+    /// Completion callbacks. May be empty.
     pub callbacks: Vec<Callback>,
-    /// Its links. Empty to leave none.
+    /// Links. May be empty.
     pub links: Vec<Link>,
 }
 
@@ -43,7 +43,7 @@ pub fn decide(state: &WorkflowState, attachment: Attachment, env: &mut Env<'_>) 
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }
 
-/// The refusal of more callbacks than a run may have, those of its updates included.
+/// Rejects callbacks over the per-run limit, which includes update callbacks.
 pub(crate) fn check_link_limit(state: &WorkflowState, more: usize, max: usize) -> ServiceResult<()> {
     let present = state.callbacks.len();
     if more == 0 || present + more <= max {

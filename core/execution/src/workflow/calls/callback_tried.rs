@@ -1,4 +1,4 @@
-//! A try to deliver a completion callback has ended.
+//! Records the result of an attempt to deliver a completion callback.
 
 use crate::{
     Env,
@@ -10,8 +10,8 @@ use crate::{
     },
 };
 
-/// Records how the try ended that began after `attempt` others. A try that is not under way (any more) is
-/// nothing to record.
+/// Records the result of the delivery that followed `attempt` completed attempts. Ignored if that delivery is not in
+/// flight.
 pub fn decide(
     state: &WorkflowState,
     id: &CallbackId,

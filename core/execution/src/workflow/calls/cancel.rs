@@ -1,4 +1,4 @@
-//! Somebody asks the workflow to cancel itself.
+//! A request to cancel a workflow.
 
 use perdure_kernel::ServiceResult;
 use perdure_proto::api::{
@@ -18,7 +18,8 @@ use crate::{
     },
 };
 
-/// Records the request and wakes the workflow, also out of the backoff of its first workflow task. A closed run and a repeated request are no errors.
+/// Records the request and schedules a workflow task, even during the first task's backoff. A closed run and a
+/// duplicate request are not errors.
 pub fn decide(
     state: &WorkflowState,
     request: RequestCancelWorkflowExecutionRequest,
@@ -33,7 +34,7 @@ pub fn decide(
     record(state, attributes, request.links, env)
 }
 
-/// The same for a request from another workflow, which may be meant for a child of that one only.
+/// Like [`decide`], for a request from another workflow. With `child_only`, this run must be that workflow's child.
 pub fn from_workflow(
     state: &WorkflowState,
     request: RequestCancelWorkflowExecutionRequest,

@@ -1,4 +1,4 @@
-//! A child tells that it has closed for good.
+//! A child reports that its last run has closed.
 
 use perdure_kernel::{ServiceError, ServiceResult};
 use perdure_proto::{
@@ -24,11 +24,11 @@ use crate::{
     },
 };
 
-/// Records how a child ended and wakes the workflow. `child` is its last run, `first_run_id` its first.
+/// Records a child's outcome and schedules a workflow task. `child` is its last run, `first_run_id` its first.
 ///
 /// # Errors
 ///
-/// `NOT_FOUND` when the run is closed or waits for no such child: a repeat, or somebody else's child.
+/// `NOT_FOUND` if the run is closed or has no such pending child: the report is a duplicate, or is for another parent.
 pub fn decide(
     state: &WorkflowState,
     initiated_event_id: i64,
@@ -46,7 +46,7 @@ pub fn decide(
     }
     let mut draft = Draft::new(state, env);
     if !started {
-        // The child was quicker than the news of its start.
+        // The child closed before its start was recorded.
         draft.record_child_start(initiated_event_id, first_run_id.to_owned());
     }
     let pending = draft.state.children.get(&initiated_event_id).cloned().ok_or_else(unknown)?;
@@ -58,7 +58,7 @@ pub fn decide(
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }
 
-/// A child's closing event as its parent's history tells it.
+/// Converts a child's close event to the event in its parent's history.
 fn told(close: &Attributes, pending: &records::PendingChild, child: &WorkflowExecution) -> Option<Attributes> {
     let (namespace, namespace_id) = (pending.namespace.clone(), pending.namespace_id.clone());
     let (initiated_event_id, started_event_id) = (pending.initiated_event_id, pending.started_event_id);

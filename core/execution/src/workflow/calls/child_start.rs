@@ -1,4 +1,4 @@
-//! What came of starting a child.
+//! The result of starting a child.
 
 use perdure_kernel::ServiceResult;
 use perdure_proto::api::{
@@ -21,16 +21,16 @@ use crate::{
     },
 };
 
-/// How it went.
+/// The outcome of the start.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
-    /// The child runs, under this run id.
+    /// The child started with this run id.
     Started(String),
-    /// There is no child, because of this.
+    /// The start failed with this cause.
     Failed(StartChildWorkflowExecutionFailedCause),
 }
 
-/// Records the outcome and wakes the workflow. An outcome that is known already is a repeat.
+/// Records the outcome and schedules a workflow task. A duplicate is ignored.
 pub fn decide(
     state: &WorkflowState,
     initiated_event_id: i64,

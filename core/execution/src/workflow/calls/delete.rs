@@ -1,15 +1,15 @@
-//! Somebody wants a run gone.
+//! A request to delete a run.
 
 use crate::{
     Env,
     workflow::{Decision, WorkflowState, change::Durability, close::SERVER_IDENTITY, draft::Draft},
 };
 
-/// What the history of a run that is deleted while it is open says at last.
+/// The termination reason of a run that is deleted while open.
 const REASON: &str = "Delete workflow execution";
 
-/// Makes the run's deletion due at once; an open run is ended first, and none is archived any more. The deletion itself is that of retention:
-/// it comes with the run's next wake-up, also after a crash.
+/// Makes the run's deletion due now, terminates the run if it is open, and cancels archival. The retention path does
+/// the deletion at the run's next wake-up, so it survives a crash.
 pub fn decide(state: &WorkflowState, env: &mut Env<'_>) -> Decision<()> {
     let mut draft = Draft::new(state, env);
     if state.is_open() {

@@ -1,4 +1,4 @@
-//! What came of a signal to another workflow.
+//! The result of signalling another workflow.
 
 use perdure_kernel::ServiceResult;
 use perdure_proto::api::{
@@ -20,8 +20,8 @@ use crate::{
     },
 };
 
-/// Records that the other workflow, whose namespace now has this name, has the signal, or why it has not,
-/// and wakes the workflow. An outcome that is known already is a repeat.
+/// Records whether the signal was delivered, and schedules a workflow task. `namespace` is the current name of the
+/// target's namespace. A duplicate is ignored.
 pub fn decide(
     state: &WorkflowState,
     initiated_event_id: i64,

@@ -8,7 +8,7 @@ use crate::{
     workflow::{Decision, WorkflowState, change::Durability, draft::Draft, task::Delivery},
 };
 
-/// Schedules the first workflow task, or lets its backoff begin. A run that has begun is left alone.
+/// Schedules the first workflow task, or starts its backoff. Does nothing if the task is no longer held.
 pub fn decide(state: &WorkflowState, env: &mut Env<'_>) -> ServiceResult<Decision<()>> {
     require_open(state)?;
     if !state.volatile.run.first_task_held {
@@ -17,7 +17,7 @@ pub fn decide(state: &WorkflowState, env: &mut Env<'_>) -> ServiceResult<Decisio
     let mut draft = Draft::new(state, env);
     draft.state.volatile.run.first_task_held = false;
     draft.state.volatile.run.ask_parent_at = 0;
-    // A signal or a cancellation may have been quicker.
+    // A signal or cancellation may already have scheduled the task.
     if !state.record.first_task_scheduled {
         if span(state.start.first_workflow_task_backoff.as_ref()).is_zero() {
             draft.schedule_task(Delivery::Dispatch);

@@ -1,4 +1,4 @@
-//! An activity says that it is alive.
+//! An activity heartbeat.
 
 use perdure_kernel::ServiceResult;
 use perdure_proto::{
@@ -12,7 +12,7 @@ use crate::{
     workflow::{Decision, WorkflowState, change::Durability, draft::Draft},
 };
 
-/// Keeps progress and time, and tells the worker whether the workflow wants the activity to stop.
+/// Records the heartbeat's details and time, and tells the worker whether cancellation was requested.
 pub fn decide(
     state: &WorkflowState,
     token: &tokens::ActivityTask,

@@ -1,7 +1,7 @@
-//! What clients, workers and matching ask of a run: one file per call.
+//! Calls to a run from clients, workers and matching: one file per call.
 //!
-//! Every function takes the run as it stands and a request that the frontend has validated. It returns
-//! a [`super::Decision`], or a refusal that changed nothing.
+//! Each function takes the run's state and a request that the frontend has validated. It returns a [`super::Decision`],
+//! or an error that changes nothing.
 
 pub mod activity_outcome;
 pub mod activity_target;
@@ -39,17 +39,17 @@ use perdure_proto::api::common::WorkflowExecution;
 
 use super::state::WorkflowState;
 
-/// The refusal of calls that need an open run.
+/// Fails unless the run is open.
 pub(crate) fn require_open(state: &WorkflowState) -> Result<(), ServiceError> {
     if state.is_open() { Ok(()) } else { Err(ServiceError::not_found("workflow execution already completed")) }
 }
 
-/// The refusal of calls that are meant for children of another workflow.
+/// Fails unless the run is a child of `parent`.
 pub(crate) fn require_child(state: &WorkflowState, parent: &WorkflowExecution) -> Result<(), ServiceError> {
     if state.is_child_of(parent) { Ok(()) } else { Err(ServiceError::not_found("workflow parent does not match")) }
 }
 
-/// The refusal of calls that name a chain the run is not part of.
+/// Fails if the request names a chain that the run is not part of.
 pub(crate) fn require_chain(state: &WorkflowState, first_run_id: &str) -> Result<(), ServiceError> {
     if first_run_id.is_empty() || first_run_id == state.first_run_id() {
         Ok(())

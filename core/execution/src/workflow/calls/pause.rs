@@ -1,4 +1,4 @@
-//! Somebody pauses a run, or lets it go on.
+//! Pausing and unpausing a run.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
 use perdure_proto::api::{
@@ -15,7 +15,7 @@ use crate::{
     workflow::{Decision, WorkflowState, change::Durability, draft::Draft},
 };
 
-/// Pauses the run. The request that paused it last may come again, also when that pause is over.
+/// Pauses the run. A retry of the last pause request is a no-op, even after that pause has ended.
 pub fn decide(
     state: &WorkflowState,
     request: PauseWorkflowExecutionRequest,
@@ -39,7 +39,7 @@ pub fn decide(
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }
 
-/// Ends the pause. The request that ended the last one may come again, also when the run is paused once more.
+/// Unpauses the run. A retry of the last unpause request is a no-op, even if the run was paused again.
 pub fn undo(
     state: &WorkflowState,
     request: UnpauseWorkflowExecutionRequest,

@@ -1,4 +1,4 @@
-//! Somebody pauses activities.
+//! A request to pause activities.
 
 use perdure_kernel::{ServiceError, ServiceResult};
 use perdure_proto::{
@@ -16,7 +16,7 @@ use crate::{
     workflow::{Decision, WorkflowState, change::Durability, draft::Draft},
 };
 
-/// Pauses every activity meant, or none. Repeating the request that paused an activity last changes nothing.
+/// Pauses all matching activities or none. A retry of an activity's last pause request is a no-op.
 pub fn decide(state: &WorkflowState, request: PauseActivityRequest, env: &mut Env<'_>) -> ServiceResult<Decision<()>> {
     require_open(state)?;
     let target = match &request.activity {

@@ -1,4 +1,4 @@
-//! Somebody waits for the end of a run's fast-forward.
+//! A long poll for the end of a run's fast-forward.
 
 use perdure_proto::api::{
     common::TimeSkippingFastForwardInfo, enums::FastForwardPollingResult as Polled,
@@ -7,17 +7,16 @@ use perdure_proto::api::{
 
 use crate::workflow::WorkflowState;
 
-/// What a poll comes to.
+/// The result of a poll.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
     /// The fast-forward has ended, or never will.
     Over(Box<PollWorkflowExecutionTimeSkippingResponse>),
-    /// It is under way.
+    /// The fast-forward is in progress.
     Pending(TimeSkippingFastForwardInfo),
 }
 
-/// Looks at the run for somebody who wants the end of this fast-forward. `awaited` is the fast-forward as it was when
-/// he began to wait.
+/// Evaluates a poll for the end of this fast-forward. `awaited` is the fast-forward's state when the poll began.
 pub fn decide(state: &WorkflowState, fast_forward_id: &str, awaited: Option<&TimeSkippingFastForwardInfo>) -> Answer {
     let present = state.fast_forward_info();
     // SDKs look for parts of these texts.
@@ -40,7 +39,7 @@ pub fn decide(state: &WorkflowState, fast_forward_id: &str, awaited: Option<&Tim
     over(Polled::FastForwardFailed, why, present)
 }
 
-/// The answer to somebody who has waited for this fast-forward long enough.
+/// The response to a poll that timed out.
 pub fn not_yet(awaited: TimeSkippingFastForwardInfo) -> PollWorkflowExecutionTimeSkippingResponse {
     PollWorkflowExecutionTimeSkippingResponse {
         fast_forward_polling_result: Polled::PollTimeout.into(),

@@ -1,4 +1,4 @@
-//! Somebody wants a workflow to go on from an earlier point.
+//! Resets a workflow to an earlier point.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -25,39 +25,39 @@ use crate::{
 
 pub use crate::workflow::reset::{Excluded, is_reapplied};
 
-/// Who ends the run that is current when a reset takes its place.
+/// The identity that terminates the current run in a reset.
 pub const RESETTER_IDENTITY: &str = "history-resetter";
 
-/// What a reset needs to know beside the runs it is about.
+/// The history that a reset needs in addition to the runs' states.
 #[derive(Clone, Debug)]
 pub struct Fork {
-    /// Events of the base run up to and with the one that the request names.
+    /// Events of the base run up to and including the one that the request names.
     pub events: Vec<Arc<HistoryEvent>>,
-    /// Later events of the base run and of those that continued it as new, as far as [`is_reapplied`] wants them.
+    /// Later events of the base run and its continue-as-new successors, filtered by [`is_reapplied`].
     pub later: Vec<Arc<HistoryEvent>>,
     /// Whether the runs that were read end with the current one.
     pub reaches_current: bool,
 }
 
-/// What a reset changes. All of it belongs into one commit.
+/// The transitions of a reset. They must be committed atomically.
 #[derive(Clone, Debug)]
 pub struct Reset {
-    /// Id of the run that it makes, the successor of one of the transitions.
+    /// Id of the new run, which is the successor of one of the transitions.
     pub run_id: String,
-    /// The base run: it knows what took its place, and is ended if it was current and open.
+    /// The base run's transition. It records the new run's id, and terminates the base run if it is current and open.
     pub base: Transition,
-    /// The end of the current run, if that is another one and open.
+    /// The termination of the current run, if it is open and not the base run.
     pub current: Option<Transition>,
 }
 
-/// The run that the same request made before, if it is the current one.
+/// The current run's id, if this same request created it.
 pub fn repeated<'a>(current: &'a WorkflowState, request: &ResetWorkflowExecutionRequest) -> Option<&'a str> {
     let run = &current.volatile.run;
     let known = [&run.reset_request_id, &run.create_request_id].contains(&&request.request_id);
     (known && !request.request_id.is_empty()).then(|| current.run_id())
 }
 
-/// The refusal of requests that name no event of the base run, or want done afterwards what cannot be done.
+/// Rejects a request whose event id is not in the base run, or whose post-reset operations are invalid or unsupported.
 pub fn check(base: &WorkflowState, request: &ResetWorkflowExecutionRequest) -> ServiceResult<()> {
     if request.workflow_task_finish_event_id <= 1 || request.workflow_task_finish_event_id >= base.next_event_id() {
         let text = "Workflow task finish ID must be > 1 && <= workflow last event ID.";
@@ -79,8 +79,8 @@ pub fn check(base: &WorkflowState, request: &ResetWorkflowExecutionRequest) -> S
     Ok(())
 }
 
-/// Makes a run that has the base run's history before the named event, and goes on from there. `current` is the
-/// run that the workflow id points to, the base run too; `None` when there is none any more.
+/// Creates a run that continues from the base run's history before the named event. `current` is the workflow id's
+/// current run, which may be the base run; `None` if there is none.
 pub fn decide(
     base: &WorkflowState,
     current: Option<&WorkflowState>,
@@ -118,7 +118,7 @@ pub fn decide(
 
     let key = ExecutionKey { business: base.key.business.clone(), run_id: run_id.as_str().into() };
     let new_run = make(base, key, request, &fork, &last, env)?;
-    // Which callbacks the new run takes over is known only now. Nobody else will ever complete the others.
+    // The new run's callbacks are known only now. The closing run must fire the others, or they never fire.
     let taken: BTreeSet<_> = new_run.state.callbacks.values().map(|callback| destination(callback)).collect();
     let orphaned = |callback: &CompletionCallback| !taken.contains(&destination(callback));
     if ended.state.callbacks.values().any(|callback| orphaned(callback)) {
@@ -129,12 +129,12 @@ pub fn decide(
     Ok(Reset { run_id, base: base_transition, current: current_transition })
 }
 
-/// What a callback is recognised by in another run: continue-as-new gives it a new id.
+/// Identifies a callback across runs. Its id cannot, because continue-as-new changes it.
 fn destination(callback: &CompletionCallback) -> Option<Vec<u8>> {
     callback.callback.as_ref().map(Message::encode_to_vec)
 }
 
-/// The new run. `last` are the events with which the current run ended.
+/// Builds the new run. `last` holds the events that closed the current run.
 fn make(
     base: &WorkflowState,
     key: ExecutionKey,
@@ -145,11 +145,11 @@ fn make(
 ) -> ServiceResult<Transition> {
     let runs = ResetRuns { base: base.run_id().to_owned(), new: key.run_id.to_string() };
     let mut draft = Draft::new(&WorkflowState::empty(key), env);
-    // Callbacks and repeats of the start belong to the workflow, whichever run it is in.
+    // Callbacks and start deduplication apply to the workflow across runs.
     draft.state.volatile.run.create_request_id.clone_from(&base.volatile.run.create_request_id);
     draft.state.volatile.run.chain_request_id.clone_from(&base.volatile.run.chain_request_id);
     draft.state.volatile.run.reset_request_id.clone_from(&request.request_id);
-    // The base run's beginning is one step of the new run, the reset another.
+    // The copied history counts as one state transition, and the reset as another.
     draft.state.volatile.run.state_transitions = 1;
     draft.fork(&fork.events, runs, &request.reason);
     let excluded = Excluded::of(request);
@@ -165,7 +165,7 @@ fn make(
 }
 
 impl Draft<'_, '_> {
-    /// Ends the run because a reset takes its place. Only its `orphaned` callbacks report that.
+    /// Terminates the run because a reset replaces it. Only its `orphaned` callbacks fire.
     fn give_way(&mut self, reason: &str, orphaned: &dyn Fn(&CompletionCallback) -> bool) {
         self.state.volatile.run.was_reset = true;
         self.terminate(reason, None, RESETTER_IDENTITY, Vec::new());
@@ -179,14 +179,14 @@ impl Draft<'_, '_> {
                 let mask = update.update_mask.clone().unwrap_or_default();
                 self.merge_options(&options, &mask, String::new()).map(drop)
             }
-            // Refused by `check`.
+            // Rejected by `check`.
             Some(Variant::SignalWorkflow(_)) | None => Ok(()),
         }
     }
 }
 
-/// The refusal of a point at which no workflow task is pending. Temporal tells apart whether the point lies
-/// within events that were written together.
+/// The error for a reset point with no pending workflow task. Temporal uses a different message if the point is inside
+/// a batch of events.
 fn no_pending_task(finish_event_id: i64, named: Option<&HistoryEvent>) -> ServiceError {
     let together = named.and_then(|event| event.attributes.as_ref()).is_some_and(|attributes| {
         matches!(attributes, Attributes::WorkflowTaskScheduledEventAttributes(_)) || comes_from_a_command(attributes)

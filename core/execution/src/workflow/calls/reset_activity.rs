@@ -1,4 +1,4 @@
-//! Somebody lets activities begin again from their first attempt.
+//! A request to reset activities to their first attempt.
 
 use perdure_kernel::{ServiceResult, time::span};
 use perdure_proto::{
@@ -21,9 +21,9 @@ use crate::{
     },
 };
 
-/// Sets the activities meant back to attempt 1. One that a worker has goes on there, and the worker learns of the
-/// reset by its heartbeats; one that waits is handed out at once, or within the jitter asked for. The pause ends
-/// unless it is to be kept.
+/// Resets the matching activities to attempt 1. A running attempt continues, and its heartbeat responses report the
+/// reset. A waiting attempt is dispatched immediately, or within the requested jitter. Paused activities are unpaused
+/// unless the request keeps them paused.
 pub fn decide(state: &WorkflowState, request: &ResetActivityRequest, env: &mut Env<'_>) -> ServiceResult<Decision<()>> {
     require_open(state)?;
     let target = match &request.activity {
@@ -66,7 +66,7 @@ pub fn decide(state: &WorkflowState, request: &ResetActivityRequest, env: &mut E
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }
 
-/// The options of the scheduled event hold again, but for the priority.
+/// Restores the options of the scheduled event, except the priority.
 fn restore_options(activity: &records::ScheduledActivity, attempt: &mut records::ActivityAttempt) {
     let priority = effective(activity, attempt).priority.cloned();
     let mut options = original(activity);

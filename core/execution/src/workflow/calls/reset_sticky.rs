@@ -8,7 +8,7 @@ use crate::{
     workflow::{Decision, WorkflowState, change::Durability, draft::Draft},
 };
 
-/// Forgets the sticky queue.
+/// Clears the sticky queue.
 pub fn decide(state: &WorkflowState, env: &mut Env<'_>) -> ServiceResult<Decision<()>> {
     require_open(state)?;
     let mut draft = Draft::new(state, env);

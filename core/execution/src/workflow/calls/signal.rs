@@ -14,7 +14,7 @@ use crate::{
     workflow::{Decision, Signal, WorkflowState, change::Durability, draft::Draft, task::Delivery},
 };
 
-/// The signal that a request asks for.
+/// Builds a signal from a request.
 pub fn from_request(request: SignalWorkflowExecutionRequest) -> Signal {
     Signal {
         attributes: WorkflowExecutionSignaledEventAttributes {
@@ -30,9 +30,8 @@ pub fn from_request(request: SignalWorkflowExecutionRequest) -> Signal {
     }
 }
 
-/// Records a signal and wakes the workflow. A request id that was seen before is a repeat: nothing
-/// happens, successfully, even when the run is closed by now. While the first workflow task waits for its backoff the signal waits with it,
-/// unless it is `hasty` (signal-with-start).
+/// Records a signal and schedules a workflow task. A duplicate request id is a successful no-op, even if the run has
+/// since closed. A signal does not end the first workflow task's backoff unless it is `hasty` (signal-with-start).
 pub fn decide(state: &WorkflowState, signal: Signal, hasty: bool, env: &mut Env<'_>) -> ServiceResult<Decision<()>> {
     if !signal.request_id.is_empty() && state.volatile.signal_requests.contains(&signal.request_id) {
         return Ok(Decision::nothing(()));
@@ -59,7 +58,7 @@ pub fn decide(state: &WorkflowState, signal: Signal, hasty: bool, env: &mut Env<
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }
 
-/// Records a signal from another workflow, which may be meant for a child of that one only.
+/// Records a signal from another workflow. With `child_only`, this run must be that workflow's child.
 pub fn from_workflow(
     state: &WorkflowState,
     mut signal: Signal,
@@ -78,7 +77,7 @@ pub fn from_workflow(
     decide(state, signal, false, env)
 }
 
-/// Signals in the buffer: they count once they join the history.
+/// The number of buffered signals, which `signal_count` includes only after the flush.
 fn waiting_signals(state: &WorkflowState) -> usize {
     let kinds =
         state.volatile.buffered.iter().filter_map(|waiting| waiting.event.as_ref()).map(|event| event.event_type());

@@ -8,12 +8,12 @@ use crate::{
     workflow::{Decision, WorkflowState, change::Durability, draft::Draft},
 };
 
-/// What became of the task.
+/// The result of starting the task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// The worker has it.
+    /// The task goes to the worker.
     Started,
-    /// A rule has paused the activity: there is nothing for the worker, once that is durable.
+    /// A rule paused the activity. The worker gets no task, and the pause must be durable first.
     Paused,
 }
 
@@ -47,7 +47,7 @@ pub fn decide(
     }
     let mut next = (**attempt).clone();
     let mut draft = Draft::new(state, env);
-    // Later attempts were asked about before matching had them.
+    // For later attempts, rules were evaluated before dispatch.
     if next.attempt <= 1 && draft.pause_by_rule(task.scheduled_event_id) {
         return Ok(Decision::change(draft.finish(Durability::BeforeReply), Answer::Paused));
     }

@@ -15,16 +15,16 @@ pub struct Match<'a> {
     pub scheduled_event_id: i64,
     /// The task's attempt.
     pub attempt: i32,
-    /// The task's stamp: older ones are void.
+    /// The task's stamp. A task with an older stamp is stale.
     pub stamp: i32,
-    /// Fresh for every match; the same id again gets the same answer.
+    /// Unique per match. A retry with the same id gets the same response.
     pub request_id: &'a str,
     /// Name of the sticky queue the worker polled; `None` for the normal one.
     pub sticky_queue: Option<&'a str>,
 }
 
-/// Records the start. Losing it only means that the task is dispatched again, so it need not be durable
-/// before the worker has it. Answers with the messages that go to the worker.
+/// Records the start and returns the protocol messages for the worker. The start need not be durable first: if it is
+/// lost, the task is dispatched again.
 pub fn decide(
     state: &WorkflowState,
     matched: Match<'_>,
@@ -43,7 +43,7 @@ pub fn decide(
         return stale("the workflow task was sent again");
     }
     if task.started_time != 0 {
-        // The answer to an earlier delivery of the same match was lost on the way.
+        // This is a retry of the same match, whose response was lost.
         let repeated = task.request_id == matched.request_id;
         return if repeated {
             Ok(Decision::nothing(state.update_messages(true)))
@@ -58,7 +58,7 @@ pub fn decide(
     }
     let mut draft = Draft::new(state, env);
     if matched.sticky_queue.is_none() {
-        // A worker without this workflow in its cache: whatever comes next goes to whoever says so.
+        // The task came from the normal queue. Clear stickiness until a worker requests it again.
         draft.clear_sticky();
     }
     draft.start_task(TaskStart {
@@ -74,7 +74,7 @@ pub fn decide(
     Ok(Decision::change(draft.finish(if in_memory { Durability::InMemory } else { Durability::WithNext }), messages))
 }
 
-/// The build that polls, as the started event carries it: not at all when it has no id.
+/// The poller's version stamp for the started event; `None` without a build id.
 fn stamp(poll: &PollWorkflowTaskQueueRequest) -> Option<perdure_proto::api::common::WorkerVersionStamp> {
     let capabilities =
         poll.worker_version_capabilities.as_ref().filter(|capabilities| !capabilities.build_id.is_empty())?;

@@ -1,4 +1,4 @@
-//! A worker has made its decisions.
+//! A worker completes a workflow task.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, Timestamp};
 use perdure_proto::{
@@ -24,26 +24,26 @@ use crate::{
     },
 };
 
-/// Request id of a workflow task that is handed to the worker in the answer to the one before.
+/// The request id of a workflow task that is returned inline in the previous task's completion response.
 const INLINE_REQUEST_ID: &str = "request-from-RespondWorkflowTaskCompleted";
 
-/// What the worker is told.
+/// The response to the worker.
 #[derive(Clone, Debug, Default)]
 pub struct Answer {
     /// The next workflow task is started and goes into the response.
     pub new_task: bool,
     /// Messages that go with the next workflow task.
     pub messages: Vec<Message>,
-    /// The workflow task left no trace: the worker goes back to this event, the start of the task before it.
-    /// 0 when its events were written.
+    /// Set if the workflow task was discarded without events: the previous task's started event, to which the worker
+    /// rewinds. 0 if the task's events were written.
     pub reset_history_event_id: i64,
     /// Activities started for this worker, by scheduled event id; they go into the response.
     pub eager_activities: Vec<i64>,
-    /// The decisions were refused: this is the error to return once the failure is recorded.
+    /// Set if the commands were rejected: the error to return once the failure is recorded.
     pub refused: Option<ServiceError>,
 }
 
-/// The refusal of answers to a workflow task that the worker no longer has.
+/// Fails unless the token refers to the running workflow task.
 pub fn require_task(state: &WorkflowState, token: &tokens::WorkflowTask) -> ServiceResult<()> {
     let valid = state.is_open()
         && state.started_task().is_some_and(|task| {
@@ -55,9 +55,9 @@ pub fn require_task(state: &WorkflowState, token: &tokens::WorkflowTask) -> Serv
     if valid { Ok(()) } else { Err(ServiceError::not_found("Workflow task not found.")) }
 }
 
-/// What the answer to this task's outcome brought, as far as nobody has it. A worker that answers twice never heard the
-/// first answer: the activities and the next task that came with it would wait for their timeouts. Another worker that was
-/// given the same task came too late: nothing of its answer counts, and what the first was told is not for it.
+/// Rebuilds the response for a retried completion. A retry means that the first response was lost, and without it the
+/// eager activities and inline task would wait for their timeouts. A different worker that was given the same task gets
+/// `None`: its completion is too late, and the response belongs to the first worker.
 fn told_before(state: &WorkflowState, token: &tokens::WorkflowTask) -> Option<Answer> {
     let completed = state.record.last_completed_started_event_id;
     let same_task = token.started_event_id != 0 && token.started_event_id == completed;
@@ -73,9 +73,8 @@ fn told_before(state: &WorkflowState, token: &tokens::WorkflowTask) -> Option<An
     Some(Answer { new_task, messages, eager_activities, ..Answer::default() })
 }
 
-/// Carries out the commands, all or none. Commands that cannot be carried out fail the workflow task on
-/// its first attempt; on later attempts nothing is recorded and the task is left to time out. `neighbours`
-/// are the other namespaces that commands name.
+/// Executes the commands atomically. An invalid command fails the workflow task on its first attempt. On later attempts
+/// nothing is recorded and the task is left to time out. `neighbours` are the other namespaces that the commands name.
 pub fn decide(
     state: &WorkflowState,
     token: &tokens::WorkflowTask,
@@ -155,8 +154,8 @@ pub fn decide(
 }
 
 impl Draft<'_, '_> {
-    /// Writes the completed event, unless the task leaves no trace, and sets or clears stickiness. Returns the
-    /// event's id, or 0.
+    /// Writes the completed event, unless the task is discarded, and sets or clears stickiness. Returns the event's id,
+    /// or 0.
     fn complete_task(
         &mut self,
         mut task: records::WorkflowTask,
@@ -202,8 +201,7 @@ impl Draft<'_, '_> {
         self.emit(Attributes::WorkflowTaskCompletedEventAttributes(completed))
     }
 
-    /// A running workflow task whose waiting events are over their bounds is ended, so that they can join
-    /// the history.
+    /// Fails the running workflow task if the event buffer exceeds its limits, so that the buffer can be flushed.
     pub(crate) fn force_close_on_overflow(&mut self) {
         if !self.buffer_overflows() {
             return;
@@ -213,7 +211,7 @@ impl Draft<'_, '_> {
     }
 }
 
-/// The worker only kept its task alive, for too long.
+/// Times out a workflow task that has been heartbeating for too long.
 fn end_heartbeats(state: &WorkflowState, env: &mut Env<'_>) -> Decision<Answer> {
     let mut draft = Draft::new(state, env);
     draft.time_out_task();
@@ -223,7 +221,7 @@ fn end_heartbeats(state: &WorkflowState, env: &mut Env<'_>) -> Decision<Answer> 
     Decision::change(draft.finish(Durability::BeforeReply), Answer { refused, ..Answer::default() })
 }
 
-/// The commands cannot be carried out: nothing of them happened, the task failed.
+/// Handles a command failure. None of the commands take effect.
 fn refuse(
     state: &WorkflowState,
     task: &records::WorkflowTask,

@@ -1,4 +1,4 @@
-//! A worker could not make its decisions.
+//! A worker reports a failed workflow task.
 
 use perdure_kernel::ServiceResult;
 use perdure_proto::{
@@ -18,8 +18,8 @@ use crate::{
     },
 };
 
-/// Records the failure and schedules the task again. A worker that cannot send its answer because it is
-/// too large will never be able to: then the run is ended.
+/// Records the failure and schedules a retry. If the worker's response was too large to send, a retry cannot succeed,
+/// so the run is terminated.
 pub fn decide(
     state: &WorkflowState,
     token: &tokens::WorkflowTask,

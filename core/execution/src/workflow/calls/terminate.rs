@@ -1,4 +1,4 @@
-//! Somebody ends the run.
+//! Termination of a run.
 
 use perdure_kernel::ServiceResult;
 use perdure_proto::api::{common::Payloads, workflowservice::TerminateWorkflowExecutionRequest};
@@ -9,7 +9,7 @@ use crate::{
     workflow::{Decision, NewRun, Transition, WorkflowState, change::Durability, close::SERVER_IDENTITY, draft::Draft},
 };
 
-/// Ends the run at once. A worker that has its workflow task will be told that the task is gone.
+/// Terminates the run. A worker that is running its workflow task gets `NotFound` when it responds.
 pub fn decide(
     state: &WorkflowState,
     request: TerminateWorkflowExecutionRequest,
@@ -22,7 +22,7 @@ pub fn decide(
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }
 
-/// Ends the run because its parent has closed.
+/// Terminates the run because its parent has closed.
 pub fn by_parent(state: &WorkflowState, identity: &str, env: &mut Env<'_>) -> ServiceResult<Decision<()>> {
     require_open(state)?;
     let mut draft = Draft::new(state, env);
@@ -30,14 +30,14 @@ pub fn by_parent(state: &WorkflowState, identity: &str, env: &mut Env<'_>) -> Se
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }
 
-/// Ends the run on the server's own behalf, because of a limit.
+/// Terminates the run because it exceeded a limit.
 pub fn by_server(state: &WorkflowState, reason: &str, env: &mut Env<'_>) -> Transition {
     let mut draft = Draft::new(state, env);
     draft.terminate(reason, None, SERVER_IDENTITY, Vec::new());
     draft.finish(Durability::BeforeReply)
 }
 
-/// Ends the run and starts `replacement` in the same commit.
+/// Terminates the run and starts `replacement` in the same commit.
 pub fn and_replace(state: &WorkflowState, mut replacement: NewRun, env: &mut Env<'_>) -> Transition {
     let details = Payloads { payloads: vec![json(&format!("terminated by new runID: {}", replacement.key.run_id))] };
     let mut draft = Draft::new(state, env);
@@ -47,7 +47,7 @@ pub fn and_replace(state: &WorkflowState, mut replacement: NewRun, env: &mut Env
     draft.finish(Durability::BeforeReply)
 }
 
-/// A text as a JSON payload, as SDKs' default data converters read it.
+/// Encodes a string as a JSON payload for the SDKs' default data converters.
 pub(crate) fn json(text: &str) -> perdure_proto::api::common::Payload {
     let metadata = [("encoding".to_owned(), bytes::Bytes::from_static(b"json/plain"))].into();
     perdure_proto::api::common::Payload {

@@ -1,4 +1,4 @@
-//! Somebody lets paused activities go on.
+//! A request to unpause activities.
 
 use perdure_kernel::{ServiceResult, time::span};
 use perdure_proto::api::workflowservice::{UnpauseActivityRequest, unpause_activity_request::Activity};
@@ -17,8 +17,7 @@ use crate::{
     },
 };
 
-/// Unpauses the paused ones of the activities meant. Those that no worker has are handed out at once, or within
-/// the jitter asked for.
+/// Unpauses the matching activities. Unstarted attempts are dispatched immediately, or within the requested jitter.
 pub fn decide(
     state: &WorkflowState,
     request: &UnpauseActivityRequest,

@@ -1,4 +1,4 @@
-//! Somebody asks the workflow for an update.
+//! A workflow update request.
 
 use perdure_kernel::{ServiceError, ServiceResult};
 use perdure_proto::api::{
@@ -25,8 +25,8 @@ pub fn id_of(request: &UpdateWorkflowExecutionRequest) -> &str {
     request.request.as_ref().and_then(|request| request.meta.as_ref()).map_or("", |meta| &meta.update_id)
 }
 
-/// Admits the update, in memory, and sees to it that a workflow task takes it along. An id that is known is that
-/// update: nothing happens, and the caller waits for it with the others. Also on a closed run.
+/// Admits the update in memory and ensures that a workflow task will deliver it. A known update id is deduplicated,
+/// even on a closed run: nothing changes, and the caller waits for the existing update.
 pub fn decide(
     state: &WorkflowState,
     request: &UpdateWorkflowExecutionRequest,
@@ -69,8 +69,7 @@ pub fn decide(
     Ok(Decision::change(draft.finish(Durability::InMemory), ()))
 }
 
-/// Admits an update by an event: for a run that takes over what another one was asked. See
-/// `Draft::admit_update`.
+/// Admits an update with a history event, to reapply it from another run. See `Draft::admit_update`.
 pub fn reapply(
     state: &WorkflowState,
     request: Request,
@@ -84,12 +83,12 @@ pub fn reapply(
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }
 
-/// An update at its beginning.
+/// A newly admitted update.
 pub(crate) fn admitted(id: &str, request: Request) -> PendingUpdate {
     PendingUpdate { id: id.to_owned(), stage: PendingStage::Admitted, request: Some(request) }
 }
 
-/// The bounds on updates of a run.
+/// Checks the run's update limits.
 fn check_link_limit(state: &WorkflowState, id: &str, request: &Request, env: &Env<'_>) -> ServiceResult<()> {
     let limits = env.limits();
     let exhausted = |message: String| {
@@ -108,7 +107,7 @@ fn check_link_limit(state: &WorkflowState, id: &str, request: &Request, env: &En
     Ok(())
 }
 
-/// The bound on all updates of a run.
+/// Checks the limit on a run's total number of updates.
 pub(crate) fn require_total(state: &WorkflowState, bound: usize) -> ServiceResult<()> {
     if bound == 0 || state.updates_total() < bound {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Somebody changes the options of activities.
+//! A request to update activity options.
 
 use perdure_kernel::{
     Limits, ServiceError, ServiceResult, Timestamp, backoff::exponential, field_mask::Paths, retry_policy, time::span,
@@ -33,8 +33,8 @@ use crate::{
 
 type Answer = UpdateActivityOptionsResponse;
 
-/// Changes the fields that the mask names, or restores what the activities were scheduled with. Those that no
-/// worker has are handed out anew under the new options. The answer shows the options of the last activity meant.
+/// Changes the masked fields, or restores the original options. Unstarted attempts are dispatched again with the new
+/// options. The response holds the options of the last matching activity.
 pub fn decide(
     state: &WorkflowState,
     request: &UpdateActivityOptionsRequest,
@@ -83,7 +83,7 @@ pub fn decide(
     Ok(Decision::change(draft.finish(Durability::BeforeReply), answer))
 }
 
-/// Of a closed run too the options are shown; nothing changes there.
+/// Restores the original options. On a closed run, returns them and changes nothing.
 fn restore(state: &WorkflowState, target: ActivityTarget<'_>, env: &mut Env<'_>) -> ServiceResult<Decision<Answer>> {
     let ids = target.find(state)?;
     let last = ids.last().and_then(|id| state.activities.get(id));
@@ -119,8 +119,8 @@ impl Draft<'_, '_> {
     }
 }
 
-/// When a waiting attempt begins under the options in force: the first one when it was scheduled, later ones after
-/// the policy's interval. The interval is the next attempt's, not this one's, as in Temporal.
+/// When a waiting attempt starts under the effective options: a first attempt at its scheduled time, a retry after the
+/// policy's interval. As in Temporal, the interval is that of the next attempt, not this one.
 fn next_attempt(activity: &records::ScheduledActivity, attempt: &records::ActivityAttempt) -> Timestamp {
     let scheduled = Timestamp::from_nanos(attempt.scheduled_time);
     let Some(policy) = effective(activity, attempt).retry_policy.filter(|_| attempt.attempt > 1) else {
@@ -136,7 +136,7 @@ fn next_attempt(activity: &records::ScheduledActivity, attempt: &records::Activi
     Timestamp::from_nanos(attempt.last_attempt_complete_time) + interval
 }
 
-/// The options in force as the answer shows them: without the policy's error types, which cannot be changed.
+/// The effective options for the response, without the non-retryable error types, which cannot be changed.
 fn shown_options(activity: &records::ScheduledActivity, attempt: &records::ActivityAttempt) -> ActivityOptions {
     let mut options = effective(activity, attempt).to_message();
     options.retry_policy.get_or_insert_with(RetryPolicy::default).non_retryable_error_types.clear();
@@ -148,7 +148,7 @@ fn non_retryable_types(activity: &records::ScheduledActivity) -> Vec<String> {
     policy.map(|policy| policy.non_retryable_error_types.clone()).unwrap_or_default()
 }
 
-/// Checks changed options, and fills in what follows from them.
+/// Validates changed options and fills in derived values.
 fn adjust(
     options: &mut ActivityOptions,
     activity: &records::ScheduledActivity,

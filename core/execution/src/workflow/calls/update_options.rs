@@ -1,4 +1,4 @@
-//! Somebody changes the options of a run.
+//! A request to update a run's options.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
 use perdure_proto::api::{
@@ -17,8 +17,8 @@ use crate::{
     },
 };
 
-/// Merges the masked options into those of the run. The workflow is not woken: what changes is how its tasks
-/// are handed out. A request that changes nothing writes nothing.
+/// Merges the masked options into the run's. No workflow task is scheduled, because options only affect how tasks are
+/// dispatched. A request that changes nothing writes nothing.
 pub fn decide(
     state: &WorkflowState,
     request: UpdateWorkflowExecutionOptionsRequest,
@@ -43,13 +43,13 @@ pub fn decide(
     }
     draft.force_close_on_overflow();
     let transition = draft.finish(Durability::BeforeReply);
-    // A fast-forward may have ended at once, and time skipping with it.
+    // A fast-forward may have completed immediately, which disables time skipping.
     let time_skipping_config = transition.state.time_skipping_config().cloned();
     let answer = answer(WorkflowExecutionOptions { time_skipping_config, ..merged });
     Ok(Decision::change(transition, answer))
 }
 
-/// The refusal of a pin without a version: the run must be pinned to one already.
+/// Rejects a pin without a version unless the run is already pinned.
 fn require_pinned(state: &WorkflowState) -> ServiceResult<()> {
     let behavior = match state.versioning_override().and_then(|given| given.r#override) {
         Some(Override::AutoUpgrade(_)) => "AutoUpgrade",

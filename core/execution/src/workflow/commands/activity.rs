@@ -72,7 +72,7 @@ impl Commands<'_, '_, '_, '_> {
             ));
         }
         let attempt = self.draft.state.attempt(id).cloned();
-        // An end that the worker cannot have seen yet is no mistake of the worker.
+        // The worker cannot have seen a close that is buffered or part of this decision, so that is not an error.
         let known = attempt.is_some() || self.draft.ends_activity(id);
         if !known || attempt.as_ref().is_some_and(|attempt| attempt.cancel_requested) {
             let text = format!(
@@ -86,7 +86,7 @@ impl Commands<'_, '_, '_, '_> {
         };
         let requested = Attributes::ActivityTaskCancelRequestedEventAttributes(requested);
         let requested_event_id = self.draft.emit_with(requested, extras);
-        // Already over: the request stands in the history and does nothing.
+        // The activity is already closed: the request is recorded but has no effect.
         let Some(attempt) = attempt else { return Ok(()) };
         if attempt.started_time == 0 {
             let canceled = ActivityTaskCanceledEventAttributes {

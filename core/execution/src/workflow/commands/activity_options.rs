@@ -1,4 +1,4 @@
-//! Options of an activity: checked, and filled in where the worker left them out.
+//! Validation and defaults for activity options.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use perdure_proto::{
 use super::duration;
 use crate::workflow::{apply::event_span, priority, queue_name};
 
-/// The scheduled event that a command asks for, or what is wrong with it.
+/// Builds the scheduled event for a command, or returns the validation error.
 ///
-/// Timeouts left out follow from those given and from the run's timeout (`run_timeout`, zero for none): an
-/// activity always has a schedule-to-close or a start-to-close timeout, and never outlives its run.
+/// Missing timeouts are derived from the given ones and from `run_timeout` (zero for none). An activity always has a
+/// schedule-to-close or a start-to-close timeout, and never outlives its run.
 pub(super) fn scheduled_event(
     command: ScheduleActivityTaskCommandAttributes,
     run_timeout: Duration,
@@ -87,8 +87,8 @@ pub(crate) struct Timeouts {
 }
 
 impl Timeouts {
-    /// From schedule-to-close, schedule-to-start, start-to-close and heartbeat timeouts as messages carry them. The
-    /// error names the field and what is wrong with it.
+    /// Validates the schedule-to-close, schedule-to-start, start-to-close and heartbeat timeouts, in that order. The
+    /// error holds the field name and the reason.
     pub(crate) fn checked(
         given: [Option<&ProtoDuration>; 4],
         longest: Duration,
@@ -104,7 +104,7 @@ impl Timeouts {
         })
     }
 
-    /// Writes them into a message, all four.
+    /// Writes all four timeouts into `options`.
     pub(crate) fn write(self, options: &mut ActivityOptions) {
         options.schedule_to_close_timeout = event_span(self.to_close);
         options.schedule_to_start_timeout = event_span(self.to_start);
@@ -112,7 +112,7 @@ impl Timeouts {
         options.heartbeat_timeout = event_span(self.heartbeat);
     }
 
-    /// With what was left out; `None` when neither schedule-to-close nor start-to-close is set. `run` is the run's
+    /// Derives the missing timeouts; `None` if neither schedule-to-close nor start-to-close is set. `run` is the run
     /// timeout, zero for none.
     pub(crate) fn filled(self, run: Duration) -> Option<Self> {
         let or = |value: Duration, other: Duration| if value.is_zero() { other } else { value };

@@ -1,4 +1,4 @@
-//! Children: start.
+//! The command that starts a child workflow.
 
 use perdure_proto::{
     api::{
@@ -68,7 +68,7 @@ impl Commands<'_, '_, '_, '_> {
     }
 }
 
-/// The event that a validated command makes.
+/// Builds the initiated event from a validated command.
 fn initiated_event(
     command: StartChildWorkflowExecutionCommandAttributes,
     target: &perdure_kernel::Namespace,

@@ -1,4 +1,4 @@
-//! Options of a child: checked, and filled in where the worker left them out.
+//! Validation and defaults for child workflow options.
 
 use perdure_kernel::{Limits, Namespace, ServiceError, Timestamp, cron::CronSchedule, retry_policy};
 use perdure_proto::{
@@ -13,8 +13,8 @@ use perdure_proto::{
 use super::{CommandFailure, Outcome, child::CAUSE, duration};
 use crate::workflow::{apply::event_span, priority, queue_name, start::run_timeout};
 
-/// Checks the command in the order in which Temporal does, and completes it. `target` is the child's
-/// namespace, `limits` are the parent's.
+/// Validates the command in the same order as Temporal and fills in defaults. `target` is the child's namespace,
+/// `limits` are the parent's.
 pub(super) fn fill_and_validate(
     command: &mut StartChildWorkflowExecutionCommandAttributes,
     target: &Namespace,
@@ -96,7 +96,7 @@ pub(super) fn fill_and_validate(
     Ok(())
 }
 
-/// The child's queue: the parent's where none is given. What is wrong with it comes with the queue as shown.
+/// Sets the child's task queue, which defaults to the parent's. The error holds the reason and the formatted queue.
 fn fill_queue(
     command: &mut StartChildWorkflowExecutionCommandAttributes,
     parent_queue: &str,

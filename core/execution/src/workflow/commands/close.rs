@@ -21,7 +21,7 @@ impl Commands<'_, '_, '_, '_> {
     ) -> Outcome {
         self.require_all_seen()?;
         let size = command.result.as_ref().map_or(0, Message::encoded_len);
-        // Not a slip here: Temporal records this cause for an oversize result, and clients can see it.
+        // Intentional: Temporal records this cause for an oversized result, and clients can see it.
         let cause = WorkflowTaskFailedCause::BadScheduleActivityAttributes;
         self.require_blob(cause, size, "CompleteWorkflowExecutionCommandAttributes.Result")?;
         self.draft.complete(command.result, self.completed_event_id, extras);
@@ -49,7 +49,7 @@ impl Commands<'_, '_, '_, '_> {
         Ok(())
     }
 
-    /// A workflow may not close over events that it has not seen: the worker is asked again with them.
+    /// A workflow cannot close while it has unhandled events. The task fails and is retried with them.
     pub(super) fn require_all_seen(&self) -> Outcome {
         if self.had_buffered {
             return Err(CommandFailure::fail(WorkflowTaskFailedCause::UnhandledCommand, ""));

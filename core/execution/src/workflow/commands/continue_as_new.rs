@@ -87,7 +87,7 @@ impl Commands<'_, '_, '_, '_> {
         Ok(())
     }
 
-    /// What the command leaves out comes from the run that ends; retry and cron do not.
+    /// Validates the command. Unset fields, except the retry policy and cron schedule, default to the closing run's.
     fn fill_and_validate(&self, command: &mut ContinueAsNewWorkflowExecutionCommandAttributes) -> Outcome {
         let start = self.draft.state.start.clone();
         let limits = self.draft.env.limits().clone();

@@ -1,4 +1,4 @@
-//! Markers: what a worker writes down for its own replay.
+//! Markers, which a worker records for its own replay.
 
 use perdure_proto::api::{
     command::RecordMarkerCommandAttributes,

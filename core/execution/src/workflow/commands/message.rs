@@ -1,5 +1,5 @@
-//! What a worker says of updates, in messages: acceptance, rejection, response. A command gives a message its place
-//! among the commands; messages that no command names come last.
+//! A worker's update protocol messages: acceptance, rejection and response. A protocol message command positions a
+//! message among the commands. Messages that no command references are processed last.
 
 use std::collections::BTreeMap;
 
@@ -25,10 +25,10 @@ use crate::workflow::{
 
 const CAUSE: WorkflowTaskFailedCause = WorkflowTaskFailedCause::BadUpdateWorkflowExecutionMessage;
 
-/// The protocol of updates.
+/// The name of the update protocol.
 const PROTOCOL: &str = "temporal.api.update.v1";
 
-/// The messages of one answer that are not carried out yet.
+/// The unprocessed messages of one workflow task completion.
 #[derive(Default)]
 pub(super) struct Messages {
     waiting: Vec<Option<Message>>,
@@ -51,7 +51,7 @@ impl Messages {
     }
 }
 
-/// What a message of the update protocol says.
+/// The body of an update protocol message.
 enum Word {
     Accepts(Acceptance),
     Rejects(Rejection),
@@ -68,7 +68,7 @@ impl Word {
         }
     }
 
-    /// The request that the worker gives back, so that a server which lost it can go on.
+    /// The request that the worker echoes, so that the server can recover an update that it lost.
     fn request(&self) -> Option<&Request> {
         match self {
             Self::Accepts(acceptance) => acceptance.accepted_request.as_ref(),
@@ -78,7 +78,7 @@ impl Word {
     }
 }
 
-/// Where an update is while an answer is carried out.
+/// An update's state while a workflow task completion is processed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Admitted,
@@ -91,7 +91,7 @@ enum State {
 }
 
 impl Commands<'_, '_, '_, '_> {
-    /// Carries out the message that a command names.
+    /// Processes the message that a command references.
     pub(super) fn protocol_message(&mut self, command: &ProtocolMessageCommandAttributes) -> Outcome {
         if command.message_id.is_empty() {
             return Err(CommandFailure::fail(CAUSE, "MessageID is not set on ProtocolMessageCommand."));
@@ -105,7 +105,7 @@ impl Commands<'_, '_, '_, '_> {
         }
     }
 
-    /// Carries out the messages that no command named.
+    /// Processes the messages that no command referenced.
     pub(super) fn other_messages(&mut self) -> Outcome {
         self.messages.take_rest().try_for_each(|message| self.message(message))
     }
@@ -163,7 +163,7 @@ impl Commands<'_, '_, '_, '_> {
         }
     }
 
-    /// Where the update is, if it is known.
+    /// The update's state, if the update is known.
     fn state_of(&self, id: &str) -> Option<State> {
         let state = &self.draft.state;
         let rejected_now = || self.draft.notices.iter().any(|notice| notice.id == id);
@@ -189,7 +189,7 @@ impl Commands<'_, '_, '_, '_> {
         })
     }
 
-    /// The server has lost an update that a worker still has: the worker's own copy brings it back.
+    /// Recovers an update that the server lost, from the worker's copy of the request.
     fn resurrect(&mut self, id: &str, word: Option<&Word>) -> Result<State, CommandFailure> {
         require_total(&self.draft.state, self.draft.env.limits().updates_total_max).map_err(CommandFailure::Reject)?;
         match word.and_then(Word::request) {
@@ -250,8 +250,8 @@ impl Commands<'_, '_, '_, '_> {
 }
 
 impl Draft<'_, '_> {
-    /// Admits an update by an event: a reset takes it along into the new run. Its request is in the event, so
-    /// workers read it there, and its acceptance does not repeat it.
+    /// Admits an update with a history event, as a reset does when it reapplies one. Workers read the request from that
+    /// event, so the accepted event does not repeat it.
     pub(crate) fn admit_update(&mut self, request: Request, origin: UpdateAdmittedEventOrigin) {
         let attributes =
             WorkflowExecutionUpdateAdmittedEventAttributes { request: Some(request), origin: origin.into() };
@@ -260,7 +260,7 @@ impl Draft<'_, '_> {
     }
 }
 
-/// The message's body by its type's name, or why it cannot be read.
+/// Decodes a message body by its type name.
 fn word(kind: &str, body: &[u8]) -> Result<Word, String> {
     let unreadable = |error: prost::DecodeError| format!("unable to unmarshal request: {error}");
     match kind {

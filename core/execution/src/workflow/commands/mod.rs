@@ -1,7 +1,7 @@
-//! What a worker can decide: one file per command.
+//! Workflow commands: one file per command.
 //!
-//! A command either changes the draft or fails; the first failure undoes all of them. The names of the
-//! failure causes are what users see in their histories, so each check says which one it is.
+//! A command either changes the draft or fails, and the first failure discards all of them. Users see failure causes in
+//! their histories, so each check specifies its cause.
 
 mod activity;
 pub(crate) mod activity_options;
@@ -36,23 +36,23 @@ use self::message::Messages;
 pub use self::neighbours::Neighbours;
 use super::draft::{Draft, EventExtras};
 
-/// Why commands were not carried out.
+/// Why commands were not executed.
 #[derive(Clone, Debug, PartialEq)]
 pub enum CommandFailure {
-    /// The worker's request makes no sense: it is refused, the workflow task stays as it is.
+    /// The request is malformed. It is rejected, and the workflow task is unchanged.
     Reject(ServiceError),
-    /// The workflow task fails; the worker may do better next time.
+    /// The workflow task fails and is retried.
     FailTask {
-        /// For the history.
+        /// The cause recorded in the history.
         cause: WorkflowTaskFailedCause,
-        /// For the person who reads it; may be empty.
+        /// The error message; may be empty.
         text: String,
     },
-    /// The workflow task fails and the run ends with it: trying again cannot help.
+    /// The workflow task fails and the run is terminated, because a retry cannot succeed.
     EndRun {
-        /// For the history.
+        /// The cause recorded in the history.
         cause: WorkflowTaskFailedCause,
-        /// For the person who reads it.
+        /// The error message.
         text: String,
     },
 }
@@ -67,7 +67,7 @@ impl CommandFailure {
 /// The outcome of one command.
 type Outcome = Result<(), CommandFailure>;
 
-/// The commands of one answer, being carried out.
+/// Executes the commands of one workflow task completion.
 pub(crate) struct Commands<'r, 'd, 'a, 'e> {
     draft: &'r mut Draft<'a, 'e>,
     request: &'d RespondWorkflowTaskCompletedRequest,
@@ -75,13 +75,13 @@ pub(crate) struct Commands<'r, 'd, 'a, 'e> {
     neighbours: &'d Neighbours,
     /// Id of the workflow task's completed event, which every event made here refers to.
     completed_event_id: i64,
-    /// Events wait that the worker has not seen: it may not close the workflow over them.
+    /// Whether there are buffered events that the worker has not seen. If so, it may not close the workflow.
     had_buffered: bool,
-    /// Activities that the answering worker wants to run itself.
+    /// Activities for which the worker requested eager execution.
     eager_activities: Vec<i64>,
-    /// What the worker says of updates.
+    /// The worker's update protocol messages.
     messages: Messages,
-    /// Events follow from commands: the workflow must hear of them.
+    /// Whether commands caused follow-up events, which need a new workflow task.
     wake: bool,
 }
 
@@ -105,15 +105,15 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
         }
     }
 
-    /// Starts activities for the answering worker. Returns them, and whether the workflow must be woken.
+    /// Starts the eager activities. Returns them, and whether a new workflow task is needed.
     pub(crate) fn finish(self) -> (Vec<i64>, bool) {
         let Self { draft, request, mut eager_activities, wake, had_buffered, .. } = self;
-        // Only now: a later command may have cancelled the activity or closed the run.
+        // Deferred until now, because a later command may have cancelled the activity or closed the run.
         eager_activities.retain(|id| draft.start_eagerly(*id, request));
         (eager_activities, wake || had_buffered)
     }
 
-    /// Carries out commands in order, then the messages that none of them named, up to the first failure.
+    /// Executes the commands in order, then the unreferenced messages. Stops at the first failure.
     pub(crate) fn handle_all(&mut self, commands: Vec<Command>, messages: Vec<Message>) -> Outcome {
         if let Some(index) = commands.iter().position(closes)
             && index + 1 < commands.len()
@@ -166,15 +166,15 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
         }
     }
 
-    /// Keeps an event that follows from a command until those of all commands are written. Workers know beforehand
-    /// which ids their commands' events will get, and name activities and timers by them. A command that closes the
-    /// run leaves no room for what follows from the others.
+    /// Buffers a command's follow-up event until all command events are written. Workers predict the ids of their
+    /// command events and use them to identify activities and timers. If a command closes the run, follow-up events are
+    /// dropped.
     fn follow_up(&mut self, attributes: history_event::Attributes) {
         self.draft.buffer(attributes, EventExtras::default());
         self.wake = true;
     }
 
-    /// The limit on ids and names, as an error text's tail.
+    /// Checks the length limit on ids and names.
     fn require_length(&self, cause: WorkflowTaskFailedCause, field: &str, command: &str, value: &str) -> Outcome {
         let limit = self.draft.env.limits().id_length_max;
         if value.len() <= limit {
@@ -185,7 +185,7 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
         Err(CommandFailure::fail(cause, text))
     }
 
-    /// The limit on things under way. A limit of 0 is none.
+    /// Checks a limit on pending items. A limit of 0 means unlimited.
     fn check_link_limit(&self, cause: WorkflowTaskFailedCause, what: &str, count: usize, limit: usize) -> Outcome {
         if limit == 0 || count < limit {
             return Ok(());
@@ -194,7 +194,7 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
         Err(CommandFailure::fail(cause, text))
     }
 
-    /// The limit on payloads: a worker that breaks it will break it again, so the run ends.
+    /// Checks the payload size limit. A retry would exceed it again, so the run is terminated.
     fn require_blob(&self, cause: WorkflowTaskFailedCause, size: usize, what: &str) -> Outcome {
         if size <= self.draft.env.limits().blob_size_max {
             return Ok(());
@@ -239,13 +239,13 @@ fn kind_of(attributes: &Attributes) -> CommandType {
     }
 }
 
-/// A duration from a worker: negative ones are refused with Temporal's words, over-long ones are cut.
+/// Validates a worker's duration. A negative one is rejected with Temporal's message, and one above `max` is capped.
 pub(crate) fn duration(value: Option<&ProtoDuration>, max: Duration) -> Result<Duration, &'static str> {
     let negative = value.is_some_and(|value| value.seconds < 0 || value.nanos < 0);
     if negative { Err("negative duration") } else { Ok(span(value).min(max)) }
 }
 
-/// A command without its attributes, or with those of another.
+/// The failure for a command with missing or mismatched attributes.
 fn missing_attributes(kind: CommandType) -> CommandFailure {
     use WorkflowTaskFailedCause as Cause;
     let cause = match kind {
@@ -274,7 +274,7 @@ fn missing_attributes(kind: CommandType) -> CommandFailure {
     CommandFailure::fail(cause, format!("{kind:?}CommandAttributes is not set on {kind:?}Command."))
 }
 
-/// A command of a capability that this server does not have yet.
+/// The failure for a command that this server does not support yet.
 fn not_served(kind: CommandType) -> CommandFailure {
     let text = format!("command {kind:?} is not served by this server yet; see docs/compatibility.md");
     CommandFailure::fail(WorkflowTaskFailedCause::FeatureDisabled, text)
@@ -286,7 +286,7 @@ mod tests {
 
     use super::*;
 
-    /// Holds the table of commands in `docs/compatibility.md` against the code.
+    /// Checks the table of commands in `docs/compatibility.md` against the code.
     #[test]
     fn the_document_says_which_commands_are_served() {
         let document = include_str!("../../../../../docs/compatibility.md");

@@ -10,17 +10,17 @@ use perdure_proto::api::{
 
 use super::{CommandFailure, Commands};
 
-/// Other namespaces that the commands of an answer name, by name. What is not here does not exist.
+/// Other namespaces that a workflow task's commands refer to, by name. A namespace that is absent does not exist.
 #[derive(Clone, Debug, Default)]
 pub struct Neighbours(BTreeMap<String, Arc<Namespace>>);
 
 impl Neighbours {
-    /// These.
+    /// Builds the set from the given namespaces.
     pub fn over(namespaces: impl IntoIterator<Item = Arc<Namespace>>) -> Self {
         Self(namespaces.into_iter().map(|namespace| (namespace.name.clone(), namespace)).collect())
     }
 
-    /// Those that commands of a workflow in the namespace `own` name. `find` looks a namespace up by its name.
+    /// Resolves the namespaces other than `own` that `commands` refer to. `find` looks one up by name.
     pub fn of(commands: &[Command], own: &str, find: impl Fn(&str) -> Option<Arc<Namespace>>) -> Self {
         let foreign = commands.iter().filter_map(named).filter(|name| !name.is_empty() && *name != own);
         Self(foreign.filter_map(|name| Some((name.to_owned(), find(name)?))).collect())
@@ -51,8 +51,8 @@ fn named(command: &Command) -> Option<&str> {
 }
 
 impl Commands<'_, '_, '_, '_> {
-    /// The namespace that a command acts on; `None` for the workflow's own. Others are refused unless the
-    /// cluster allows them.
+    /// The namespace that a command targets; `None` for the workflow's own. Other namespaces are rejected unless the
+    /// cluster allows cross-namespace commands.
     pub(super) fn target_namespace(
         &self,
         cause: WorkflowTaskFailedCause,

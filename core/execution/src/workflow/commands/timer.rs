@@ -56,8 +56,8 @@ impl Commands<'_, '_, '_, '_> {
         Ok(())
     }
 
-    /// The timer's started event: of a pending timer, or of one that fired while the worker was deciding.
-    /// In the second case the worker's decision wins and the waiting fired event is taken back.
+    /// The started event id of a pending timer, or of one that fired during the workflow task. In the second case the
+    /// cancellation wins, and the buffered fired event is removed.
     fn started_event_of(&mut self, timer_id: &str) -> Option<i64> {
         if let Some(id) = self.draft.state.timer_ids.get(timer_id) {
             return Some(*id);

@@ -27,10 +27,10 @@ use perdure_proto::api::{
 
 use super::{Kit, make};
 
-/// The run of a child that a test does not look at closely.
+/// A default run id for children.
 pub(crate) const CHILD_RUN: &str = "child-run";
 
-/// A run as others name it.
+/// Builds a `WorkflowExecution`.
 pub(crate) fn run(workflow_id: &str, run_id: &str) -> WorkflowExecution {
     WorkflowExecution { workflow_id: workflow_id.to_owned(), run_id: run_id.to_owned() }
 }
@@ -73,7 +73,7 @@ pub(crate) fn cancel_other(id: &str) -> Command {
     make::command(CommandType::RequestCancelExternalWorkflowExecution, attributes)
 }
 
-/// The ways in which a child can close for good.
+/// The events that can close a child's last run.
 pub(crate) fn ends() -> Vec<Attributes> {
     vec![
         Attributes::WorkflowExecutionCompletedEventAttributes(WorkflowExecutionCompletedEventAttributes {
@@ -94,18 +94,18 @@ impl Kit {
         found.next().unwrap().initiated_event_id
     }
 
-    /// The child runs.
+    /// Reports that the child started.
     pub(crate) fn child_runs(&mut self, initiated: i64, run_id: &str) -> ServiceResult<()> {
         let outcome = Outcome::Started(run_id.to_owned());
         self.decide(|state, env| child_start::decide(state, initiated, outcome.clone(), env))
     }
 
-    /// The child could not be started.
+    /// Reports that the child failed to start.
     pub(crate) fn child_refused(&mut self, initiated: i64, cause: StartCause) -> ServiceResult<()> {
         self.decide(|state, env| child_start::decide(state, initiated, Outcome::Failed(cause), env))
     }
 
-    /// The child has closed for good, in its first run.
+    /// Reports that the child closed in its first run.
     pub(crate) fn child_closes(&mut self, initiated: i64, run_id: &str, end: &Attributes) -> ServiceResult<()> {
         let pending = self.state.children.get(&initiated);
         let child = run(pending.map_or("nobody", |child| &child.workflow_id), run_id);

@@ -1,4 +1,4 @@
-//! What holds after every step of every run.
+//! Invariants that are checked after every step of every run.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -21,7 +21,7 @@ use perdure_proto::{
 
 use super::{Kit, Stored};
 
-/// Two answers to one question are equal.
+/// Determinism: the same input yields the same transition.
 pub(crate) fn same(first: &Transition, second: &Transition) {
     assert_eq!(first.state, second.state);
     assert_eq!(first.changes, second.changes);
@@ -35,7 +35,7 @@ pub(crate) fn same(first: &Transition, second: &Transition) {
     }
 }
 
-/// The laws of a transition that `kit` is about to take over.
+/// Checks a transition that `kit` is about to apply.
 pub(crate) fn check(kit: &Kit, transition: &Transition) {
     let (before, after) = (&kit.state, &transition.state);
     assert_eq!(transition.breaks(before), None, "{transition:?}");
@@ -71,8 +71,8 @@ fn applies(before: &WorkflowState, transition: &Transition) {
     assert_eq!(state, transition.state, "applying the changes");
 }
 
-/// The history gives the state, but for what is volatile. What waiting events end is over already, and so are
-/// activities that were cancelled together with the end of the run, of which no event tells.
+/// Rebuilding from the history yields the state, apart from its volatile part. Items that buffered events close are
+/// already removed. So are activities that were cancelled as the run closed, which no event records.
 fn rebuilds(history: &[Arc<HistoryEvent>], after: &WorkflowState) {
     let mut rebuilt = WorkflowState::rebuild(after.key.clone(), history);
     for waiting in &after.volatile.buffered {
@@ -97,7 +97,7 @@ fn cancelled(scheduled_event_id: i64) -> records::BufferedEvent {
     records::BufferedEvent { id: 0, event: Some(HistoryEvent { attributes, ..Default::default() }) }
 }
 
-/// Event ids count from 1, and the run knows how many there are.
+/// Event ids are contiguous from 1 and match the run's count.
 fn numbered(history: &[Arc<HistoryEvent>], after: &WorkflowState) {
     for (index, event) in history.iter().enumerate() {
         assert_eq!(event.event_id, i64::try_from(index).unwrap() + 1);
@@ -200,7 +200,7 @@ fn linked(history: &[Arc<HistoryEvent>]) {
     }
 }
 
-/// Indexes say what the things they index say.
+/// Indexes match the data that they index.
 fn indexed(state: &WorkflowState) {
     let ids = state.activities.iter().map(|(id, activity)| {
         assert_eq!(*id, activity.scheduled_event_id);
@@ -221,7 +221,7 @@ fn indexed(state: &WorkflowState) {
     assert_eq!(deadlines, state.volatile.deadlines);
 }
 
-/// The workflow task is where its events say it is, and nothing waits without one that runs.
+/// The workflow task matches its events, and events are buffered only while a task is running.
 fn task_is_sound(history: &[Arc<HistoryEvent>], state: &WorkflowState) {
     assert!(state.volatile.buffered.is_empty() || state.started_task().is_some(), "events wait for nothing");
     let numbers: Vec<_> = state.volatile.buffered.iter().map(|waiting| waiting.id).collect();
@@ -245,7 +245,7 @@ fn task_is_sound(history: &[Arc<HistoryEvent>], state: &WorkflowState) {
     }
 }
 
-/// What is newly scheduled goes to matching once, unless its worker has it already.
+/// Each newly scheduled task is dispatched to matching once, unless it was started eagerly or inline.
 fn dispatched(before: &WorkflowState, transition: &Transition) {
     let after = &transition.state;
     let name = |task: &perdure_proto::records::WorkflowTask| (task.scheduled_event_id, task.attempt);
@@ -288,8 +288,8 @@ fn dispatched(before: &WorkflowState, transition: &Transition) {
     }
 }
 
-/// What is newly initiated has a task; a run that closes tells its parent, unless another run follows, and
-/// deals with the children that it knows to be started.
+/// Each newly initiated operation has a task. A closing run notifies its parent, unless it has a successor, and applies
+/// the parent close policy to its started children.
 fn family(before: &WorkflowState, transition: &Transition) {
     let (after, tasks) = (&transition.state, &transition.tasks);
     let count = |wanted: &dyn Fn(&NewTask) -> bool| tasks.iter().filter(|task| wanted(task)).count();
@@ -322,7 +322,8 @@ fn family(before: &WorkflowState, transition: &Transition) {
     assert_eq!(count(&|task| matches!(task, NewTask::CloseChild(_))), expected, "children of a parent that closes");
 }
 
-/// Callbacks stand by while the run is open, are known, and each try has its task.
+/// Callbacks are on standby while the run is open, all progress belongs to a registered callback, and each attempt has
+/// a task.
 fn callbacks(before: &WorkflowState, transition: &Transition) {
     let after = &transition.state;
     let mut fresh = Vec::new();
@@ -347,7 +348,7 @@ fn callbacks(before: &WorkflowState, transition: &Transition) {
     assert_eq!(due.collect::<OrdSet<_>>(), after.volatile.callback_retries);
 }
 
-/// The workflow hears of whatever happened to it.
+/// Every event that the workflow must see gets a workflow task.
 fn woken(history: &[Arc<HistoryEvent>], after: &WorkflowState) {
     if !after.is_open()
         || after.volatile.run.first_task_held
@@ -380,7 +381,7 @@ fn woken(history: &[Arc<HistoryEvent>], after: &WorkflowState) {
     }
 }
 
-/// A run is ahead of the clock by what its history says it has skipped, and by no less.
+/// A run's clock offset is at least the skipped time in its history.
 fn skipped(history: &[Arc<HistoryEvent>], after: &WorkflowState) {
     let at = |time: Option<&perdure_proto::Timestamp>| time.map(Timestamp::from_proto).unwrap_or_default();
     let skips = history.iter().map(|event| match &event.attributes {
@@ -396,7 +397,7 @@ fn skipped(history: &[Arc<HistoryEvent>], after: &WorkflowState) {
     assert!(u128::from(after.volatile.run.ahead.unsigned_abs()) >= skipped.as_nanos().min(i64::MAX as u128));
 }
 
-/// Updates are counted, each is known once, and none is forgotten while it could go out.
+/// Update counters are correct, ids are unique, and no deliverable update is left without a workflow task.
 fn remembered(state: &WorkflowState) {
     let count = |fits: fn(&perdure_proto::records::Update) -> bool| {
         i64::try_from(state.updates.values().filter(|update| fits(update)).count()).unwrap()
@@ -414,7 +415,7 @@ fn remembered(state: &WorkflowState) {
     }
 }
 
-/// A closed run ends with its closing event and waits for nothing but its archives and its deletion.
+/// A closed run's history ends with its close event, and the run waits only for archival and deletion.
 fn closed(history: &[Arc<HistoryEvent>], after: &WorkflowState) {
     assert_eq!(after.record.close_event_id, history.last().unwrap().event_id);
     assert_eq!(after.task(), None);
@@ -424,7 +425,7 @@ fn closed(history: &[Arc<HistoryEvent>], after: &WorkflowState) {
     assert!(matches!(next, Some(Archive | Delete | Callbacks)), "{next:?}");
 }
 
-/// What the store holds is all of the run, and gives it back.
+/// The stored items are complete and decode to the same run.
 pub(crate) fn check_stored(kit: &Kit) {
     let state = &kit.state;
     let mut all = vec![WorkflowItem::Start, WorkflowItem::Memo, WorkflowItem::SearchAttributes];
@@ -445,8 +446,7 @@ pub(crate) fn check_stored(kit: &Kit) {
     assert_eq!(decoded, state.without_memory(), "what is stored gives the run back");
 }
 
-/// A list shows a run otherwise only after a change that writes its row, and its attributes only after one that
-/// writes these.
+/// The visibility record, and its search attributes, change only if the transition reports that they did.
 pub(super) fn check_shown(before: &WorkflowState, after: &WorkflowState) {
     let shown = shown_otherwise(before, after);
     let (before, after) = (visibility_record(before), visibility_record(after));
@@ -455,7 +455,7 @@ pub(super) fn check_shown(before: &WorkflowState, after: &WorkflowState) {
     }
     if shown.is_none() {
         assert_eq!(before.closed.is_some(), after.closed.is_some());
-        // What only closed runs show is that of the close.
+        // The fields of closed runs keep their values from the time of the close.
         assert_eq!(VisibilityRecord { closed: None, ..before }, VisibilityRecord { closed: None, ..after });
     }
 }

@@ -33,7 +33,7 @@ pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 pub(crate) const HOUR: Duration = Duration::from_secs(3600);
 
-/// Whole seconds as requests carry them.
+/// Whole seconds as a protobuf duration.
 pub(crate) fn secs(seconds: i64) -> Option<ProtoDuration> {
     Some(ProtoDuration { seconds, nanos: 0 })
 }
@@ -51,7 +51,7 @@ pub(crate) fn payloads(text: &str) -> Option<Payloads> {
     Some(Payloads { payloads: vec![payload(text)] })
 }
 
-/// A payload of many bytes.
+/// A payload of `size` bytes.
 pub(crate) fn bulk(size: usize) -> Option<Payloads> {
     Some(Payloads { payloads: vec![Payload { data: vec![b'x'; size].into(), ..Default::default() }] })
 }
@@ -81,7 +81,7 @@ pub(crate) fn sticky(name: &str, schedule_to_start: i64) -> StickyExecutionAttri
     StickyExecutionAttributes { worker_task_queue: queue(name), schedule_to_start_timeout: secs(schedule_to_start) }
 }
 
-/// A failure of the worker's code.
+/// An application failure.
 pub(crate) fn failure(kind: &str) -> Failure {
     Failure {
         message: "no luck".to_owned(),
@@ -165,7 +165,7 @@ pub(crate) fn continue_with(adjust: impl Fn(&mut ContinueAsNewWorkflowExecutionC
     command(CommandType::ContinueAsNewWorkflowExecution, attributes)
 }
 
-/// What an update asks.
+/// An update's request.
 pub(crate) fn update_request(id: &str) -> Request {
     Request {
         meta: Some(Meta { update_id: id.to_owned(), identity: "client".to_owned() }),
@@ -212,7 +212,7 @@ pub(crate) fn respond(id: &str) -> Message {
     message(id, "Response", &Response { meta, outcome: Some(outcome) })
 }
 
-/// The place of a message among the commands.
+/// A command that positions a message among the commands.
 pub(crate) fn place(message_id: &str) -> Command {
     let attributes = ProtocolMessageCommandAttributes { message_id: message_id.to_owned() };
     command(CommandType::ProtocolMessage, Attributes::ProtocolMessageCommandAttributes(attributes))

@@ -1,4 +1,4 @@
-//! One run and the world around it: clock, store, history, task queue and workers.
+//! Test harness for one run, with a fake clock, store, history, task queue and workers.
 
 pub(crate) mod family;
 pub(crate) mod laws;
@@ -35,16 +35,16 @@ use perdure_proto::api::{
 
 pub(crate) use worker::Worker;
 
-/// When every test begins: a whole minute, so that cron times are easy to read.
+/// The start time of every test: a whole minute, so that cron times are easy to read.
 pub(crate) const BEGIN: Timestamp = Timestamp::from_nanos(1_700_000_040_000_000_000);
 
-/// Wake-ups in one stretch of time after which a run is taken to spin.
+/// Maximum wake-ups in one time advance. More than this means that the run is spinning.
 const WAKES_MAX: usize = 10_000;
 
 /// Stored items by kind and name.
 pub(crate) type Stored = BTreeMap<(u16, String), Bytes>;
 
-/// A run and its world.
+/// A run and its fake environment.
 #[derive(Clone)]
 pub(crate) struct Kit {
     pub(crate) namespace: Namespace,
@@ -52,29 +52,29 @@ pub(crate) struct Kit {
     pub(crate) state: WorkflowState,
     /// The history.
     pub(crate) events: Vec<Arc<HistoryEvent>>,
-    /// Tasks handed to matching, oldest first.
+    /// Dispatched tasks, oldest first.
     pub(crate) tasks: Vec<NewTask>,
-    /// What the store holds of the run.
+    /// The run's stored items.
     pub(crate) stored: Stored,
-    /// What became of updates without a trace, oldest first.
+    /// Results of updates that ended without an event, oldest first.
     pub(crate) notices: Vec<UpdateNotice>,
-    /// Messages that the last taken workflow task came with.
+    /// The messages of the last started workflow task.
     pub(crate) messages: Vec<Message>,
-    /// The run that was started together with this one's end.
+    /// The successor run, started in the commit that closed this one.
     pub(crate) successor: Option<Box<Kit>>,
-    /// Whether retention has come to its end.
+    /// Whether retention has deleted the run.
     pub(crate) deleted: bool,
-    /// Whether archives take nothing.
+    /// Whether archival attempts fail.
     pub(crate) archive_is_away: bool,
-    /// How often the run was to be archived.
+    /// The number of archival attempts.
     pub(crate) archived: usize,
-    /// How many events and tasks the test has looked at.
+    /// How many events and tasks the test has consumed.
     seen: (usize, usize),
     seed: u64,
 }
 
 impl Kit {
-    /// A run with nothing special about it.
+    /// A run with default options.
     pub(crate) fn new() -> Self {
         Self::start(|_| {})
     }
@@ -84,12 +84,12 @@ impl Kit {
         Self::start_in(Namespace::new(NamespaceId::from("namespace-id"), "namespace"), adjust)
     }
 
-    /// The same in a namespace of the test's own.
+    /// Like `start`, in the given namespace.
     pub(crate) fn start_in(namespace: Namespace, adjust: impl Fn(&mut StartWorkflowExecutionRequest)) -> Self {
         Self::start_with(namespace, BEGIN, None, adjust)
     }
 
-    /// A run started at a certain time, with a signal or without.
+    /// A run started at the given time, optionally with a signal.
     pub(crate) fn start_with(
         namespace: Namespace,
         now: Timestamp,
@@ -99,7 +99,7 @@ impl Kit {
         Self::start_run(namespace, now, signal, adjust, |_| {})
     }
 
-    /// The same, with changes that no request can ask for.
+    /// Like `start_with`, with changes that no request can make.
     pub(crate) fn start_run(
         namespace: Namespace,
         now: Timestamp,
@@ -123,7 +123,7 @@ impl Kit {
         Self::from_first(namespace.clone(), now, transition)
     }
 
-    /// The world of a run that its first transition starts.
+    /// A harness for the run that `transition` starts.
     pub(crate) fn from_first(namespace: Namespace, now: Timestamp, transition: Transition) -> Self {
         let mut kit = Self {
             namespace,
@@ -145,7 +145,7 @@ impl Kit {
         kit
     }
 
-    /// Lets the machine decide, checks the laws and takes the outcome over.
+    /// Runs a decision, checks the invariants and applies the result.
     pub(crate) fn decide<A: Debug>(
         &mut self,
         decide: impl Fn(&WorkflowState, &mut Env<'_>) -> ServiceResult<Decision<A>>,
@@ -177,7 +177,7 @@ impl Kit {
         decide(&self.state, &mut Env { now: self.now, namespace: &self.namespace, random: &mut random })
     }
 
-    /// Takes over a transition that a test had decided by itself.
+    /// Applies a transition that the test produced itself.
     pub(crate) fn take(&mut self, transition: Transition) {
         laws::check(self, &transition);
         laws::check_shown(&self.state, &transition.state);
@@ -198,7 +198,7 @@ impl Kit {
         }
     }
 
-    /// Time goes by; everything happens when it is due.
+    /// Advances time, handling each deadline as it falls due.
     pub(crate) fn pass(&mut self, by: Duration) {
         let until = self.now + by;
         for _ in 0..WAKES_MAX {
@@ -216,7 +216,7 @@ impl Kit {
         panic!("the run spins: {:?}", self.state.next_deadline());
     }
 
-    /// Time goes by while nobody looks; what was due meanwhile happens late.
+    /// Advances time in one jump, then handles the overdue deadlines.
     pub(crate) fn oversleep(&mut self, by: Duration) {
         self.now = self.now + by;
         for _ in 0..WAKES_MAX {
@@ -227,12 +227,12 @@ impl Kit {
         panic!("the run spins: {:?}", self.state.next_deadline());
     }
 
-    /// Time goes by and the run does not hear of it.
+    /// Advances time without waking the run.
     pub(crate) fn tick(&mut self, by: Duration) {
         self.now = self.now + by;
     }
 
-    /// The run sees what is due. Returns whether anything was.
+    /// Wakes the run. Returns whether anything was due.
     pub(crate) fn wake(&mut self) -> bool {
         let wake = |state: &WorkflowState, env: &mut Env<'_>| timers::decide(state, env);
         let (first, second) = (self.ask(wake), self.ask(wake));
@@ -313,8 +313,7 @@ impl Kit {
         self.decide(|state, env| update_options::decide(state, request.clone(), env))
     }
 
-    /// Resets the run, which is the current one of its id, so that it goes on before `finish_event_id`. The new
-    /// run is [`Kit::next`].
+    /// Resets the run, which must be current, to just before `finish_event_id`. The new run is [`Kit::next`].
     pub(crate) fn reset(
         &mut self,
         finish_event_id: i64,
@@ -340,25 +339,25 @@ impl Kit {
         self.decide(reset_sticky::decide)
     }
 
-    /// Somebody asks for an update.
+    /// Requests an update.
     pub(crate) fn update(&mut self, id: &str) -> ServiceResult<()> {
         let request = make::update(id);
         self.decide(|state, env| update::decide(state, &request, env))
     }
 
-    /// Types of the events since the last look.
+    /// Types of the events since the last call.
     pub(crate) fn news(&mut self) -> Vec<EventType> {
         let from = std::mem::replace(&mut self.seen.0, self.events.len());
         self.events[from..].iter().map(|event| event.event_type()).collect()
     }
 
-    /// Tasks handed to matching since the last look.
+    /// Tasks dispatched since the last call.
     pub(crate) fn new_tasks(&mut self) -> Vec<NewTask> {
         let from = std::mem::replace(&mut self.seen.1, self.tasks.len());
         self.tasks[from..].to_vec()
     }
 
-    /// Looks at everything, to see only what comes.
+    /// Marks all events and tasks so far as consumed.
     pub(crate) fn skip_news(&mut self) {
         self.news();
         self.new_tasks();
@@ -369,7 +368,7 @@ impl Kit {
         self.events[usize::try_from(id - 1).unwrap()].attributes.as_ref().unwrap()
     }
 
-    /// The run that was started together with this one's end.
+    /// The successor run.
     pub(crate) fn next(&self) -> &Kit {
         self.successor.as_ref().unwrap()
     }

@@ -1,4 +1,4 @@
-//! What people do to activities.
+//! Operator requests on activities.
 
 use perdure_execution::workflow::calls::{pause_activity, reset_activity, unpause_activity, update_activity_options};
 use perdure_kernel::ServiceResult;
@@ -62,7 +62,7 @@ impl Kit {
         self.decide(|state, env| reset_activity::decide(state, request, env))
     }
 
-    /// The options as the answer shows them.
+    /// Updates an activity's options and returns those in the response.
     pub(crate) fn update_activity(&mut self, request: &UpdateActivityOptionsRequest) -> ServiceResult<ActivityOptions> {
         let answer = self.decide(|state, env| update_activity_options::decide(state, request, env))?;
         Ok(answer.activity_options.unwrap())

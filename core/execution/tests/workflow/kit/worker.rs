@@ -1,4 +1,4 @@
-//! What workers do.
+//! A fake worker.
 
 use std::sync::Arc;
 
@@ -31,13 +31,13 @@ use perdure_proto::{
 
 use super::{Kit, make};
 
-/// The only other namespace there is.
+/// The only other namespace.
 fn neighbours() -> Neighbours {
     let other = Arc::new(Namespace::new(NamespaceId::from("other-id"), "other"));
     Neighbours::over([other])
 }
 
-/// Who polls: its sticky queue, if it polls that one.
+/// A poller, with its sticky queue if it polls one.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Worker<'a> {
     pub(crate) request_id: &'a str,
@@ -75,7 +75,7 @@ impl Kit {
         Ok(())
     }
 
-    /// The token of the workflow task that a worker has; one of no task when none has.
+    /// The token of the running workflow task; an invalid token if there is none.
     pub(crate) fn token(&self) -> tokens::WorkflowTask {
         let task = self.state.started_task().cloned().unwrap_or_default();
         tokens::WorkflowTask {
@@ -91,7 +91,7 @@ impl Kit {
         }
     }
 
-    /// The worker answers the workflow task it has.
+    /// Completes the running workflow task.
     pub(crate) fn complete(&mut self, commands: Vec<Command>) -> ServiceResult<Answer> {
         self.complete_with(commands, |_| {})
     }
@@ -120,7 +120,7 @@ impl Kit {
         Ok(answer)
     }
 
-    /// A worker takes the pending workflow task and answers it; nobody objects.
+    /// Starts and completes the pending workflow task, and asserts success.
     pub(crate) fn turn(&mut self, commands: Vec<Command>) -> Answer {
         self.start_task();
         let answer = self.complete(commands).unwrap();
@@ -128,7 +128,7 @@ impl Kit {
         answer
     }
 
-    /// The same with stickiness: the next workflow task is for the worker's own queue for 5 s.
+    /// Like `turn`, and sets a sticky queue with a 5 s schedule-to-start timeout.
     pub(crate) fn sticky_turn(&mut self, commands: Vec<Command>) {
         self.start_task();
         let answer =
@@ -136,14 +136,14 @@ impl Kit {
         assert_eq!(answer.unwrap().refused, None);
     }
 
-    /// The worker answers the workflow task it has, with nothing but messages. Nobody objects.
+    /// Completes the running workflow task with messages only, and asserts success.
     pub(crate) fn say(&mut self, messages: Vec<Message>) -> Answer {
         let answer = self.complete_with(Vec::new(), |request| request.messages.clone_from(&messages)).unwrap();
         assert_eq!(answer.refused, None);
         answer
     }
 
-    /// The worker answers with commands that the server refuses. Returns the error text.
+    /// Completes the task with commands that the server must reject. Returns the error message.
     pub(crate) fn refused(&mut self, commands: Vec<Command>) -> String {
         self.complete(commands).unwrap().refused.unwrap().message.into_owned()
     }
@@ -169,7 +169,7 @@ impl Kit {
         self.state.attempt(self.activity(activity_id)).unwrap()
     }
 
-    /// What matching was last given of an activity.
+    /// The last dispatched task of an activity.
     pub(crate) fn dispatched(&self, scheduled_event_id: i64) -> Option<records::QueuedTask> {
         let found = self.tasks.iter().rev().find_map(|task| match task {
             NewTask::Activity(task) if task.scheduled_event_id == scheduled_event_id => Some(task),
@@ -199,7 +199,7 @@ impl Kit {
         }
     }
 
-    /// The token of an activity's present attempt; attempt 0 when it has none.
+    /// The token of an activity's current attempt; attempt 0 if it has none.
     pub(crate) fn activity_token(&self, id: i64) -> tokens::ActivityTask {
         let attempt = self.state.attempt(id).map_or(0, |attempt| attempt.attempt);
         tokens::ActivityTask { scheduled_event_id: id, attempt, ..Default::default() }
@@ -218,7 +218,7 @@ impl Kit {
         self.decide(|state, env| heartbeat::decide(state, token, details.clone(), "", env))
     }
 
-    /// How long from now until something is due.
+    /// The time until the next deadline.
     pub(crate) fn due_in(&self) -> Option<std::time::Duration> {
         self.state.next_deadline().map(|(at, _)| Timestamp::since(at, self.now))
     }
