@@ -1,20 +1,20 @@
-//! The memory that executions may take on a node, shared by its shards.
+//! The node's memory budget for cached executions, shared by its shards.
 //!
-//! A shard may take what the others leave. When too much is taken, those give back that have more than their
-//! share: the busy ones by themselves, the quiet ones because they are asked to.
+//! A shard may use whatever the others leave free. Over the budget, shards above their fair share evict: busy shards
+//! notice by themselves, and idle shards are notified.
 
 use std::sync::{
     OnceLock,
     atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
 };
 
-/// What the shards of a node have taken.
+/// Memory used by the shards of a node.
 #[derive(Default)]
 pub(crate) struct Budget {
     max: AtomicUsize,
     taken: AtomicUsize,
     shards: AtomicUsize,
-    /// All were asked to give back since it last fitted.
+    /// True if all shards were asked to evict since usage was last within the budget.
     asked: AtomicBool,
     ask: OnceLock<Box<dyn Fn() + Send + Sync>>,
 }
@@ -25,39 +25,39 @@ impl Budget {
         Self { max: max.into(), ..Self::default() }
     }
 
-    /// Another budget from now on. Whoever has too much by it gives back when it next looks.
+    /// Changes the budget. A shard that exceeds it evicts at its next check.
     pub(crate) fn set_max(&self, max: usize) {
         self.max.store(max, Relaxed);
     }
 
-    /// Has `ask` called when all shards are to look at their share. It must not wait.
+    /// Registers `ask`, which is called when all shards must check their share. It must not block.
     pub(crate) fn on_crowded(&self, ask: impl Fn() + Send + Sync + 'static) {
         let _ = self.ask.set(Box::new(ask));
     }
 
-    /// The most that all shards together may take.
+    /// The limit for all shards together, in bytes.
     pub(crate) fn max(&self) -> usize {
         self.max.load(Relaxed)
     }
 
-    /// Another shard takes part.
+    /// Registers a shard.
     pub(crate) fn join(&self) {
         self.shards.fetch_add(1, Relaxed);
     }
 
-    /// A shard that has `bytes` takes part no longer.
+    /// Unregisters a shard and releases its `bytes`.
     pub(crate) fn leave(&self, bytes: usize) {
         self.shards.fetch_sub(1, Relaxed);
         self.change(bytes, 0);
     }
 
-    /// A shard that had `before` has `after` now.
+    /// Records that a shard's usage changed from `before` to `after`.
     pub(crate) fn change(&self, before: usize, after: usize) {
-        // Each shard takes away only what it added: the sum cannot fall below zero.
+        // Each shard subtracts only what it added, so the sum cannot fall below zero.
         self.taken.fetch_add(after.wrapping_sub(before), Relaxed);
     }
 
-    /// Whether a shard that has `bytes` must give some back.
+    /// Whether a shard that uses `bytes` must evict.
     pub(crate) fn is_exceeded_by(&self, bytes: usize) -> bool {
         let max = self.max();
         if self.taken.load(Relaxed) <= max {
@@ -69,7 +69,7 @@ impl Budget {
         if bytes > max / self.shards.load(Relaxed).max(1) {
             return true;
         }
-        // Somebody else has too much, and may not have looked for long.
+        // Another shard is over its share, and may be too idle to notice.
         if !self.asked.swap(true, Relaxed)
             && let Some(ask) = self.ask.get()
         {
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_has_more_than_its_share_gives_back() {
+    fn a_shard_over_its_share_evicts() {
         let budget = Budget::new(100);
         let asked = Arc::new(AtomicUsize::new(0));
         let count = Arc::clone(&asked);

@@ -1,4 +1,4 @@
-//! Places outside the cluster that this node calls: how many calls each has at once, and whether it is well.
+//! Concurrency limits and circuit breakers for the external destinations that this node calls.
 
 use std::{
     collections::BTreeMap,
@@ -11,13 +11,13 @@ use perdure_kernel::{
 };
 use perdure_runtime::lock;
 
-/// Calls to one destination at once (`history.outboundQueue.groupLimiter.concurrency`).
+/// Maximum concurrent calls to one destination (`history.outboundQueue.groupLimiter.concurrency`).
 const CALLS_MAX: usize = 100;
 
-/// Destinations remembered at once. Over it, those are forgotten that are well and not being called.
+/// Maximum number of tracked destinations. At the limit, healthy destinations with no call in flight are dropped.
 const DESTINATIONS_MAX: usize = 10_000;
 
-/// Whom calls to the same place are made for, and the place as `scheme://host:port`.
+/// The calling namespace and the target as `scheme://host:port`.
 pub(crate) type Destination = (NamespaceId, String);
 
 /// The destinations of a node, shared by its shards.
@@ -32,15 +32,15 @@ struct Health {
 
 /// Whether a call may be made now.
 pub(crate) enum Admission {
-    /// It may.
+    /// The call is admitted.
     Go(Ticket),
-    /// Enough calls are under way.
+    /// A concurrency limit is reached.
     Full,
-    /// The destination is left alone, until then if that is known.
+    /// The circuit breaker is open, until the given time if known.
     Blocked(Option<Timestamp>),
 }
 
-/// A call under way. Dropped without an outcome it counts for nothing.
+/// A call in flight. If it is dropped without an outcome, it counts as neither success nor failure.
 pub(crate) struct Ticket {
     destinations: Arc<Destinations>,
     destination: Destination,
@@ -48,7 +48,7 @@ pub(crate) struct Ticket {
 }
 
 impl Destinations {
-    /// Lets a call begin, or says why not.
+    /// Admits a call, or returns why it cannot start.
     pub(crate) fn enter(self: &Arc<Self>, destination: &Destination, now: Timestamp) -> Admission {
         let mut all = self.lock();
         if all.len() >= DESTINATIONS_MAX && !all.contains_key(destination) {
@@ -72,7 +72,7 @@ impl Destinations {
         }
     }
 
-    /// Whether a destination is being left alone.
+    /// Whether a destination's circuit breaker is not closed.
     pub(crate) fn is_blocked(&self, destination: &Destination) -> bool {
         self.lock().get(destination).is_some_and(|health| !health.breaker.is_closed())
     }
@@ -93,7 +93,7 @@ impl Destinations {
 }
 
 impl Ticket {
-    /// The call ended: whether the destination did its part.
+    /// Records the call's outcome in the destination's circuit breaker.
     pub(crate) fn done(mut self, succeeded: bool, now: Timestamp) {
         if let Some(pass) = self.pass.take() {
             self.destinations.leave(&self.destination, |breaker| breaker.done(pass, succeeded, now));
@@ -123,18 +123,18 @@ mod tests {
     }
 
     #[test]
-    fn so_many_calls_at_once_and_no_more() {
+    fn concurrent_calls_are_limited() {
         let destinations = Arc::<Destinations>::default();
         let calls: Vec<_> = (0..CALLS_MAX).filter_map(|_| enter(&destinations, "a")).collect();
         assert_eq!(calls.len(), CALLS_MAX);
         assert!(enter(&destinations, "a").is_none());
         assert!(enter(&destinations, "b").is_some());
         drop(calls);
-        assert!(destinations.lock().is_empty(), "what is well is forgotten");
+        assert!(destinations.lock().is_empty(), "healthy destinations are dropped");
     }
 
     #[test]
-    fn one_that_fails_is_left_alone_and_remembered() {
+    fn a_failing_destination_is_blocked_and_stays_tracked() {
         let destinations = Arc::<Destinations>::default();
         while let Some(ticket) = enter(&destinations, "a") {
             ticket.done(false, NOW);

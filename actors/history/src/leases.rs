@@ -1,4 +1,4 @@
-//! Which shards of a node have their lease: those that can be asked.
+//! Tracks which shards of a node hold their lease and can serve requests.
 
 use std::{
     collections::BTreeSet,
@@ -8,14 +8,14 @@ use std::{
 use perdure_kernel::ShardId;
 use perdure_runtime::{Changes, lock};
 
-/// The shards of a node that have their lease.
+/// The shards of a node that hold their lease.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Leases {
     shards: Arc<Mutex<BTreeSet<ShardId>>>,
     changes: Changes,
 }
 
-/// Says for as long as it is there that a shard has its lease.
+/// A guard that marks a shard as holding its lease until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Serving {
     leases: Leases,
@@ -23,7 +23,7 @@ pub(crate) struct Serving {
 }
 
 impl Leases {
-    /// The shard has its lease.
+    /// Marks the shard as holding its lease.
     pub(crate) fn serve(&self, shard: ShardId) -> Serving {
         metrics::counter!("sharditem_created_count").increment(1);
         self.change(|shards| shards.insert(shard));
@@ -34,7 +34,7 @@ impl Leases {
         lock(&self.shards).contains(&shard)
     }
 
-    /// Tells when a shard gets or loses its lease.
+    /// Notifies when a shard acquires or loses its lease.
     pub(crate) fn changes(&self) -> Changes {
         self.changes.clone()
     }

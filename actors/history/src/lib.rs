@@ -1,8 +1,8 @@
-//! History: one supervised actor per shard, around the pure machines of `perdure-execution`.
+//! The history service: one supervised actor per shard, around the pure state machines of `perdure-execution`.
 //!
-//! A shard actor owns the executions of its token ranges. It takes requests in order, lets the machine
-//! decide, gathers what was decided into one batch, writes the batch in one conditional commit and only
-//! then tells anybody. It knows nothing of workflows' rules, of SQL or of gRPC.
+//! A shard actor owns the executions in its token ranges. It handles requests in order, runs the state machine and
+//! batches the decisions. It writes each batch in one conditional commit (group commit) and responds only afterwards.
+//! It does not depend on workflow rules, SQL or gRPC.
 
 mod budget;
 mod destinations;

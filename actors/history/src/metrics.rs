@@ -1,4 +1,4 @@
-//! What is counted of workflows, under Temporal's names.
+//! Workflow metrics, under Temporal's names.
 
 use std::{collections::BTreeMap, sync::Mutex};
 
@@ -14,21 +14,21 @@ use perdure_runtime::lock;
 
 use crate::timeouts::{Late, Timeout};
 
-/// Ends of workflows that are counted by namespace, type and task queue. Whatever comes beyond is counted without. The
-/// same of commands and of timeouts, by namespace and type.
+/// Cardinality limit. Workflow completions are labelled by namespace, type and task queue, and commands and timeouts by
+/// namespace and type. Combinations beyond the limit are counted without those labels.
 const KINDS_MAX: usize = 5_000;
 
-/// Stands for a label that is not kept.
+/// The value of an omitted label.
 const OMITTED: &str = "__omitted__";
 
 /// How a workflow ended, and its namespace, type and task queue.
 type Kind = (EventType, NamespaceId, String, String);
 
-/// Handles of the metrics, looked up once.
+/// Cached metric handles.
 pub(crate) struct WorkflowMetrics {
-    /// Transitions of a run so far, with each that is written.
+    /// A run's state transition count, recorded whenever a transition is written.
     pub(crate) transitions: Histogram,
-    /// Executions in a commit.
+    /// Executions per commit.
     pub(crate) commits: Histogram,
     ends: Mutex<BTreeMap<Kind, Counter>>,
     commands: Mutex<BTreeMap<(NamespaceId, CommandType), Counter>>,
@@ -50,7 +50,7 @@ impl WorkflowMetrics {
         }
     }
 
-    /// Counts a request of matching, which has found a worker for a task.
+    /// Counts a request from matching to start a task for a worker.
     pub(crate) fn count_start(&self, namespace: &Namespace, task_type: TaskType) {
         let operation = match task_type {
             TaskType::Workflow => "RecordWorkflowTaskStarted",
@@ -68,7 +68,7 @@ impl WorkflowMetrics {
         counted(&mut known, (namespace.id.clone(), operation), &namespace.name, counter).increment(1);
     }
 
-    /// Counts commands that were carried out.
+    /// Counts applied commands.
     pub(crate) fn count_commands(&self, namespace: &Namespace, commands: &[CommandType]) {
         let mut known = lock(&self.commands);
         for command in commands {
@@ -85,7 +85,7 @@ impl WorkflowMetrics {
         }
     }
 
-    /// Counts what ran out of time.
+    /// Counts timeouts.
     pub(crate) fn count_timeouts(&self, namespace: &Namespace, timeouts: &[Timeout]) {
         let mut known = lock(&self.timeouts);
         for timeout in timeouts {
@@ -113,7 +113,7 @@ impl WorkflowMetrics {
         }
     }
 
-    /// What counts the end of a run: `event` is its last one.
+    /// Returns the counter for a run's completion. `event` is the run's last event.
     pub(crate) fn end(
         &self,
         event: &HistoryEvent,
@@ -138,7 +138,7 @@ impl WorkflowMetrics {
     }
 }
 
-/// The counter of something in a namespace, looked up once. Beyond [`KINDS_MAX`] namespaces are not told apart.
+/// Returns a cached per-namespace counter. Beyond [`KINDS_MAX`] the namespace label is omitted.
 fn counted<K: Ord>(
     known: &mut BTreeMap<(NamespaceId, K), Counter>,
     kind: (NamespaceId, K),
@@ -156,7 +156,7 @@ fn counted<K: Ord>(
     counter
 }
 
-/// `None` for an event that ends no workflow.
+/// Returns `None` for an event that does not close a workflow.
 fn counter_of(end: EventType, namespace: &str, workflow_type: &str, task_queue: &str) -> Option<Counter> {
     let counter = |name: &'static str| {
         let labels = [

@@ -1,4 +1,4 @@
-//! What a node says of a store that is away: once for all of its shards, then seldom, and once when it is back.
+//! Logs a store outage once for all shards of the node, then at long intervals, and once on recovery.
 
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
@@ -6,10 +6,10 @@ use perdure_kernel::{ShardId, Timestamp};
 use perdure_persistence::{StoreError, StoreErrorKind};
 use perdure_runtime::lock;
 
-/// How often it is said that the store is still away.
+/// Interval between log messages about a continuing outage.
 const SAID_AGAIN: Duration = Duration::from_secs(5 * 60);
 
-/// The shards that have no lease because the store gives none.
+/// The shards that cannot acquire their lease because the store is failing.
 #[derive(Debug, Default)]
 pub(crate) struct Outage {
     state: Mutex<State>,
@@ -22,7 +22,7 @@ struct State {
 }
 
 impl State {
-    /// Whether this is news.
+    /// Records a failure. Returns true if it should be logged.
     fn fails(&mut self, shard: ShardId, kind: StoreErrorKind, now: Timestamp) -> bool {
         self.shards.insert(shard);
         let said = self.said.is_some_and(|(said, at)| said == kind && now.since(at) < SAID_AGAIN);
@@ -32,31 +32,31 @@ impl State {
         !said
     }
 
-    /// Whether it was the last one that was without.
+    /// Records a recovery. Returns true if this was the last failing shard.
     fn works(&mut self, shard: ShardId) -> bool {
         self.shards.remove(&shard) && self.shards.is_empty() && self.said.take().is_some()
     }
 }
 
 impl Outage {
-    /// The store has refused a shard something that it may do later.
+    /// Records a transient store error for a shard.
     pub(crate) fn fails(&self, shard: ShardId, error: &StoreError, now: Timestamp) {
         if !lock(&self.state).fails(shard, error.kind, now) {
-            tracing::debug!(%shard, %error, "the store is still away");
+            tracing::debug!(%shard, %error, "the store is still unavailable");
         } else if error.kind == StoreErrorKind::ReadOnly {
             tracing::error!(
                 reason = error.message,
-                "the database takes no writes; what it has is served, and changes are refused until it takes them"
+                "the database is read-only; reads are served, and changes are rejected until it accepts writes"
             );
         } else {
             tracing::error!(reason = error.message, "the database does not answer; requests wait for it");
         }
     }
 
-    /// The store has given a shard its lease, or the shard asks for none any more.
+    /// Records that a shard acquired its lease or no longer needs it.
     pub(crate) fn works(&self, shard: ShardId) {
         if lock(&self.state).works(shard) {
-            tracing::warn!("the database takes writes again");
+            tracing::warn!("the database accepts writes again");
         }
     }
 }
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_outage_is_told_once_for_all_shards_and_seldom_again() {
+    fn an_outage_is_logged_once_for_all_shards_and_then_rarely() {
         use StoreErrorKind::{ReadOnly, Unavailable};
         let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
         let mut state = State::default();
@@ -77,9 +77,9 @@ mod tests {
             assert!(!state.fails(ShardId(1), ReadOnly, at) && !state.fails(ShardId(2), ReadOnly, at));
         }
         assert!(state.fails(ShardId(2), ReadOnly, now + SAID_AGAIN));
-        assert!(state.fails(ShardId(2), Unavailable, now + SAID_AGAIN), "another reason is news");
-        assert!(!state.works(ShardId(1)), "the other one is still without");
+        assert!(state.fails(ShardId(2), Unavailable, now + SAID_AGAIN), "a different error is logged");
+        assert!(!state.works(ShardId(1)), "the other shard is still failing");
         assert!(state.works(ShardId(2)) && !state.works(ShardId(2)));
-        assert!(state.fails(ShardId(1), ReadOnly, now + SAID_AGAIN), "the next outage is news");
+        assert!(state.fails(ShardId(1), ReadOnly, now + SAID_AGAIN), "the next outage is logged");
     }
 }

@@ -1,19 +1,19 @@
-//! Knobs of the history service.
+//! Settings of the history service.
 
 use std::time::Duration;
 
-/// Plain values. What can change later has a method of [`crate::History`].
+/// Static settings. A setting that can change at run time has a setter on [`crate::History`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistorySettings {
-    /// Who takes the shards' leases: shown in the store, for operators.
+    /// The owner name that is stored with shard leases, for operators.
     pub owner: String,
-    /// Bytes of executions and events that all shards of this node keep in memory
+    /// Cache size in bytes for executions and events, shared by all shards of this node
     /// (`history.hostLevelCacheMaxSizeBytes`).
     pub cache_bytes: usize,
     /// How long a workflow task's start may stay in memory only.
     pub lazy_flush: Duration,
-    /// Tasks of the visibility queue that a shard keeps in memory while their store is away; the others are read
-    /// again from the main one.
+    /// Maximum visibility tasks that a shard keeps in memory while the visibility store is unavailable. The rest are
+    /// reloaded from the main store.
     pub visibility_tasks_max: usize,
 }
 

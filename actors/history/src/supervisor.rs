@@ -1,4 +1,4 @@
-//! Starts shards, finds them, and lets them go.
+//! Starts shards, routes calls to them and releases them.
 
 use std::{
     collections::BTreeMap,
@@ -29,38 +29,38 @@ use crate::{
     shard::{Shard, ShardMsg, ShardParts},
 };
 
-/// Stage of the shards in the order of stopping: after matching and the frontend, which call them.
+/// The shards' shutdown stage. They stop after matching and the frontend, which call them.
 const STAGE: u32 = 10;
 
-/// Shards that read at a time what their owners before them left: a node that joins takes many at once.
+/// Maximum shards that load their pending work concurrently. A joining node acquires many shards at once.
 const STARTS_MAX: usize = 16;
 
-/// What the service needs.
+/// The history service's dependencies.
 pub struct HistoryParts {
-    /// Where executions live.
+    /// The execution store.
     pub store: SharedStore,
     /// Ranges of the shards.
     pub shard_map: ShardMap,
     /// Snapshots of namespaces.
     pub namespaces: Arc<dyn NamespaceSnapshots>,
-    /// Kinds of executions beside workflows.
+    /// The archetypes other than workflows.
     pub archetypes: Arc<Registry>,
     /// Delivers completion callbacks.
     pub callbacks: Arc<dyn CallbackSender>,
-    /// Where closed workflows go.
+    /// Archives for closed workflows.
     pub archives: Arc<Archives>,
-    /// Answers lists, from which batch operations take their executions.
+    /// Serves the visibility queries that select the targets of batch operations.
     pub lists: Arc<dyn VisibilityStore>,
-    /// Where rows of lists are written by a queue after the commits, with a store of their own; `None`: by the
-    /// commits, in `store`.
+    /// A separate visibility store, written by a queue after the commits. With `None`, the commits write visibility
+    /// records to `store`.
     pub visibility: Option<Arc<dyn VisibilityWriter>>,
-    /// The way to other nodes, whose views say which shards are here; `None`: all are, for ever.
+    /// The client for other nodes. Its membership views assign shards; with `None`, all shards stay on this node.
     pub peer_client: Option<PeerClient>,
-    /// Knobs.
+    /// The service's settings.
     pub settings: HistorySettings,
-    /// The system's clock, if it is one that skips time.
+    /// The system's clock, if it skips time.
     pub time: Option<TimeSkipper>,
-    /// Gives every shard's random stream its seed.
+    /// Seeds each shard's random number generator.
     pub seed: u64,
 }
 
@@ -70,7 +70,8 @@ pub struct History {
     running_shards: OnceLock<RunningShards>,
 }
 
-/// Spawns a shard on a thread. What shards are made of leads back to [`History`], which would keep itself alive with it.
+/// Spawns a shard on a thread. A shard's dependencies refer back to [`History`], so storing this there would create a
+/// reference cycle.
 type Spawn = Arc<dyn Fn(usize, ShardId) -> ActorRef<ShardMsg> + Send + Sync>;
 
 /// The shards that were started, and what they share.
@@ -81,40 +82,40 @@ struct RunningShards {
     slots: BTreeMap<ShardId, Slot>,
 }
 
-/// The place of a shard on this node.
+/// A shard's slot on this node.
 #[derive(Default)]
 struct Slot {
-    /// Takes its calls, while it is here and stays.
+    /// Receives the shard's calls while the shard runs here and is not leaving.
     open: ArcSwapOption<Recipient<Addressed>>,
     held: Mutex<Held>,
 }
 
-/// A shard as its node knows it.
+/// A shard's state on this node.
 #[derive(Debug, Default)]
 enum Held {
-    /// It is not here.
+    /// The shard is not running here.
     #[default]
     Not,
-    /// It is here and stays.
+    /// The shard is running here.
     Here(ActorRef<ShardMsg>),
-    /// It was told to leave.
+    /// The shard is being handed over.
     Leaving(ActorRef<ShardMsg>),
 }
 
 impl History {
-    /// A directory without shards, so that matching and history can be told of each other. Calls are refused
+    /// Creates a directory without shards, so that matching and history can be wired to each other. Calls are rejected
     /// until [`History::start`].
     pub fn new(shard_map: ShardMap) -> Arc<Self> {
         Arc::new(Self { shard_map: Arc::new(shard_map), running_shards: OnceLock::new() })
     }
 
-    /// A client that reaches these shards, and those of other nodes where there are any.
+    /// Returns a client for the shards of this node and of any other nodes.
     pub fn client(self: &Arc<Self>) -> HistoryClient {
         HistoryClient::new(Arc::clone(self) as _)
     }
 
-    /// Spawns the shards that belong here, spread over the system's threads, and goes on to start them and to let
-    /// them go as the views say. A second call does nothing.
+    /// Spawns this node's shards across the system's threads, then starts and releases shards as the membership view
+    /// changes. A second call does nothing.
     pub fn start(self: &Arc<Self>, system: &ActorSystem, parts: &HistoryParts, matching: &MatchingClient) {
         let mut began = false;
         let running_shards = self.running_shards.get_or_init(|| {
@@ -196,8 +197,9 @@ impl History {
         })
     }
 
-    /// Starts the shards that belong here and lets the others go. Gives those whose end is to be waited for: a shard
-    /// that comes back while it leaves starts when it has left. `all` gives those too that were given before.
+    /// Starts the shards assigned to this node and releases the others. Returns the leaving shards to wait for: a shard
+    /// that is reassigned here while it leaves restarts only after it has stopped. With `all`, shards returned by
+    /// earlier calls are included.
     fn settle(&self, spawn: &Spawn, all: bool) -> Vec<ActorRef<ShardMsg>> {
         let Some(running_shards) = self.running_shards.get() else { return Vec::new() };
         let view = running_shards.view();
@@ -245,13 +247,13 @@ impl History {
     fn tell_all(&self, message: impl Fn() -> ShardMsg) {
         for slot in self.running_shards.get().into_iter().flat_map(|running_shards| running_shards.slots.values()) {
             if let Held::Here(shard) = &*lock(&slot.held) {
-                // One that is being restarted has nothing in memory.
+                // A restarting shard has nothing in memory.
                 let _ = shard.tell(message());
             }
         }
     }
 
-    /// Resolves when this node is in the cluster and all shards that belong to it have their lease.
+    /// Resolves when this node is a cluster member and all its shards hold their lease.
     pub async fn loaded(&self) {
         let Some(running_shards) = self.running_shards.get() else { return };
         let mut views = running_shards.peer_client.as_ref().map(|peer_client| peer_client.views().clone());
@@ -280,8 +282,8 @@ impl History {
         }
     }
 
-    /// Resolves when no shard is here any more. For a node that leaves: once it is out of the views, its shards go
-    /// to others, and those who wait for an answer go with them.
+    /// Resolves when no shard remains on this node. Once a leaving node is out of the views, its shards move to other
+    /// nodes together with their waiting requests.
     pub async fn emptied(&self) {
         for slot in self.running_shards.get().into_iter().flat_map(|running_shards| running_shards.slots.values()) {
             let shard = match &*lock(&slot.held) {
@@ -296,7 +298,7 @@ impl History {
 }
 
 impl RunningShards {
-    /// What says where shards belong; `None`: all belong here.
+    /// The view that assigns shards; `None` if all shards belong to this node.
     fn view(&self) -> Option<Arc<View>> {
         self.peer_client.as_ref().map(|peer_client| peer_client.views().current())
     }
@@ -327,11 +329,11 @@ impl HistoryDirectory for History {
     }
 }
 
-/// Follows the views. What it keeps is in [`History`], so it can be restarted.
+/// Starts and releases shards as the view changes. Its state is in [`History`], so it can be restarted.
 struct ShardController {
     history: Arc<History>,
     spawn: Spawn,
-    /// Taken by the wait for the next one.
+    /// Taken while the controller waits for the next view.
     views: Option<Views>,
     /// [`View::deaths`] of the last view.
     deaths: u64,

@@ -1,4 +1,4 @@
-//! What ran out of time when a run was woken, to be counted.
+//! Finds the timeouts that a wake-up caused, for metrics.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use perdure_execution::workflow::{Deadline, WorkflowState};
 use perdure_kernel::Timestamp;
 use perdure_proto::api::enums::TimeoutType;
 
-/// Something that ran out of time.
+/// A timeout that fired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Timeout {
     pub(crate) of: Late,
@@ -14,16 +14,16 @@ pub(crate) struct Timeout {
     pub(crate) first_attempt: bool,
 }
 
-/// What can run out of time.
+/// What timed out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Late {
-    /// An activity, for good: what is tried again is not counted.
+    /// An activity's final attempt. Attempts that are retried do not count.
     Activity,
-    /// A workflow task, each time. Only the first time leaves an event.
+    /// Any attempt of a workflow task. Only the first one leaves an event.
     WorkflowTask,
 }
 
-/// What ran out of time between `before` and `after`, which followed from its being `now`.
+/// Returns the timeouts between `before` and `after`, the states around a wake-up at `now`.
 pub(crate) fn between(before: &WorkflowState, after: &WorkflowState, now: Timestamp) -> Vec<Timeout> {
     let now = Timestamp::from_nanos(now.as_nanos().saturating_add(before.volatile.run.ahead));
     let mut seen = BTreeSet::new();
@@ -32,7 +32,7 @@ pub(crate) fn between(before: &WorkflowState, after: &WorkflowState, now: Timest
         .filter_map(|(_, deadline)| {
             let Deadline::ActivityTimeout(id, kind) = deadline else { return None };
             let attempt = before.attempt(*id)?;
-            // Of the times of one activity the earliest ended it.
+            // The earliest of an activity's deadlines is the one that ended it.
             (seen.insert(*id) && after.attempt(*id).is_none()).then(|| Timeout {
                 of: Late::Activity,
                 kind: kind.timeout_type(),

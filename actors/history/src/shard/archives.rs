@@ -1,7 +1,7 @@
-//! Closed runs go to the archives of their namespace, before retention deletes them.
+//! Archival of closed runs to their namespace's archives, before retention deletes them.
 //!
-//! A run's wake-up says when. It is copied beside the actor, while the wake-up's row stays in the store; how that ended is
-//! worked off like a wake-up of its own, so a run is archived once more rather than not at all.
+//! A run's timer triggers archival. The copy runs outside the actor while the timer's row stays in the store. The
+//! result is processed as another wake-up, so a run is archived at least once.
 
 use std::sync::Arc;
 
@@ -21,23 +21,23 @@ use super::{
 };
 use crate::destinations::Admission;
 
-/// Batches of events that are read at a time.
+/// Event batches per read.
 const BATCHES: usize = 64;
 
-/// A run on its way to its archives.
+/// An archival in progress.
 struct Copy {
     archives: Arc<Archives>,
     store: SharedStore,
     shard: ShardId,
     namespace: Arc<Namespace>,
     listed: VisibilityRecord,
-    /// Its last event.
+    /// The id of the run's last event.
     last: i64,
 }
 
 impl Shard {
-    /// Copies a run to the archives that its namespace wants now. One that is not let in for the moment waits like one that
-    /// failed.
+    /// Copies a run to the archives that its namespace currently enables. A copy that is not admitted is retried like a
+    /// failed one.
     pub(super) fn archive(
         &self,
         state: &WorkflowState,
@@ -72,13 +72,13 @@ impl Shard {
         ctx.spawn_io(work, move |done| ShardMsg::Archived(Box::new(Archived { epoch, key, entry, ticket, done })));
     }
 
-    /// A copy ended: its run hears of it.
+    /// Passes the result of an archival to its run.
     pub(super) fn archived(&mut self, archived: Archived, ctx: &mut Ctx<Self>) {
         let Archived { epoch, key, entry, ticket, done } = archived;
         if let (Some(ticket), Some(done)) = (ticket, done) {
             ticket.done(done, ctx.now());
         }
-        // Under another lease, or after this one, the wake-up's row is read again.
+        // If the lease has changed, the timer's row is reloaded and fires again.
         if epoch == self.epoch
             && let Some(done) = done
         {
@@ -88,7 +88,7 @@ impl Shard {
 }
 
 impl Copy {
-    /// Makes the copy; says whether all of it is there.
+    /// Archives the run. Returns true if everything was written.
     async fn make(self) -> bool {
         let Namespace { history_archive, visibility_archive, .. } = &*self.namespace;
         let wanted = |archive: &NamespaceArchive, subject| archive.enabled && self.archives.writes(subject);
@@ -113,7 +113,7 @@ impl Copy {
         metrics::histogram!("archiver_archive_target_latency", &labels).record(began.elapsed().as_secs_f64());
         if let Err(error) = &result {
             let (namespace, workflow) = (&self.namespace.name, &self.listed.key.business.business_id);
-            tracing::warn!(namespace, %workflow, target, error, "a closed workflow cannot be archived; it is kept and tried again");
+            tracing::warn!(namespace, %workflow, target, error, "a closed workflow cannot be archived; it is kept and archival is retried");
         }
         result.is_ok()
     }

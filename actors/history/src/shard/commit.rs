@@ -1,8 +1,7 @@
-//! The commit pipeline: everything decided while one commit is under way goes into the next one.
+//! The commit pipeline (group commit): decisions made while one commit is in flight go into the next one.
 //!
-//! Nothing is told to anybody before the store has it. A write that failed, or whose outcome is unknown,
-//! makes the shard start anew under a new range id, which fences whatever may still be on its way; what was
-//! decided after that write rests on it and is given up too.
+//! No result is visible before it is durable. If a write fails or its outcome is unknown, the shard reloads under a new
+//! range id, which fences any write still in flight. Later decisions depend on that write and are aborted too.
 
 use std::sync::Arc;
 
@@ -27,11 +26,11 @@ use super::{
     message::ShardMsg,
 };
 
-/// What is done once a decision's commit has ended.
+/// The action to run once a decision's commit has ended.
 pub(super) type AfterCommit = Box<dyn FnOnce(&mut Shard, ServiceResult<()>, &mut Ctx<Shard>)>;
 
 impl Shard {
-    /// Takes over a transition and puts it into the open batch. A successor run goes with it.
+    /// Applies a transition and adds it to the open batch, together with any successor run.
     pub(super) fn commit(
         &mut self,
         key: &BusinessKey,
@@ -52,7 +51,7 @@ impl Shard {
         }
     }
 
-    /// Puts a new run into the open batch; its id's pointer moves to it.
+    /// Adds a new run to the open batch and makes it the current run of its business id.
     pub(super) fn create(
         &mut self,
         key: &BusinessKey,
@@ -72,7 +71,7 @@ impl Shard {
         self.stage(key, executions, index, tasks, Some(pointer), after);
     }
 
-    /// Puts what is unsaved of a run into the open batch.
+    /// Adds a run's unsaved changes to the open batch.
     pub(super) fn stage(
         &mut self,
         key: &BusinessKey,
@@ -111,7 +110,7 @@ impl Shard {
         executions.uncommitted = true;
     }
 
-    /// Puts the removal of a run into the open batch.
+    /// Adds a run's deletion to the open batch.
     pub(super) fn stage_delete(
         &mut self,
         key: &BusinessKey,
@@ -128,7 +127,7 @@ impl Shard {
         executions.uncommitted = true;
     }
 
-    /// Writes starts of workflow tasks that nothing else wrote since.
+    /// Writes the workflow task starts that no other commit has written since.
     pub(super) fn flush_lazy(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
         let mut busy = Vec::new();
         while let Some(key) = self.cache.pop_lazy(now) {
@@ -149,15 +148,15 @@ impl Shard {
         self.flush(ctx);
     }
 
-    /// Sends the open batch to the store unless a commit is on its way.
+    /// Sends the open batch to the store unless a commit is in flight.
     pub(super) fn flush(&mut self, ctx: &mut Ctx<Self>) {
         if let Some(commit) = self.batcher.next_commit(ctx.latest()) {
             self.write(commit, ctx);
         }
     }
 
-    /// Has the rows of finished tasks and timers deleted, however few they are: a new owner would begin them again.
-    /// Says whether there were any.
+    /// Deletes the rows of all finished tasks and timers, however few, because a new owner would run them again.
+    /// Returns true if there were any.
     pub(super) fn write_acks(&mut self, ctx: &mut Ctx<Self>) -> bool {
         let Some(commit) = self.batcher.last_commit(ctx.latest()) else { return false };
         self.write(commit, ctx);
@@ -170,7 +169,7 @@ impl Shard {
         ctx.spawn_io(async move { store.commit(commit).await }, move |result| ShardMsg::Committed { epoch, result });
     }
 
-    /// The commit ended.
+    /// Handles the result of a commit.
     pub(super) fn committed(&mut self, result: Result<(), StoreError>, ctx: &mut Ctx<Self>) {
         match result {
             Ok(()) => self.acknowledge(ctx),
@@ -180,7 +179,7 @@ impl Shard {
 
     fn acknowledge(&mut self, ctx: &mut Ctx<Self>) {
         let stored = self.batcher.committed();
-        // The next batch goes out before anything else is done: the store works while answers are given.
+        // Send the next batch first, so that the store works while the responses go out.
         self.flush(ctx);
         let mut keys = Vec::with_capacity(stored.size_hint().0);
         for Stored { key, tasks, trace, after } in stored {
@@ -192,8 +191,8 @@ impl Shard {
             });
             keys.extend(key);
         }
-        // A run and its successor were written one after the other. Taken up twice, their id would be free for a second
-        // change while the first waits in the open batch.
+        // A run and its successor are consecutive writes. Handling their id twice would allow a second change while the
+        // first is still in the open batch.
         keys.dedup();
         for key in keys {
             if let Some(executions) = self.memory.get_mut(&key) {
@@ -238,8 +237,8 @@ impl Shard {
     }
 }
 
-/// Tells of a broken promise once the decision that breaks it is stored. Whoever has lost the lease and does not know
-/// yet decides by what another owner has changed meanwhile, and the store refuses that.
+/// Reports an invariant violation only once the violating decision is stored. A shard that has lost its lease
+/// unknowingly decides on stale state, and the store rejects that write.
 fn if_stored(broken: Option<InvariantViolation>, after: AfterCommit) -> AfterCommit {
     let Some(broken) = broken else { return after };
     Box::new(move |shard, result, ctx| {
@@ -250,14 +249,15 @@ fn if_stored(broken: Option<InvariantViolation>, after: AfterCommit) -> AfterCom
     })
 }
 
-/// The lease still held, so that nobody else can have written; yet the store has not what the shard knows.
+/// Detects an error which shows that the stored state differs from the shard's, although the lease was held and no
+/// other node can have written.
 fn not_as_known(error: &StoreError, shard: ShardId) -> Option<InvariantViolation> {
     match error.kind {
         StoreErrorKind::Conflict | StoreErrorKind::AlreadyExists | StoreErrorKind::NotFound => {
             Some(InvariantViolation {
                 invariant: Invariant::StoredStateAgrees,
                 about: format!("shard {shard}"),
-                found: format!("what it knows is not what is stored: {}", error.message),
+                found: format!("its cached state differs from the stored state: {}", error.message),
             })
         }
         StoreErrorKind::LeaseLost
@@ -268,7 +268,7 @@ fn not_as_known(error: &StoreError, shard: ShardId) -> Option<InvariantViolation
     }
 }
 
-/// What a client hears when its write was not confirmed.
+/// The error that a client gets when its write was not confirmed.
 fn unwritten(error: &StoreError) -> ServiceError {
     match error.kind {
         StoreErrorKind::OutcomeUnknown => ServiceError::unavailable(

@@ -1,4 +1,4 @@
-//! Work for executions: taken in order, one piece at a time per business id.
+//! Dispatches jobs to executions: in order, and one at a time per business id.
 
 use perdure_kernel::{BusinessKey, ExecutionKey, ServiceError};
 use perdure_rpc::{Address, Ask};
@@ -14,22 +14,22 @@ use super::{
     },
 };
 
-/// What a request is about: the executions of its business id, and the run that it means.
+/// A request's context: the executions of its business id, and the run that it addresses.
 pub(super) struct Place<'h> {
     pub(super) key: &'h BusinessKey,
     pub(super) executions: &'h mut Executions,
-    /// The run as it was asked for.
+    /// The run as the request specified it.
     pub(super) asked: &'h Selector,
-    /// Where it is; `None` when there is no such run.
+    /// The run's index; `None` if there is no such run.
     pub(super) found: Option<usize>,
 }
 
-/// The place of a run that a request is about.
+/// The context of a request whose run exists.
 pub(super) struct Target<'h> {
     pub(super) key: &'h BusinessKey,
     pub(super) executions: &'h mut Executions,
     pub(super) index: usize,
-    /// The run as it was asked for.
+    /// The run as the request specified it.
     pub(super) asked: &'h Selector,
 }
 
@@ -40,7 +40,7 @@ impl<'h> Place<'h> {
         found.map(|index| Target { key, executions, index, asked })
     }
 
-    /// The run, for a request that needs one. Refuses the request when there is none.
+    /// Returns the run for a request that needs one. Rejects the request if there is none.
     pub(super) fn run_for<Q, R: Send + 'static>(self, ask: Ask<Q, R>) -> Option<(Target<'h>, Ask<Q, R>)> {
         if self.found.is_none() {
             ask.refuse(not_found(self.key, self.asked));
@@ -54,14 +54,14 @@ impl<'h> Place<'h> {
 enum RunLocation {
     /// In memory, at this position.
     Here(usize),
-    /// Nowhere: there is no such run.
+    /// The run does not exist.
     Nowhere,
-    /// The store has to be asked.
+    /// The run must be looked up in the store.
     Unknown,
 }
 
 impl Shard {
-    /// Begins a piece of work, or lets it wait behind the one before it.
+    /// Starts a job, or queues it behind the previous one.
     pub(super) fn submit(&mut self, to: Address, job: Job, ctx: &mut Ctx<Self>) {
         if self.has_let_go() {
             return self.send_on(to, job);
@@ -74,7 +74,7 @@ impl Shard {
         }
     }
 
-    /// Works off what waits for a business id, until it has to wait itself.
+    /// Runs a business id's queued jobs until one has to wait.
     pub(super) fn advance(&mut self, key: &BusinessKey, ctx: &mut Ctx<Self>) {
         let Some(mut executions) = self.memory.remove(key) else { return };
         if !executions.is_busy() {
@@ -87,7 +87,7 @@ impl Shard {
         self.note_pending(&executions);
         executions.trim();
         if !self.batcher.is_open() && executions.is_forgettable() {
-            // Without the lease another owner may change it at any time.
+            // Without the lease, another owner may change the execution at any time.
             return self.cache.forget(&executions);
         }
         self.cache.touch(key, &mut executions);
@@ -157,7 +157,7 @@ fn locate(executions: &Executions, selector: &Selector) -> RunLocation {
     }
 }
 
-/// The refusal of calls about executions that do not exist.
+/// The error for a call to an execution that does not exist.
 fn not_found(key: &BusinessKey, selector: &Selector) -> ServiceError {
     let (workflow_id, run_id) = (&key.business_id, selector.run_id());
     ServiceError::not_found(if run_id.is_empty() {
@@ -167,7 +167,7 @@ fn not_found(key: &BusinessKey, selector: &Selector) -> ServiceError {
     })
 }
 
-/// The same of one run, in words.
+/// The not-found message for a specific run.
 pub(super) fn run_not_found(workflow_id: &str, run_id: &str) -> String {
     format!("workflow execution not found for workflow ID {workflow_id:?} and run ID {run_id:?}")
 }

@@ -1,4 +1,4 @@
-//! Events of a run, from memory where they are and from the store where they are not.
+//! Reads a run's events from memory, falling back to the store.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use prost::Message;
 
 use super::{dispatch::run_not_found, memory::run::Run};
 
-/// Events `first..end`: those the store has to give, then those in memory.
+/// Events `first..end`: those to read from the store, followed by those in memory.
 pub(super) struct EventRange {
     stored: Option<(i64, i64)>,
     memory: Vec<Arc<HistoryEvent>>,
@@ -47,8 +47,8 @@ impl EventRange {
     }
 }
 
-/// Events `first..=last` from the store. Each batch holds at least one event, so their number bounds the read. Of a run
-/// that is deleted while it is read nothing is given.
+/// Reads events `first..=last` from the store. Each batch holds at least one event, so the event count bounds the read.
+/// No events are returned for a run that is deleted during the read.
 pub(super) async fn read_stored(
     store: &SharedStore,
     shard: ShardId,

@@ -1,14 +1,14 @@
-//! Forgetting executions that were not used for long.
+//! LRU eviction of cached executions.
 
 use perdure_kernel::BusinessKey;
 
 use super::{Shard, memory::executions::Executions};
 
-/// Entries looked at in one round before eviction gives up: those in use go to the back of the line.
+/// Maximum entries examined in one eviction round. Entries in use move to the back of the LRU order.
 const EVICTIONS_PER_ROUND_MAX: usize = 64;
 
 impl Shard {
-    /// Forgets executions that were not used for long while they take more than their budget.
+    /// Evicts the least recently used executions while the cache exceeds its budget.
     pub(super) fn evict(&mut self) {
         for _ in 0..EVICTIONS_PER_ROUND_MAX {
             let Some(key) = self.cache.pop_exceeding() else { return };
@@ -16,7 +16,8 @@ impl Shard {
         }
     }
 
-    /// Forgets all that nobody is using. Reads then come from the store, even while a lease check waits for a slow one.
+    /// Evicts all executions that are not in use. Reads then go to the store, even while a lease check waits for a slow
+    /// store.
     pub(super) fn evict_all(&mut self) {
         let keys: Vec<BusinessKey> = self.memory.keys().cloned().collect();
         for key in keys {
@@ -34,7 +35,7 @@ impl Shard {
         }
     }
 
-    /// Takes back the timers of runs that leave memory. What is stored stays.
+    /// Removes the in-memory timers of evicted runs. Stored timers stay.
     fn forget_wakes(&mut self, executions: &Executions) {
         for wake in executions.runs.iter().filter_map(|run| run.volatile_wake) {
             self.batcher.timers.remove(wake);

@@ -1,8 +1,8 @@
-//! Letting a shard go that another node owns from now on.
+//! Hands a shard over to the node that now owns it.
 //!
-//! What was decided is committed first. Whatever waits then (for its turn, for events, for an update, for the
-//! lease) is asked anew of the new owner, whom its callers never hear of. What has a row in the store the new
-//! owner finds there.
+//! Pending decisions are committed first. Requests that still wait (in a job queue, for events, for an update or for
+//! the lease) are forwarded to the new owner, transparently to their callers. The new owner loads stored tasks and
+//! timers itself.
 
 use perdure_execution::{Env, workflow::calls::hand_over};
 use perdure_kernel::{BusinessKey, ServiceResult, Timestamp};
@@ -17,21 +17,21 @@ use super::{
     },
 };
 
-/// Whether a shard goes on where it is.
+/// A shard's ownership state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ownership {
-    /// It does.
+    /// The shard stays on this node.
     Owned,
-    /// The system stops: who waits is told to try again.
+    /// The system is stopping. Waiting callers get a retryable error.
     Stopping,
-    /// Another node gets it: what is decided is being written, and nothing else is begun.
+    /// The shard is moving to another node. Pending decisions are being written, and no new work starts.
     Moving,
-    /// Nothing of it is here any more but answers on their way.
+    /// The shard has moved. Only responses in flight remain.
     Moved,
 }
 
-/// A request as it came. It is kept while its commit is under way, where another node can take the lease: then
-/// nothing was done, and the request is made again.
+/// A copy of a request, kept while its commit is in flight if another node can take the lease. If that happens, nothing
+/// was written and the request is retried.
 pub(super) struct SavedRequest<Q> {
     to: Address,
     caller: Caller,
@@ -45,12 +45,12 @@ impl Shard {
         self.parts.peer_client.as_ref().is_none_or(|peer_client| place(&peer_client.views().current()) == Place::Here)
     }
 
-    /// Whether whatever comes in is for another node.
+    /// Whether incoming calls must be forwarded to another node.
     pub(super) fn has_let_go(&self) -> bool {
         self.ownership == Ownership::Moved
     }
 
-    /// Another node owns the shard from now on.
+    /// Starts the handover to another node.
     pub(super) fn release(&mut self) {
         if self.ownership == Ownership::Owned {
             tracing::debug!(shard = %self.parts.id, "shard moves to another node");
@@ -63,11 +63,11 @@ impl Shard {
         }
     }
 
-    /// Lets go once everything decided is stored. Says whether the actor can stop.
+    /// Completes the handover once all decisions are stored. Returns true if the actor can stop.
     pub(super) fn hand_over(&mut self, ctx: &mut Ctx<Self>) -> bool {
         if self.ownership == Ownership::Moving {
             let stored = self.store_started_tasks(ctx);
-            // A lease that comes late would take the shard from its new owner.
+            // A lease acquisition that completes late would take the shard from its new owner.
             if !stored || self.claim.is_taking() || !self.batcher.is_settled() || self.write_acks(ctx) {
                 return false;
             }
@@ -83,7 +83,7 @@ impl Shard {
             }
             self.cache = self.cache.emptied();
             self.batcher = self.batcher.emptied();
-            // A node that only thought for a moment that the shard was its own cannot speak for the one that has it.
+            // A node that only briefly considered the shard its own must not announce a handover for the real owner.
             if !self.claim.awaits_predecessor() {
                 self.parts.history.pass_on(self.parts.id);
             }
@@ -91,8 +91,8 @@ impl Shard {
         ctx.io_in_flight() == 0
     }
 
-    /// Writes the starts of workflow tasks that are in memory only: their workers will answer to the next owner. Says whether
-    /// none is left. Those of ids that are busy are left until the store has answered.
+    /// Writes the workflow task starts that are in memory only, because their workers will respond to the next owner.
+    /// Returns true if none remain. Starts of busy ids remain until the store has responded.
     pub(super) fn store_started_tasks(&mut self, ctx: &mut Ctx<Self>) -> bool {
         if self.batcher.is_open() && self.batcher.is_settled() {
             self.store_speculative_tasks(ctx);
@@ -115,8 +115,8 @@ impl Shard {
         }
     }
 
-    /// Takes back all that was asked of executions and waits: for its turn, for events, for an update. Nothing of them
-    /// is in memory then.
+    /// Removes and returns all requests that wait in a job queue, for events or for an update. Afterwards no execution
+    /// is in memory.
     pub(super) fn take_back(&mut self) -> Vec<(Address, Job)> {
         let mut asked = Vec::new();
         for (key, mut executions) in self.memory.drain().collect::<Vec<_>>() {
@@ -144,14 +144,14 @@ impl Shard {
         asked
     }
 
-    /// Asks the new owner in place of this one.
+    /// Forwards a job's request to the new owner.
     pub(super) fn send_on(&self, to: Address, job: Job) {
         if let Some(call) = job.into_call() {
             self.parts.history.send(to, call);
         }
     }
 
-    /// Keeps a request for the case that the lease is lost.
+    /// Saves a request so that it can be retried if the lease is lost.
     pub(super) fn saved_request<Q: Clone>(
         &self,
         key: &BusinessKey,
@@ -164,7 +164,7 @@ impl Shard {
         Some(SavedRequest { to, caller: caller.clone(), request: request.clone() })
     }
 
-    /// Answers a request whose commit has ended, or has it made again.
+    /// Responds to a request whose commit has ended, or retries it.
     pub(super) fn conclude_commit<Q, R>(
         &mut self,
         saved_request: Option<SavedRequest<Q>>,

@@ -1,4 +1,4 @@
-//! The shard's lease: the fence of its writes and the source of its task ids.
+//! Acquires the shard's lease, which fences its writes and allocates its task ids.
 
 use std::time::Duration;
 
@@ -20,60 +20,60 @@ use super::{
     message::{ShardMsg, TakenLease},
 };
 
-/// Rows of immediate tasks read at a time.
+/// Immediate task rows per read.
 const IMMEDIATE_PAGE: usize = 1000;
 
-/// Wait before the lease is asked for again after the store failed.
+/// Delay before lease acquisition is retried after a store error.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Who waits for the lease and has less time than this hears why there is none: otherwise he would learn nothing but
-/// that his time is over.
+/// A caller that waits for the lease with less time left than this gets the store's error. Otherwise it would see only
+/// a timeout.
 const LAST_MOMENT: Duration = Duration::from_secs(2);
 
-/// How long a shard that was given to this node waits for its last owner to let it go.
+/// How long a newly assigned shard waits for its previous owner to release it.
 const PATIENCE: Duration = Duration::from_millis(500);
 
-/// How long it waits for a last owner that has said that it is letting go. That takes it two writes.
+/// How long it waits for a previous owner that has announced a handover. A handover takes two writes.
 const HAND_OVER_MAX: Duration = Duration::from_secs(8);
 
-/// Wait before a lease is taken back that another node has taken; it doubles with every further loss.
+/// Backoff before a lease that another node took is reacquired. It doubles with every further loss.
 const LOSS_DELAY: Duration = Duration::from_millis(250);
 
-/// Longest such wait.
+/// Maximum backoff.
 const LOSS_DELAY_MAX: Duration = Duration::from_secs(30);
 
-/// A lease held for so long was not fought over: the next loss is a first one.
+/// A lease held for this long was uncontended, so the backoff resets.
 const PEACE: Duration = Duration::from_secs(60);
 
-/// When the lease may be taken.
+/// Decides when the lease may be acquired.
 ///
-/// Nodes whose views differ may both believe that a shard is theirs. Each takes the lease back after a wait that
-/// grows, so that they do not fight for as long as that lasts.
+/// Nodes with different membership views may both consider a shard their own. Each reacquires the lease with
+/// exponential backoff, which limits contention until the views converge.
 pub(super) struct Claim {
-    /// Whether other nodes may take it too.
+    /// Whether other nodes can acquire the lease too.
     shared: bool,
-    /// Whether this node has just had it.
+    /// Whether the shard was restarted on this node.
     restarted: bool,
-    /// Not before this; `None`: at once.
+    /// The earliest time to acquire the lease; `None` means immediately.
     at: Option<Timestamp>,
     predecessor: Predecessor,
     taking: bool,
-    /// Whether another node may have taken it since the store was asked.
+    /// Whether another node may have taken the lease since the acquisition started.
     lease_check_due: bool,
-    /// Whether the last one went to another node, and no other has come yet.
+    /// Whether another node took the last lease and it has not been reacquired.
     lost: bool,
     losses: u32,
     last_loss: Timestamp,
 }
 
-/// What is known of the node that had the shard before.
+/// The state of the shard's previous owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Predecessor {
-    /// It may still be writing what it has decided.
+    /// It may still be writing its decisions.
     Awaited,
-    /// It has said that everything is stored.
+    /// It has confirmed that everything is stored.
     Finished,
-    /// It was not waited for, or not any longer.
+    /// This node did not wait for it, or has stopped waiting.
     Unknown,
 }
 
@@ -92,7 +92,7 @@ impl Claim {
         }
     }
 
-    /// Gives the last owner time to let go.
+    /// Gives the previous owner time to release the shard.
     pub(super) fn wait_for_predecessor(&mut self, now: Timestamp) {
         self.at = (self.shared && !self.restarted).then(|| now + PATIENCE);
         if self.at.is_some() {
@@ -100,14 +100,14 @@ impl Claim {
         }
     }
 
-    /// The last owner is alive, and letting go.
+    /// Extends the wait, because the previous owner is alive and handing over.
     pub(super) fn wait_longer(&mut self, now: Timestamp) {
         if self.awaits_predecessor() {
             self.at = Some(now + HAND_OVER_MAX);
         }
     }
 
-    /// The last owner has let go.
+    /// Ends the wait, because the previous owner has released the shard.
     pub(super) fn hurry(&mut self) {
         self.at = None;
         if self.predecessor == Predecessor::Awaited {
@@ -115,27 +115,27 @@ impl Claim {
         }
     }
 
-    /// Whether the last owner may still be at work, and this one has never asked for the lease.
+    /// Whether the previous owner may still be active and this node has never requested the lease.
     pub(super) fn awaits_predecessor(&self) -> bool {
         self.predecessor == Predecessor::Awaited
     }
 
-    /// Whether the last owner has answered everybody whose change it stored.
+    /// Whether the previous owner responded to every caller whose change it stored.
     pub(super) fn was_handed_over(&self) -> bool {
         self.predecessor == Predecessor::Finished
     }
 
-    /// The shard starts anew: it is its own predecessor, and answers may have been lost.
+    /// Called on a reload: the shard is then its own predecessor, and responses may have been lost.
     pub(super) fn forget_predecessor(&mut self) {
         self.predecessor = Predecessor::Unknown;
     }
 
-    /// It is not to be taken before this.
+    /// Delays acquisition until `at`.
     pub(super) fn wait_until(&mut self, at: Timestamp) {
         self.at = Some(at);
     }
 
-    /// Another node has taken the lease.
+    /// Records that another node has taken the lease.
     pub(super) fn lose(&mut self, now: Timestamp) {
         if !self.shared {
             return;
@@ -150,37 +150,37 @@ impl Claim {
         self.lost = true;
     }
 
-    /// Whether the lease went to another node, and is not back.
+    /// Whether another node took the lease and it has not been reacquired.
     pub(super) fn is_lost(&self) -> bool {
         self.lost
     }
 
-    /// Whether other nodes may take it too.
+    /// Whether other nodes can acquire the lease too.
     pub(super) fn is_shared(&self) -> bool {
         self.shared
     }
 
-    /// Whether the store is being asked.
+    /// Whether an acquisition is in flight.
     pub(super) fn is_taking(&self) -> bool {
         self.taking
     }
 
-    /// Another node may have it. What the store says of a lease that is being taken may be outdated when it arrives.
+    /// Requests a lease check after the acquisition in flight, whose result may be stale when it arrives.
     fn request_lease_check(&mut self) {
         self.lease_check_due = self.taking;
     }
 
-    /// Whether the lease that has just arrived is in doubt.
+    /// Whether the lease that was just acquired needs a check.
     fn take_lease_check(&mut self) -> bool {
         std::mem::take(&mut self.lease_check_due)
     }
 
-    /// When it may be taken, where that is later.
+    /// When the lease may be acquired, if acquisition is delayed.
     pub(super) fn due(&self) -> Option<Timestamp> {
         self.at.filter(|_| !self.taking)
     }
 
-    /// Begins to take it, if that may be done.
+    /// Starts an acquisition if one is allowed now.
     fn begin(&mut self, now: Timestamp) -> bool {
         let begins = !self.taking && self.at.is_none_or(|at| at <= now);
         if begins {
@@ -201,8 +201,8 @@ impl Claim {
 }
 
 impl Shard {
-    /// Finds out whether the lease is still here. Another node may have had the shard meanwhile. Until the next write
-    /// nothing would tell, and what was begun there would never be woken here.
+    /// Checks that the lease is still held. Another node may have owned the shard meanwhile. Without the check this
+    /// would go unnoticed until the next write, and runs started there would never be woken here.
     pub(super) fn check_lease(&mut self, ctx: &mut Ctx<Self>) {
         if self.claim.shared && self.ownership == Ownership::Owned {
             self.claim.request_lease_check();
@@ -211,30 +211,30 @@ impl Shard {
         }
     }
 
-    /// Takes the lease, if there is none and it may be taken.
+    /// Acquires the lease if it is not held and acquisition is allowed.
     pub(super) fn claim_lease(&mut self, ctx: &mut Ctx<Self>) {
         if self.batcher.is_open() || self.ownership != Ownership::Owned {
             return;
         }
         if !self.belongs_here() {
-            // Whoever keeps the shards of this node lets it go as soon as he has seen the view.
+            // The shard controller releases this shard as soon as it sees the view.
             self.claim.at = Some(ctx.now() + PATIENCE);
         } else if self.claim.begin(ctx.now()) {
             self.acquire_lease(ctx);
         }
     }
 
-    /// Asks the store for the lease and for what is pending.
+    /// Acquires the lease and loads the pending tasks and timers.
     fn acquire_lease(&self, ctx: &mut Ctx<Self>) {
         let (store, id, owner) = (self.parts.store.clone(), self.parts.id, self.parts.settings.owner.clone());
         let first_page = PAGE;
         let starts = std::sync::Arc::clone(&self.parts.starts);
         ctx.spawn_io(
             async move {
-                // Never closed.
+                // The semaphore is never closed.
                 let _turn = starts.acquire().await;
                 let taken = take(&store, id, &owner, first_page).await;
-                // One that takes no writes is asked again later, and holds up no other shard meanwhile.
+                // A read-only store is retried later, so that this shard does not block others meanwhile.
                 if taken.as_ref().is_err_and(|error| error.kind != StoreErrorKind::ReadOnly) {
                     tokio::time::sleep(RETRY_DELAY).await;
                 }
@@ -244,7 +244,7 @@ impl Shard {
         );
     }
 
-    /// Refuses those who cannot wait for another try.
+    /// Rejects the requests whose deadline is too close for another attempt.
     fn refuse_at_last(&mut self, error: &StoreError, now: Timestamp) {
         let late = |job: &Job| job.deadline().is_some_and(|deadline| deadline <= now + LAST_MOMENT);
         for (to, job) in std::mem::take(&mut self.waiting) {
@@ -252,7 +252,7 @@ impl Shard {
         }
     }
 
-    /// The lease is here: what was pending goes on, what waited begins.
+    /// Handles the result of an acquisition. On success, pending tasks resume and waiting requests start.
     pub(super) fn lease_taken(&mut self, taken: Result<Box<TakenLease>, StoreError>, ctx: &mut Ctx<Self>) {
         self.claim.end(taken.is_ok());
         let taken = match taken {
@@ -269,10 +269,10 @@ impl Shard {
         };
         self.parts.outage.works(self.parts.id);
         if self.ownership == Ownership::Moving {
-            // Its tasks are for the new owner, who fences this lease by taking its own.
+            // The tasks are left to the new owner, which fences this lease by acquiring its own.
             return;
         }
-        tracing::debug!(shard = %self.parts.id, range_id = taken.lease.range_id, "shard taken");
+        tracing::debug!(shard = %self.parts.id, range_id = taken.lease.range_id, "shard lease acquired");
         self.write_again();
         self.batcher.open(&taken.lease);
         self.serving = Some(self.parts.leases.serve(self.parts.id));
@@ -328,7 +328,7 @@ mod tests {
 
     const NOW: Timestamp = Timestamp::from_nanos(1_000_000_000_000_000_000);
 
-    /// Loses the lease as soon as it is taken, and gives the wait before the next try.
+    /// Loses the lease as soon as it is acquired, and returns the backoff before the next attempt.
     fn lose(claim: &mut Claim, now: Timestamp) -> Duration {
         assert!(claim.begin(now));
         claim.end(true);
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_that_is_fought_over_is_taken_back_ever_later() {
+    fn a_contended_lease_is_reacquired_with_backoff() {
         let (mut claim, mut now, mut waits) = (Claim::new(true, false), NOW, Vec::new());
         for _ in 0..40 {
             let wait = lose(&mut claim, now);
@@ -347,11 +347,11 @@ mod tests {
         }
         assert_eq!(waits[..3], [LOSS_DELAY, LOSS_DELAY * 2, LOSS_DELAY * 4]);
         assert_eq!(waits[39], LOSS_DELAY_MAX);
-        assert_eq!(lose(&mut claim, now + PEACE * 2), LOSS_DELAY, "after a time of peace it is a first loss");
+        assert_eq!(lose(&mut claim, now + PEACE * 2), LOSS_DELAY, "the backoff resets after an uncontended period");
     }
 
     #[test]
-    fn a_doubt_that_comes_while_the_lease_is_taken_is_about_the_one_that_arrives() {
+    fn a_check_requested_during_acquisition_applies_to_the_new_lease() {
         let mut claim = Claim::new(true, false);
         claim.request_lease_check();
         assert!(!claim.take_lease_check(), "there is none yet");
@@ -362,12 +362,12 @@ mod tests {
     }
 
     #[test]
-    fn who_is_alone_never_waits() {
+    fn a_single_node_never_waits() {
         let mut claim = Claim::new(false, false);
         claim.wait_for_predecessor(NOW);
         assert_eq!(claim.due(), None);
         assert_eq!(lose(&mut claim, NOW), Duration::ZERO);
-        assert!(claim.begin(NOW) && !claim.begin(NOW), "one try at a time");
+        assert!(claim.begin(NOW) && !claim.begin(NOW), "one attempt at a time");
     }
 
     #[test]

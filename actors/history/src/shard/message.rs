@@ -1,4 +1,4 @@
-//! What a shard is told.
+//! The shard actor's messages.
 
 use std::sync::Arc;
 
@@ -22,31 +22,31 @@ use crate::destinations::{Destination, Ticket};
 pub(crate) enum ShardMsg {
     /// A request.
     Call(Addressed),
-    /// The store gave the lease and what was pending under the one before, or failed to.
+    /// A lease acquisition ended. On success it carries the work that was pending under the previous lease.
     LeaseTaken(Result<Box<TakenLease>, StoreError>),
-    /// An execution was read.
+    /// An execution was loaded.
     Loaded(Box<Loaded>),
     /// The commit in flight ended.
     Committed {
         /// The incarnation of the shard that sent it.
         epoch: u64,
-        /// What the store said.
+        /// The store's result.
         result: Result<(), StoreError>,
     },
-    /// A try to deliver a completion callback ended.
+    /// An attempt to deliver a completion callback ended.
     CallbackTried(Box<CallbackTried>),
-    /// A copy of a closed run to its archives ended.
+    /// The archival of a closed run ended.
     Archived(Box<Archived>),
-    /// Whom an immediate task called has answered.
+    /// An immediate task's call returned.
     TaskEnded {
         /// The incarnation of the shard for which the task called.
         epoch: u64,
         /// The task's id.
         id: i64,
-        /// What was said.
+        /// The call's result.
         task_result: TaskResult,
     },
-    /// Matching refused a task that is in memory only: its sticky worker is gone.
+    /// Matching rejected a speculative task because its sticky worker is gone.
     StickyWorkerGone(Box<records::ImmediateTask>),
     /// A page of timer rows was read.
     TimersRead {
@@ -59,10 +59,10 @@ pub(crate) enum ShardMsg {
     VisibilityWritten {
         /// The incarnation of the shard that sent it.
         epoch: u64,
-        /// What the store said.
+        /// The store's result.
         result: Result<(), StoreError>,
     },
-    /// Rows with visibility tasks that were left in the store were read.
+    /// Rows with spilled visibility tasks were read.
     VisibilityTasksRead {
         /// The incarnation of the shard that asked.
         epoch: u64,
@@ -73,17 +73,17 @@ pub(crate) enum ShardMsg {
     ResetRead(Box<ResetRead>),
     /// A direct query came back from a worker.
     QueryReturned(Box<QueryReturned>),
-    /// Another node owns the shard from now on.
+    /// Another node now owns the shard.
     Release,
-    /// Other nodes have come or gone: one of them may have taken the lease while it saw this one dead.
+    /// Membership changed. Another node may have taken the lease while it considered this one dead.
     CheckLease,
-    /// The database has changed, or other nodes have taken this one for dead.
+    /// The database has changed, or other nodes have declared this one dead.
     CacheIsStale,
-    /// The node's memory for executions is used up: give back what is more than this shard's share.
+    /// The node's memory budget is exceeded. The shard must evict down to its share.
     Trim,
-    /// The time of day has jumped: runs may be due.
+    /// The wall clock has jumped, so timers may be due.
     TimeSkipped,
-    /// A read that answered its asker itself has ended, or a refusal waits for its turn.
+    /// A read that responded to its caller directly has ended, or a rejection is waiting to be processed.
     Answered,
 }
 
@@ -93,14 +93,14 @@ impl From<Addressed> for ShardMsg {
     }
 }
 
-/// A lease with the tasks that its predecessors left.
+/// A lease, with the tasks and timers that previous owners left.
 pub(crate) struct TakenLease {
     pub(crate) lease: ShardLease,
     pub(crate) immediate: Vec<ImmediateBatch>,
     pub(crate) timers: Vec<TimerRow>,
 }
 
-/// An execution as the store has it.
+/// The result of loading an execution.
 pub(crate) struct Loaded {
     pub(crate) key: BusinessKey,
     /// The incarnation of the shard that asked.
@@ -108,49 +108,50 @@ pub(crate) struct Loaded {
     pub(crate) result: Result<LoadedRun, StoreError>,
 }
 
-/// What was found.
+/// What a load found.
 pub(crate) struct LoadedRun {
     /// The id's current run.
     pub(super) current: Current,
-    /// The run asked for, and its stored form; `None` when that is the current one and there is none.
+    /// The requested run's id and stored form; `None` if the current run was requested and there is none.
     pub(super) run: Option<(Arc<str>, Option<StoredExecution>)>,
 }
 
 /// Outcome of a query that went to a worker through matching.
 pub(crate) struct QueryReturned {
-    /// Whom it was for.
+    /// The query's target.
     pub(crate) to: Address,
     pub(crate) ask: Ask<Box<ws::QueryWorkflowRequest>, ws::QueryWorkflowResponse>,
-    /// The worker's sticky queue was tried; the normal one is left.
+    /// True if the query went to the sticky queue, so that the normal queue can still be tried.
     pub(crate) was_sticky: bool,
     pub(crate) result: Result<ws::QueryWorkflowResponse, ServiceError>,
 }
 
-/// A try to deliver a completion callback that ended.
+/// A finished attempt to deliver a completion callback.
 pub(crate) struct CallbackTried {
     /// The incarnation of the shard that made it.
     pub(super) epoch: u64,
     pub(super) task: i64,
     pub(super) destination: Destination,
     pub(super) ticket: Ticket,
-    /// `None` when it was given up: the history cannot be read, or the shard stops.
+    /// `None` if the attempt was abandoned: the history is unreadable, or the shard is stopping.
     pub(super) outcome: Option<Result<(), Undelivered>>,
 }
 
-/// A copy to archives that ended.
+/// A finished archival attempt.
 pub(crate) struct Archived {
     /// The incarnation of the shard that made it.
     pub(super) epoch: u64,
     pub(super) key: ExecutionKey,
-    /// The wake-up that it was made for.
+    /// The timer that triggered the attempt.
     pub(super) entry: (Timestamp, i64),
-    /// `None` when the archives were not asked: they are busy, or left alone.
+    /// `None` if the attempt was not admitted: the archives are at their concurrency limit or their circuit breaker is
+    /// open.
     pub(super) ticket: Option<Ticket>,
-    /// Whether all is there; `None` when it was given up because the shard stops.
+    /// Whether everything was archived; `None` if the attempt was abandoned because the shard is stopping.
     pub(super) done: Option<bool>,
 }
 
-/// The histories that a reset asked for.
+/// The histories read for a reset.
 pub(crate) struct ResetRead {
     /// The incarnation of the shard that asked.
     pub(super) epoch: u64,

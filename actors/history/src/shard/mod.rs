@@ -1,15 +1,15 @@
 //! A history shard.
 //!
-//! In layers, each of which names only those above it:
+//! The modules form layers. Each layer uses only those above it in this table:
 //!
 //! | what | where |
 //! |---|---|
-//! | executions in memory, and the work that waits for them; their visibility records | `memory`, `listed` |
-//! | what is to be written, and which rows are still needed | `batcher` |
-//! | what the actor is told | `message` |
-//! | work in its order; reading and writing; the lease, its hand-over, and a store that gives none; skipped time | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `without_writes`, `refusals`, `time_skipping` |
-//! | what is recorded of traced calls | `spans` |
-//! | what is asked of executions, and what they ask of others | `calls`, `archetypes`, `immediate`, `timers`, `archives`, `visibility` |
+//! | cached executions, their queued jobs and their visibility records | `memory`, `listed` |
+//! | the write batcher: pending writes, and the rows that are still needed | `batcher` |
+//! | the actor's messages | `message` |
+//! | job dispatch; reads and writes; the lease, its handover and read-only mode; time skipping | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `without_writes`, `refusals`, `time_skipping` |
+//! | trace spans | `spans` |
+//! | calls to executions, and the tasks and timers that they create | `calls`, `archetypes`, `immediate`, `timers`, `archives`, `visibility` |
 //! | the actor | here |
 
 mod archetypes;
@@ -68,19 +68,19 @@ use crate::{
     outage::Outage,
 };
 
-/// Requests that may wait for the shard's lease; more are refused.
+/// Maximum requests that may wait for the shard's lease. Further requests are rejected.
 const WAITING_FOR_LEASE_MAX: usize = 10_000;
 
-/// How often timers are looked at while the machine's clock is behind.
+/// How often timers are checked while the machine's clock is behind.
 const CLOCK_CHECK: Duration = Duration::from_secs(60);
 
-/// What a shard is made of.
+/// A shard's dependencies.
 #[derive(Clone)]
 pub(crate) struct ShardParts {
     pub(crate) id: ShardId,
     pub(crate) store: SharedStore,
     pub(crate) matching: MatchingClient,
-    /// Reaches the other shards, and this one.
+    /// The client for all shards, including this one.
     pub(crate) history: HistoryClient,
     pub(crate) namespaces: Arc<dyn NamespaceSnapshots>,
     pub(crate) archetypes: Arc<Registry>,
@@ -90,14 +90,14 @@ pub(crate) struct ShardParts {
     pub(crate) outage: Arc<Outage>,
     pub(crate) leases: Leases,
     pub(crate) metrics: Arc<WorkflowMetrics>,
-    /// Answers lists.
+    /// Serves visibility queries.
     pub(crate) lists: Arc<dyn VisibilityStore>,
-    /// Where rows of lists go, if not with the commits.
+    /// Writes visibility records, if they are not written with the commits.
     pub(crate) visibility: Option<Arc<dyn VisibilityWriter>>,
-    /// Whose views say where the shard belongs; `None`: here, for ever.
+    /// Provides the membership views that assign the shard; `None` if it always stays on this node.
     pub(crate) peer_client: Option<PeerClient>,
     pub(crate) budget: Arc<Budget>,
-    /// Bounds the shards of this node that start at a time.
+    /// Limits how many of this node's shards start concurrently.
     pub(crate) starts: Arc<Semaphore>,
     pub(crate) settings: HistorySettings,
     /// The clock, if it skips time.
@@ -110,9 +110,9 @@ pub(crate) struct Shard {
     parts: ShardParts,
     random: SplitMix,
     claim: Claim,
-    /// While the lease is here.
+    /// Set while the lease is held.
     serving: Option<Serving>,
-    /// Work that waits for the lease, in order.
+    /// Jobs that wait for the lease, in order.
     waiting: VecDeque<(Address, Job)>,
     memory: Memory,
     cache: Cache,
@@ -123,13 +123,13 @@ pub(crate) struct Shard {
     waits: Waits,
     update_waiters: UpdateWaiters,
     refusals: Refusals,
-    /// For a clock that skips time; `None` for any other.
+    /// Pending reports to a time-skipping clock; `None` for any other clock.
     news: Option<News>,
-    /// Why the store takes no writes, if it does not.
+    /// The reason why the store is read-only, if it is.
     no_writes: Option<String>,
-    /// Whether the shard goes on here.
+    /// Whether the shard stays on this node.
     ownership: Ownership,
-    /// Grows whenever the shard starts anew; answers of the store from before are void.
+    /// Incremented on every reload. Store responses from earlier epochs are ignored.
     epoch: u64,
 }
 
@@ -158,7 +158,7 @@ impl Shard {
         }
     }
 
-    /// Takes work in, or lets it wait for the lease.
+    /// Submits a job, or queues it until the lease is acquired.
     fn accept(&mut self, to: Address, job: Job, ctx: &mut Ctx<Self>) {
         if self.has_let_go() {
             self.send_on(to, job);
@@ -173,12 +173,13 @@ impl Shard {
         }
     }
 
-    /// Whether what the shard has in its books may begin.
+    /// Whether the shard's pending tasks and timers may start.
     fn works(&self) -> bool {
         self.batcher.is_open() && self.ownership != Ownership::Moving
     }
 
-    /// Sets the actor's one timer to whatever comes first. What may not begin sets none: it would be due again at once.
+    /// Sets the actor's single timer to the earliest deadline. Work that may not start sets no deadline, because it
+    /// would be due again immediately.
     fn arm_timer(&self, ctx: &mut Ctx<Self>) {
         let work = || {
             [
@@ -197,10 +198,10 @@ impl Shard {
         }
     }
 
-    /// The shard can go on no longer (its lease is lost, its store does not answer): it starts anew. The
-    /// supervisor builds a fresh one, which takes a new lease and so fences whatever this one left behind.
+    /// Reloads the shard after it lost its lease or its store stopped responding. The shard drops its in-memory state
+    /// and acquires a new lease, which fences any write still in flight.
     fn reload(&mut self, reason: &str, ctx: &mut Ctx<Self>) {
-        tracing::debug!(shard = %self.parts.id, reason, "shard starts anew");
+        tracing::debug!(shard = %self.parts.id, reason, "shard reloads");
         self.epoch += 1;
         self.claim.forget_predecessor();
         self.serving = None;
@@ -210,8 +211,8 @@ impl Shard {
         self.deliveries = Deliveries::default();
         self.batch_tasks = BatchTasks::default();
         self.renew_updates(ctx);
-        // Reads lose nothing with what was in memory: they wait on for the lease. A caller whose change waited behind the
-        // one that failed decides for himself.
+        // Reads do not depend on the lost state, so they keep waiting for the lease. A caller whose change was queued
+        // behind the failed one decides for itself whether to retry.
         for (to, job) in self.take_back().into_iter().filter(|(_, job)| only_reads(job)) {
             self.accept(to, job, ctx);
         }
@@ -220,12 +221,12 @@ impl Shard {
         self.claim_lease(ctx);
     }
 
-    /// Whether a stop now would leave nobody without an answer. Without a lease there is nothing to finish.
+    /// Whether the shard can stop without leaving a request unanswered. Without a lease there is nothing to finish.
     fn is_idle(&self, ctx: &Ctx<Self>) -> bool {
         !self.batcher.is_open() || (self.batcher.is_settled() && ctx.io_in_flight() == 0)
     }
 
-    /// Lets go of those who wait, once nothing is under way any more. Says whether the actor can stop.
+    /// Releases waiting callers once nothing is in flight. Returns true if the actor can stop.
     fn let_go(&mut self, ctx: &mut Ctx<Self>) -> bool {
         if !self.store_started_tasks(ctx) || !self.is_idle(ctx) || self.write_acks(ctx) {
             return false;
@@ -251,10 +252,10 @@ impl Shard {
     }
 }
 
-/// The instant at which an actor's timer is set for something that is due at a time of day.
+/// Converts a wall-clock deadline to the instant for the actor's timer.
 fn by_the_clock(time_of_day: Timestamp, ctx: &Ctx<Shard>) -> Timestamp {
     let at = ctx.at_time_of_day(time_of_day);
-    // A clock that was set back may be set right again while nothing happens here.
+    // A clock that was set back may be corrected while this shard is idle.
     if ctx.ahead().is_zero() { at } else { at.min(ctx.now() + CLOCK_CHECK) }
 }
 
@@ -309,8 +310,8 @@ impl Actor for Shard {
             ShardMsg::ResetRead(read) if read.epoch == self.epoch => self.reset_read(*read, ctx),
             ShardMsg::StickyWorkerGone(task) => self.offer_to_any(*task, ctx),
             ShardMsg::QueryReturned(returned) => self.query_returned(*returned, ctx),
-            // Answers to what the shard asked under an earlier lease. Tasks were read from the store again, and whoever has
-            // taken one over since may rest on what was in memory only.
+            // Responses to requests made under an earlier lease. Tasks have been reloaded from the store, and whatever
+            // accepted a task since may depend on state that was only in memory.
             ShardMsg::Loaded(_)
             | ShardMsg::Committed { .. }
             | ShardMsg::TaskEnded { .. }

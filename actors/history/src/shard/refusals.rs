@@ -1,9 +1,9 @@
-//! Refusals that rest on what this node knows of an execution.
+//! Rejections that depend on this node's cached state of an execution.
 //!
-//! Another node may have taken the lease and gone on, and nothing tells this one before its next write. A refusal changes
-//! nothing, so no write would prove it: a task queue would drop a task that its run still waits for, a client would hear
-//! that his workflow does not exist. Where nodes share shards such a refusal waits for a commit that began after it, an
-//! empty one if there is nothing to write.
+//! Another node may have taken the lease and advanced the execution, and this node finds out only at its next write. A
+//! rejection writes nothing, so stale state would go unnoticed: a task queue would drop a task that its run still waits
+//! for, or a client would get `NotFound` for an existing workflow. In a cluster, such a rejection therefore waits for a
+//! commit that started after it. That commit is empty if there is nothing to write.
 
 use std::sync::{Arc, Mutex};
 
@@ -13,10 +13,10 @@ use perdure_runtime::{Ctx, lock};
 
 use super::{Shard, commit::AfterCommit, handover::Ownership, message::ShardMsg};
 
-/// A refusal, and how to tell it.
+/// An error and the callback that sends it.
 type Refusal = (ServiceError, Refuse);
 
-/// Refusals that wait for their turn; `None` once the shard has let go: then others have said them.
+/// Rejections that wait for a lease check. `None` after the handover, when rejections come from other nodes.
 pub(super) struct Refusals(Arc<Mutex<Option<Vec<Refusal>>>>);
 
 impl Default for Refusals {
@@ -26,7 +26,7 @@ impl Default for Refusals {
 }
 
 impl Refusals {
-    /// Holds none any more.
+    /// Sends the held rejections and stops holding new ones.
     pub(super) fn close(&self) {
         let left = lock(&self.0).take();
         left.into_iter().flatten().for_each(|(error, refuse)| refuse(error));
@@ -35,13 +35,13 @@ impl Refusals {
 
 impl Drop for Refusals {
     fn drop(&mut self) {
-        // Whoever holds a call of this shard still knows of them: those who asked must not wait for him.
+        // Holders of this shard's calls still share this list. The callers must not wait for those holders.
         drop(lock(&self.0).take());
     }
 }
 
 impl Shard {
-    /// Has refusals of a call wait for [`Shard::refuse_surely`].
+    /// Makes a call's rejections wait for [`Shard::refuse_surely`].
     pub(super) fn hold_refusals(&self, call: HistoryCall, ctx: &Ctx<Self>) -> HistoryCall {
         if !self.claim.is_shared() {
             return call;
@@ -58,12 +58,12 @@ impl Shard {
             };
             waiting.push((error, refuse));
             drop(held);
-            // One that is gone has dropped them.
+            // A stopped shard has dropped its rejections.
             let _ = myself.tell(ShardMsg::Answered);
         })
     }
 
-    /// Tells what is refused once it is certain that the lease is still here.
+    /// Sends the held rejections once a commit proves that the lease is still held.
     pub(super) fn refuse_surely(&mut self, ctx: &mut Ctx<Self>) {
         if !self.claim.is_shared() {
             return;
@@ -74,7 +74,7 @@ impl Shard {
         }
     }
 
-    /// Does something that rests on what this node knows, once a commit has shown that it is still so.
+    /// Runs an action that depends on cached state, once a commit proves that the state is current.
     pub(super) fn when_sure(&mut self, then: AfterCommit, ctx: &mut Ctx<Self>) {
         let known: ServiceResult<()> = if self.batcher.is_open() && self.claim.is_shared() {
             self.batcher.push_nothing(then);
@@ -88,10 +88,10 @@ impl Shard {
     }
 }
 
-/// Whether somebody who knows more of an execution might not refuse.
+/// Whether newer state of the execution could change this error.
 fn rests_on_state(kind: &ErrorKind) -> bool {
     match kind {
-        // What is invalid whatever the state is does not get past the frontend.
+        // The frontend rejects requests that are invalid regardless of state.
         ErrorKind::InvalidArgument
         | ErrorKind::NotFound
         | ErrorKind::StaleTask

@@ -1,4 +1,4 @@
-//! What is recorded of a call that stands in a trace.
+//! Trace spans for calls to a shard.
 
 use perdure_rpc::{
     Address, HistoryCall, Trace,
@@ -7,11 +7,11 @@ use perdure_rpc::{
 
 use super::Shard;
 
-/// What spans call a shard.
+/// The span attribute for the shard id.
 const SHARD: &str = "temporalShardID";
 
 impl Shard {
-    /// Records a call until its answer.
+    /// Starts a span that ends with the call's response.
     pub(super) fn recorded(&self, address: &Address, call: HistoryCall) -> HistoryCall {
         call.recorded(Part::History, |span| {
             span.note(SHARD, &self.parts.id.to_string());
@@ -20,7 +20,7 @@ impl Shard {
         })
     }
 
-    /// Has what `work` decides, and whom that calls, be a part of a trace.
+    /// Runs `work` so that its decisions and calls belong to `trace`.
     pub(super) fn within(&mut self, trace: Trace, work: impl FnOnce(&mut Self)) {
         let before = std::mem::replace(&mut self.batcher.trace, trace);
         work(self);

@@ -1,4 +1,4 @@
-//! What a server that skips time is told of the shard's runs. An ordinary one is told nothing.
+//! Reports the state of the shard's runs to a time-skipping clock. Does nothing on an ordinary server.
 
 use perdure_kernel::{
     ExecutionKey, ShardId,
@@ -8,13 +8,13 @@ use perdure_runtime::TimeSkipper;
 
 use super::{Shard, memory::executions::Executions};
 
-/// What changed since the clock was told last. It hears of a message's effects all at once: between them the shard may
-/// look as if nothing were under way.
+/// Changes since the last report to the clock. All effects of a message are reported together, because the shard may
+/// look idle between them.
 pub(super) struct News {
     time: TimeSkipper,
     changed: Vec<(Party, Pending)>,
-    /// Whether the clock waits for what runs have to say to others. True at first: an incarnation before this one may
-    /// have left it so.
+    /// Whether the clock waits for tasks between executions. Initially true, because a previous incarnation may have
+    /// left it set.
     has_internal_tasks: bool,
 }
 
@@ -36,12 +36,12 @@ impl News {
 }
 
 impl Shard {
-    /// Notes what the runs of an id wait for. Those that leave memory go on waiting.
+    /// Records what the runs of an id wait for. The record outlives their eviction.
     pub(super) fn note_pending(&mut self, executions: &Executions) {
         let Some(news) = &mut self.news else { return };
         let pending = |own: Pending| if executions.is_busy() { Pending::Work } else { own };
         for run in &executions.runs {
-            // The clock ends in 2262: workflows that a test has left open must not cost ten years each.
+            // The clock ends in 2262, so workflows that a test left open must not advance it by ten years each.
             let is_abandoned = run.watchers.is_empty() && run.state.waits_for_test_timeout();
             let own = if is_abandoned { Pending::Nothing } else { run.state.pending() };
             news.changed.push((Party::Run(run.state.key.clone()), pending(own)));
@@ -53,14 +53,14 @@ impl Shard {
         }
     }
 
-    /// Notes that a run is no more.
+    /// Records that a run was deleted.
     pub(super) fn note_removal(&mut self, key: &ExecutionKey) {
         if let Some(news) = &mut self.news {
             news.changed.push((Party::Run(key.clone()), Pending::Nothing));
         }
     }
 
-    /// Tells the clock. It may jump at once.
+    /// Reports the changes to the clock, which may jump immediately.
     pub(super) fn tell_pending(&mut self) {
         if let Some(news) = &mut self.news {
             news.tell(self.parts.id, self.batcher.immediate.has_internal_tasks());

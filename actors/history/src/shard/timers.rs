@@ -1,4 +1,4 @@
-//! Timers that fire: runs whose time has come see what is due.
+//! Fires timers and wakes their runs.
 
 use std::time::Duration;
 
@@ -19,17 +19,17 @@ use super::{
 };
 use crate::timeouts;
 
-/// Timers fired before other messages get their turn.
+/// Maximum timers fired before other messages are handled.
 const FIRES_PER_TICK_MAX: usize = 1_000;
 
-/// Wait before timers of a namespace that is not known here are tried again.
+/// Delay before a timer is retried if its namespace is unknown on this node.
 pub(super) const UNKNOWN_NAMESPACE_DELAY: Duration = Duration::from_secs(1);
 
-/// Wait before the deletion of a run that is starting a child is tried again.
+/// Delay before the deletion of a run that is starting a child is retried.
 const CHILD_START_DELAY: Duration = Duration::from_millis(100);
 
 impl Shard {
-    /// Wakes the runs whose time has come.
+    /// Wakes the runs whose timers are due.
     pub(super) fn fire_timers(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
         let time_of_day = ctx.to_time_of_day(now);
         for _ in 0..FIRES_PER_TICK_MAX {
@@ -43,25 +43,25 @@ impl Shard {
         }
     }
 
-    /// A page of rows came.
+    /// Handles the result of a page read.
     pub(super) fn timers_read(&mut self, rows: Result<Vec<TimerRow>, StoreError>, now: Timestamp) {
         match rows {
             Ok(rows) => self.batcher.timers.end_page(rows),
             Err(error) => {
-                tracing::warn!(shard = %self.parts.id, %error, "timers cannot be read; trying again");
+                tracing::warn!(shard = %self.parts.id, %error, "timers cannot be read; retrying");
                 self.batcher.timers.page_failed(now);
             }
         }
     }
 
-    /// A run's time has come: it sees what is due, or hears whether it is archived.
+    /// Wakes a run to process its due deadlines or the result of its archival.
     pub(super) fn wake(&mut self, at: Place<'_>, entry: (Timestamp, i64), archived: Option<bool>, ctx: &mut Ctx<Self>) {
         if at.key.archetype != Archetype::WORKFLOW {
             return self.wake_archetype_run(at, entry, ctx);
         }
         let Place { key, executions, found, .. } = at;
         let Some(index) = found.filter(|index| is_expected(&executions.runs[*index], entry)) else {
-            // The run is gone, or waits for another instant by now.
+            // The run was deleted, or this timer was superseded.
             return self.batcher.timers.finish(entry);
         };
         let Some(namespace) = self.parts.namespaces.by_id(&key.namespace_id) else {
@@ -70,7 +70,7 @@ impl Shard {
         };
         let run = &mut executions.runs[index];
         if !run.state.is_open() && self.batcher.immediate.starts_child_of(&run.run_id) {
-            // The child would wait for ever for a parent that is gone: what has begun ends first.
+            // The child would wait forever for a deleted parent, so let its start finish first.
             let again = ctx.time_of_day() + CHILD_START_DELAY;
             return self.batcher.timers.postpone(entry, again, run.state.key.clone());
         }
@@ -102,7 +102,7 @@ impl Shard {
                 };
                 self.commit(key, executions, index, transition, Box::new(after), ctx);
             }
-            // What it waits for lies further ahead: the store must know before the old row goes.
+            // The run's next deadline is later. Store that before the old row is deleted.
             Woken::TooEarly if stored && run.state.next_deadline().is_some() => {
                 let after = move |shard: &mut Self, _: ServiceResult<()>, _: &mut Ctx<Self>| {
                     shard.batcher.timers.finish(entry);
@@ -114,7 +114,7 @@ impl Shard {
                 self.arm_volatile_wake(&mut executions.runs[index]);
             }
             Woken::Archive => {
-                // Until it is archived, this is the wake-up that it has.
+                // The run keeps this timer until it is archived.
                 if stored {
                     run.state.volatile.run.wake_at = wake_at;
                     run.state.volatile.run.wake_id = entry.1;
@@ -131,7 +131,7 @@ impl Shard {
         }
     }
 
-    /// A start that is in memory only has a timeout that is in memory only.
+    /// Sets an in-memory timer for the timeout of a task start that is in memory only.
     pub(super) fn arm_volatile_wake(&mut self, run: &mut Run) {
         let Some((at, _)) = run.state.next_deadline() else { return };
         let stored = Timestamp::from_nanos(run.state.volatile.run.wake_at);

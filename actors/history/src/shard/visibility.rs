@@ -1,8 +1,8 @@
-//! The visibility queue: rows of lists go to a store beside the main database.
+//! The visibility queue, which writes visibility records to a store that is separate from the main database.
 //!
-//! A commit that changes what lists show of a run brings an immediate task. Once it is durable, the shard asks
-//! the run what lists show of it, gathers such rows and writes them, one write at a time. The task's row stays
-//! until that has succeeded, so nothing that was acknowledged is lost; commits never wait for it.
+//! A commit that changes a run's visibility record includes an immediate task. Once that is durable, the shard builds
+//! the record from the run and writes such records in batches, one batch at a time. The task's row stays until the
+//! write succeeds, so no acknowledged change is lost. Commits never wait for these writes.
 
 use std::time::Duration;
 
@@ -22,23 +22,23 @@ use super::{
     message::ShardMsg,
 };
 
-/// The queue's tasks in metrics.
+/// The `operation` label of the queue's metrics.
 const OPERATION: &str = "VisibilityTask";
 
-/// How long a write may take. After that its outcome is unknown.
+/// Timeout of a write. After it, the write's outcome is unknown.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a write under way may go on once the shard stops.
+/// Grace period for a write in flight when the shard stops.
 const STOP_PATIENCE: Duration = Duration::from_secs(1);
 
-/// Rows of tasks that were left to the store, read at a time.
+/// Rows of spilled tasks per read.
 const PAGE: usize = 100;
 
-/// Wait before they are read again after the store failed.
+/// Delay before a failed read of spilled tasks is retried.
 const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl Shard {
-    /// A task's turn will come.
+    /// Enqueues a visibility task.
     pub(super) fn visibility_due(&mut self, id: i64, now: Timestamp) {
         let execution = self.batcher.immediate.get(id).and_then(|task| task.execution.as_ref());
         let Some(key) = execution.map(execution_key) else { return self.batcher.immediate.finish(id) };
@@ -49,7 +49,7 @@ impl Shard {
         }
     }
 
-    /// Asks the runs whose turn has come, and writes what is known by then.
+    /// Requests the records of the next tasks, and writes those that are ready.
     pub(super) fn deliver_visibility(&mut self, ctx: &mut Ctx<Self>) {
         if self.batcher.visibility.is_empty()
             || !self.batcher.is_open()
@@ -81,18 +81,18 @@ impl Shard {
                 result = tokio::time::timeout(WRITE_TIMEOUT, writer.write_visibility(changes)) => {
                     result.unwrap_or_else(|_| Err(given_up("the store did not answer in time")))
                 }
-                () = stop => Err(given_up("the shard stops")),
+                () = stop => Err(given_up("the shard is stopping")),
             }
         };
         ctx.spawn_io(work, move |result| ShardMsg::VisibilityWritten { epoch, result });
     }
 
-    /// Says what lists show of a task's run.
+    /// Builds the visibility record of a task's run.
     pub(super) fn read_visibility(&mut self, at: &TaskContext<'_>, now: Timestamp) {
         let change = if at.key.archetype == Archetype::WORKFLOW {
             let run = &at.executions.runs[at.index];
             if run.unsaved.shown.is_some() {
-                // What is not durable is not shown. It will be soon.
+                // Only durable state may become visible. Retry after the lazy flush.
                 self.batcher.visibility.no_answer(at.id);
                 return self.batcher.immediate.retry_at(at.id, now + self.parts.settings.lazy_flush);
             }
@@ -110,7 +110,7 @@ impl Shard {
         }
     }
 
-    /// A write ended.
+    /// Handles the result of a write.
     pub(super) fn visibility_written(&mut self, result: Result<(), StoreError>, ctx: &Ctx<Self>) {
         let now = ctx.now();
         let Err(error) = result else {
@@ -123,7 +123,7 @@ impl Shard {
         };
         metrics::counter!("task_errors", "operation" => OPERATION).increment(1);
         let waiting = self.batcher.visibility.len();
-        tracing::warn!(shard = %self.parts.id, %error, waiting, "rows of lists cannot be written; trying again");
+        tracing::warn!(shard = %self.parts.id, %error, waiting, "visibility records cannot be written; retrying");
         for id in self.batcher.visibility.failed(now, &mut self.random) {
             self.batcher.immediate.finish(id);
         }
@@ -136,13 +136,13 @@ impl Shard {
         ctx.spawn_io(page, move |rows| ShardMsg::VisibilityTasksRead { epoch, rows });
     }
 
-    /// Tasks that were left to the store are here.
+    /// Handles the result of reloading spilled tasks.
     pub(super) fn visibility_tasks_read(&mut self, rows: Result<Vec<ImmediateBatch>, StoreError>, ctx: &Ctx<Self>) {
         let (now, from, shard) = (ctx.now(), self.batcher.visibility.left(), self.parts.id);
         let rows = match rows {
             Ok(rows) => rows,
             Err(error) => {
-                tracing::warn!(shard = %self.parts.id, %error, "visibility tasks cannot be read; trying again");
+                tracing::warn!(shard = %self.parts.id, %error, "visibility tasks cannot be read; retrying");
                 self.batcher.visibility.pause_until(now + READ_RETRY_DELAY);
                 return self.batcher.visibility.end_reading(from);
             }

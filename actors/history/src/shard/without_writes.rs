@@ -1,7 +1,7 @@
-//! A shard whose store takes no writes: its disk is full, or it was told to take none.
+//! Read-only mode, for a store that rejects writes because its disk is full or it is configured as read-only.
 //!
-//! To take the lease is a write too. Without it what is stored is served, changes are refused at once with the reason,
-//! and the lease is asked for until it is given: then writes are possible again.
+//! Acquiring the lease is a write too. Without the lease, the shard serves reads from the store and rejects changes
+//! immediately with the reason. It retries the acquisition until that succeeds, and then accepts writes again.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use perdure_runtime::Ctx;
 
 use super::{Shard, memory::job::Job};
 
-/// Wait before the lease is asked for again.
+/// Delay between attempts to acquire the lease.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
 
 impl Shard {
-    /// The store has refused the lease for this reason.
+    /// Enters read-only mode after the store rejected the acquisition for `reason`.
     pub(super) fn go_without_writes(&mut self, reason: String, ctx: &mut Ctx<Self>) {
         self.no_writes = Some(reason);
         self.claim.wait_until(ctx.now() + TRY_AGAIN);
@@ -24,12 +24,13 @@ impl Shard {
         }
     }
 
-    /// What whoever wants a change is told while none can be written.
+    /// The error for changes while the store is read-only.
     pub(super) fn refusal_of_changes(&self) -> Option<ServiceError> {
         self.no_writes.as_deref().map(ServiceError::not_stored)
     }
 
-    /// The lease is here. What was read without it may be out of date, so whoever still waits asks anew.
+    /// Leaves read-only mode once the lease is acquired. State read without the lease may be stale, so waiting requests
+    /// are retried.
     pub(super) fn write_again(&mut self) {
         if self.no_writes.take().is_some() {
             self.epoch += 1;
@@ -40,7 +41,7 @@ impl Shard {
     }
 }
 
-/// Whether a piece of work needs no write. What is asked of other archetypes may: their machines say it.
+/// Whether a job needs no write. A request to a non-workflow execution may need one; its state machine decides.
 pub(super) fn only_reads(job: &Job) -> bool {
     use HistoryCall as C;
     match job {

@@ -1,4 +1,4 @@
-//! Standalone activities through the shard: what was answered survives, and what a worker has is not given twice.
+//! Standalone activities through the shard: acknowledged changes survive, and no task is delivered twice.
 
 use perdure_execution::activity::{FromReply, Input, Reply};
 use perdure_kernel::{BusinessKey, ErrorKind, ServiceResult};
@@ -44,7 +44,7 @@ async fn state(node: &Node) -> (PendingActivityState, i32) {
 }
 
 #[test]
-fn a_start_happens_once_whatever_became_of_its_first_commit() {
+fn a_start_happens_once_for_any_outcome_of_its_first_commit() {
     run(async {
         for fault in [
             Fault::Before(StoreErrorKind::Conflict),
@@ -65,20 +65,20 @@ fn a_start_happens_once_whatever_became_of_its_first_commit() {
 }
 
 #[test]
-fn an_attempt_survives_death_at_every_step() {
+fn an_attempt_survives_a_crash_at_every_step() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
         assert!(start(&node).await.unwrap());
         let offered = world.matching.offer().await;
-        // Matching did not answer for the task: it is offered again.
+        // Matching did not acknowledge the task, so it is offered again.
         let node = world.crash(node).await;
         drop(offered);
         let task = world.matching.task().await;
         let taken = node.take_activity_task(&task).await.unwrap();
         let node = world.crash(node).await;
         assert_eq!(state(&node).await, (PendingActivityState::Started, 1));
-        // Its worker says nothing: the attempt times out, and the next one follows after its backoff.
+        // The worker does not respond. The attempt times out, and the next one follows after its backoff.
         pass(secs(61)).await;
         let second = loop {
             let task = world.matching.task().await;
@@ -102,7 +102,7 @@ fn an_attempt_survives_death_at_every_step() {
 }
 
 #[test]
-fn a_workflow_and_an_activity_of_one_id_do_not_meet() {
+fn a_workflow_and_an_activity_with_one_id_do_not_conflict() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;

@@ -1,4 +1,4 @@
-//! Executions of another archetype: asked, woken, committed, cached and recovered like workflows.
+//! Non-workflow executions are called, woken, committed, cached and recovered like workflows.
 
 use perdure_kernel::ErrorKind;
 use perdure_persistence::{Operation, ShardStore, StoreErrorKind};
@@ -13,7 +13,7 @@ async fn world() -> (World, Node) {
 }
 
 #[test]
-fn what_was_answered_survives_a_crash_and_an_orderly_stop() {
+fn acknowledged_changes_survive_a_crash_and_a_graceful_stop() {
     run(async {
         let (mut world, mut node) = world().await;
         for (name, number) in [("a", 1), ("b", 10), ("c", 100)] {
@@ -34,7 +34,7 @@ fn what_was_answered_survives_a_crash_and_an_orderly_stop() {
 }
 
 #[test]
-fn a_failed_write_is_told_and_what_is_true_is_read_again() {
+fn a_failed_write_is_reported_and_the_state_is_reloaded() {
     run(async {
         for fault in [
             Fault::Before(StoreErrorKind::LeaseLost),
@@ -55,7 +55,7 @@ fn a_failed_write_is_told_and_what_is_true_is_read_again() {
 }
 
 #[test]
-fn a_run_is_woken_when_it_wants_also_after_a_restart() {
+fn a_run_is_woken_on_time_even_after_a_restart() {
     run(async {
         let (mut world, node) = world().await;
         node.tally("t", Tick(secs(3600))).wait().await.unwrap();
@@ -64,12 +64,12 @@ fn a_run_is_woken_when_it_wants_also_after_a_restart() {
         assert_eq!(node.tally("t", Read).wait().await.unwrap(), Some(0));
         pass(secs(1)).await;
         assert_eq!(node.tally("t", Read).wait().await.unwrap(), Some(1));
-        // Due while no node was there.
+        // The timer became due while no node was running.
         let node = world.crash(node).await;
         pass(secs(10)).await;
         let ticks = node.tally("t", Read).wait().await.unwrap().unwrap();
         assert!((10..=12).contains(&ticks), "{ticks}");
-        // An earlier wish replaces a later one.
+        // An earlier wake-up replaces a later one.
         node.tally("t", Tick(secs(1000))).wait().await.unwrap();
         pass(secs(999)).await;
         assert_eq!(node.tally("t", Read).wait().await.unwrap(), Some(ticks));
@@ -96,7 +96,7 @@ fn a_run_that_was_woken_for_nothing_is_woken_again() {
 }
 
 #[test]
-fn who_waits_is_answered_by_the_change_or_in_time_without_one() {
+fn a_wait_ends_with_a_change_or_at_its_deadline() {
     run(async {
         let (_world, node) = world().await;
         node.tally("t", Put("a", 1)).wait().await.unwrap();
@@ -112,7 +112,7 @@ fn who_waits_is_answered_by_the_change_or_in_time_without_one() {
         // Changes do not make the wait longer.
         pass(tally::PATIENCE / 2).await;
         assert_eq!(nine.wait().await.unwrap(), None);
-        // Nobody is left behind by a stop.
+        // A stop responds to every waiting caller.
         let last = node.tally("t", Await(9));
         settle().await;
         assert!(node.stop().await.complete);
@@ -141,7 +141,7 @@ fn an_id_has_one_current_run_and_a_removed_one_is_gone() {
 }
 
 #[test]
-fn a_refusal_changes_nothing_and_an_unknown_archetype_is_refused() {
+fn a_rejection_changes_nothing_and_an_unknown_archetype_is_rejected() {
     run(async {
         let (mut world, node) = world().await;
         node.tally("t", Put("a", 5)).wait().await.unwrap();
@@ -158,7 +158,7 @@ fn a_refusal_changes_nothing_and_an_unknown_archetype_is_refused() {
 }
 
 #[test]
-fn runs_leave_memory_when_it_is_short_and_come_back() {
+fn runs_are_evicted_under_memory_pressure_and_reloaded() {
     run(async {
         let mut world = World::new();
         world.archetypes = tally::registry().into();

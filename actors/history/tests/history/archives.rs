@@ -1,4 +1,4 @@
-//! Closed runs go to an archive, and stay until they are there.
+//! Closed runs are archived, and are not deleted before that.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -30,12 +30,12 @@ fn world(folder: &Path) -> (World, String) {
 }
 
 #[test]
-fn an_archive_that_is_away_delays_deletion_and_loses_nothing() {
+fn an_unavailable_archive_delays_deletion_and_loses_nothing() {
     run(async {
         for crashes in [false, true] {
             let folder = tempfile::tempdir().unwrap();
             let (mut world, uri) = world(folder.path());
-            // Nothing can be written where a file stands in place of the folder.
+            // A file in place of the folder makes every write fail.
             fs::write(folder.path().join("archive"), "").unwrap();
             let mut node = world.boot().await;
             let run_id = world.begin(&node, "order", vec![complete_workflow()]).await;

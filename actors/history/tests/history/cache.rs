@@ -1,4 +1,4 @@
-//! What leaves memory, and what must not.
+//! Cache eviction, and what must not be evicted.
 
 use perdure_persistence::Operation;
 use perdure_proto::api::enums::WorkflowExecutionStatus;
@@ -6,11 +6,11 @@ use perdure_proto::api::enums::WorkflowExecutionStatus;
 use super::commits::signal_names;
 use crate::kit::*;
 
-/// Room for a few dozen short workflows.
+/// A cache size for a few dozen short workflows.
 const SMALL: usize = 100_000;
 
 #[test]
-fn workflows_that_left_memory_come_back_as_they_were() {
+fn evicted_workflows_are_reloaded_unchanged() {
     run(async {
         for budget in [0, SMALL] {
             let mut world = World::new();
@@ -42,7 +42,7 @@ fn workflows_that_left_memory_come_back_as_they_were() {
     });
 }
 
-/// Loads while each of `ids` is described once.
+/// Counts the loads needed to describe each of `ids` once.
 async fn loads(world: &World, node: &Node, ids: &[String]) -> usize {
     let before = world.script.count(Operation::LoadExecution);
     for id in ids {
@@ -52,7 +52,7 @@ async fn loads(world: &World, node: &Node, ids: &[String]) -> usize {
 }
 
 #[test]
-fn the_account_of_bytes_does_not_drift() {
+fn byte_accounting_does_not_drift() {
     run(async {
         let mut world = World::new();
         world.settings.cache_bytes = SMALL;
@@ -67,7 +67,7 @@ fn the_account_of_bytes_does_not_drift() {
         let back: Vec<String> = ids.iter().rev().cloned().collect();
         let fit = ids.len() - loads(&world, &node, &back).await;
         assert!(fit > 10, "{fit}");
-        // Heavy use of every way in: loads, misses, signals to open runs, successors, wake-ups.
+        // Exercise every path into the cache: loads, misses, signals to open runs, successors, wake-ups.
         for round in 0..20 {
             for id in &ids {
                 node.ask(id, describe(id)).await.unwrap();
@@ -91,7 +91,7 @@ fn the_account_of_bytes_does_not_drift() {
 }
 
 #[test]
-fn what_somebody_waits_for_stays() {
+fn a_run_with_waiting_callers_is_not_evicted() {
     run(async {
         let mut world = World::new();
         world.settings.cache_bytes = 0;
@@ -127,7 +127,7 @@ fn what_somebody_waits_for_stays() {
         let events = watched.wait().await.unwrap().history.unwrap().events;
         assert_eq!(kind(&events[0]), "WorkflowTaskStarted");
 
-        // Once nobody waits it goes.
+        // Once no caller waits, the run is evicted.
         disturb().await;
         let before = world.script.count(Operation::LoadExecution);
         node.ask("order", describe("order")).await.unwrap();
@@ -155,7 +155,7 @@ fn a_start_that_is_only_in_memory_stays() {
     });
 }
 
-/// A chain of many runs under one id: only so many of them stay.
+/// Only a bounded number of a long chain's runs stay cached.
 #[test]
 fn the_runs_of_one_id_are_bounded_and_the_newest_is_the_right_one() {
     run(async {
@@ -165,7 +165,7 @@ fn the_runs_of_one_id_are_bounded_and_the_newest_is_the_right_one() {
         for _ in 0..12 {
             let task = world.workflow_task(&node).await;
             assert_eq!(&token_of(&task).run_id, runs.last().unwrap());
-            // A question goes with the task of every run, also of the ninth and later ones.
+            // Every run's task carries a query, including the ninth run and later ones.
             let mut asked = node.send("order", query("order"));
             settle().await;
             node.decide(&task, vec![continue_as_new()]).await.unwrap();
@@ -183,7 +183,7 @@ fn the_runs_of_one_id_are_bounded_and_the_newest_is_the_right_one() {
             let events = kinds(&node.events("order", &pair[0]).await);
             assert_eq!(events.last().unwrap(), "WorkflowExecutionContinuedAsNew");
         }
-        // Each of them read again, with a reader waiting for the last one.
+        // Read each run again while a long poll waits on the last one.
         let watched = node.send("order", watch_close("order"));
         for run_id in &runs {
             node.events("order", run_id).await;

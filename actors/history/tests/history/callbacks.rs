@@ -1,4 +1,4 @@
-//! Completion callbacks on their way out.
+//! Delivery of completion callbacks.
 
 use perdure_execution::completion::Outcome;
 use perdure_execution::completion::Source;
@@ -62,7 +62,7 @@ fn a_callback_is_delivered_and_its_outcome_recorded() {
 }
 
 #[test]
-fn it_is_tried_again_until_it_arrives_or_never_will() {
+fn a_callback_is_retried_until_it_succeeds_or_fails_permanently() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -95,13 +95,13 @@ fn a_node_that_dies_in_the_middle_delivers_again() {
         world.callbacks.play([Play::After(secs(5), Ok(()))]);
         end_with(&node, "order", &["http://a/"]).await;
         settle().await;
-        assert_eq!(world.callbacks.seen().len(), 1, "the call is under way");
+        assert_eq!(world.callbacks.seen().len(), 1, "the call is in flight");
         let node = world.crash(node).await;
         settle().await;
         assert_eq!(world.callbacks.seen().len(), 1, "the new node makes it again");
         assert_eq!(shown(&node, "order").await[0].state(), CallbackState::Succeeded);
 
-        // Dead while it backs off.
+        // The node crashes during the backoff.
         world.callbacks.play([down()]);
         end_with(&node, "other", &["http://a/"]).await;
         settle().await;
@@ -114,7 +114,7 @@ fn a_node_that_dies_in_the_middle_delivers_again() {
 }
 
 #[test]
-fn a_node_that_stops_does_not_wait_for_the_other_side() {
+fn a_stopping_node_does_not_wait_for_the_destination() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -134,7 +134,7 @@ fn a_node_that_stops_does_not_wait_for_the_other_side() {
 }
 
 #[test]
-fn a_destination_that_keeps_failing_is_left_alone_for_a_minute() {
+fn a_destination_that_keeps_failing_is_blocked_for_a_minute() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -153,7 +153,7 @@ fn a_destination_that_keeps_failing_is_left_alone_for_a_minute() {
         let blocked = shown(&node, &ids[6]).await.remove(0);
         assert_eq!((blocked.state(), blocked.attempt), (CallbackState::Blocked, 0));
         assert_eq!(blocked.blocked_reason, "The circuit breaker is open.");
-        // One call decides; then all go.
+        // One probe call closes the circuit breaker; then all calls proceed.
         pass(secs(32)).await;
         assert_eq!(world.callbacks.seen().len(), 7);
         for id in &ids {
@@ -163,7 +163,7 @@ fn a_destination_that_keeps_failing_is_left_alone_for_a_minute() {
 }
 
 #[test]
-fn a_destination_gets_so_many_calls_at_once() {
+fn concurrent_calls_to_a_destination_are_limited() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -180,14 +180,14 @@ fn a_destination_gets_so_many_calls_at_once() {
 }
 
 #[test]
-fn what_cannot_be_read_or_written_is_delivered_later() {
+fn a_callback_is_delivered_after_store_errors() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
         world.callbacks.play([Play::After(secs(1), Ok(()))]);
         end_with(&node, "order", &["http://a/"]).await;
         settle().await;
-        // The outcome's commit fails: the shard starts anew and delivers again.
+        // The outcome's commit fails, so the shard reloads and delivers again.
         world.script.fail(Operation::Commit, 0, Fault::Before(StoreErrorKind::Unavailable));
         pass(secs(3)).await;
         assert_eq!(world.callbacks.seen().len(), 2);

@@ -1,4 +1,4 @@
-//! A parent, its child and a workflow that is signalled, each on a shard of its own, whatever fails meanwhile.
+//! A parent, its child and a signalled workflow, each on its own shard, under faults.
 
 use perdure_kernel::ShardMap;
 use perdure_persistence::{Operation, StoreErrorKind};
@@ -15,7 +15,7 @@ const PARENT: &str = "parent";
 const CHILD: &str = "child";
 const TARGET: &str = "listener";
 
-/// Workflow tasks after which a family that is not done is taken to be stuck.
+/// The number of workflow tasks after which an unfinished family counts as stuck.
 const TURNS_MAX: usize = 60;
 
 async fn world() -> (World, Node) {
@@ -28,7 +28,7 @@ async fn world() -> (World, Node) {
     (world, node)
 }
 
-/// What each of the three decides, by its history.
+/// The commands of each of the three workflows, given its history.
 fn decisions_of(workflow_id: &str, events: &[HistoryEvent]) -> Vec<Command> {
     let has = |kind: K| events.iter().any(|event| event.event_type() == kind);
     match workflow_id {
@@ -41,7 +41,7 @@ fn decisions_of(workflow_id: &str, events: &[HistoryEvent]) -> Vec<Command> {
     }
 }
 
-/// A worker takes one task and answers it. What fails is tried again when the task comes again.
+/// A worker takes one task and completes it. A failure is retried when the task is offered again.
 async fn turn(world: &World, node: &Node) {
     let task: AddTask = world.matching.task().await;
     let run = run_of(&task);
@@ -50,7 +50,7 @@ async fn turn(world: &World, node: &Node) {
     let _ = node.decide(&taken, decisions_of(&run.business_id, &events)).await;
 }
 
-/// A run's history; reads that meet a shard without a lease are made again.
+/// Reads a run's history, retrying while the shard has no lease.
 async fn events_so_far(node: &Node, workflow_id: &str, run_id: &str) -> Vec<HistoryEvent> {
     loop {
         let mut read = read(workflow_id);
@@ -66,7 +66,7 @@ async fn is_done(node: &Node) -> bool {
     events_so_far(node, PARENT, "").await.last().unwrap().event_type() == K::WorkflowExecutionCompleted
 }
 
-/// Everything happened exactly once.
+/// Asserts that everything happened exactly once.
 async fn check(node: &Node, what: &str) {
     let parent = events_so_far(node, PARENT, "").await;
     for kind in [
@@ -155,7 +155,7 @@ fn a_child_outlives_or_follows_its_parent_also_after_a_crash() {
             settle().await;
             let parent = events_so_far(&node, PARENT, "").await;
             assert!(parent.iter().any(|event| event.event_type() == K::ChildWorkflowExecutionStarted));
-            // The parent's end is durable and the node dies before anybody is told.
+            // The parent's close is durable, and the node crashes before any notification.
             world.script.hold_after();
             let ended = node.send(PARENT, terminate(PARENT));
             settle().await;
@@ -180,7 +180,7 @@ fn a_parent_that_ends_while_its_child_is_being_started_leaves_none_behind() {
         node.ask(PARENT, start(PARENT)).await.unwrap();
         let task = world.workflow_task(&node).await;
         node.decide(&task, vec![start_child_with(CHILD, ParentClosePolicy::Abandon)]).await.unwrap();
-        // The child's start hangs in its shard's write, and the parent is ended meanwhile.
+        // The child's start is blocked in its shard's write while the parent is terminated.
         world.script.hold();
         settle().await;
         let ended = node.send(PARENT, terminate(PARENT));
@@ -192,7 +192,7 @@ fn a_parent_that_ends_while_its_child_is_being_started_leaves_none_behind() {
         let recorded = parent.contains(&"ChildWorkflowExecutionStarted".to_owned());
         let child = node.ask(CHILD, describe(CHILD)).await;
         let status = child.map(|found| found.workflow_execution_info.unwrap().status());
-        // It was known to its parent and goes on, or it never began.
+        // Either the parent recorded the child and it runs, or it never ran.
         match status {
             Ok(Status::Running) => assert!(recorded),
             Ok(Status::Terminated) | Err(_) => assert!(!recorded),

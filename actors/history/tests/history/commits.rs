@@ -1,11 +1,11 @@
-//! The commit pipeline: nothing is told before it is durable, and what waits goes out together.
+//! The commit pipeline: no response precedes durability, and waiting decisions share a commit.
 
 use perdure_proto::api::enums::WorkflowIdConflictPolicy;
 
 use crate::kit::*;
 
 #[test]
-fn nothing_is_told_before_its_commit_has_returned() {
+fn no_response_is_sent_before_its_commit_returns() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -34,7 +34,7 @@ fn nothing_is_told_before_its_commit_has_returned() {
 }
 
 #[test]
-fn what_is_decided_during_a_commit_goes_out_as_one_commit() {
+fn decisions_made_during_a_commit_share_the_next_commit() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -84,9 +84,9 @@ fn large_decisions_do_not_share_a_commit() {
     });
 }
 
-/// Both runs are written by one commit, and another one is on its way when that returns.
+/// One commit writes both runs, and another commit is in flight when it returns.
 #[test]
-fn who_waits_for_a_run_and_its_successor_is_served_one_by_one() {
+fn requests_behind_a_run_and_its_successor_are_served_one_by_one() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;

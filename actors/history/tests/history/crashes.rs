@@ -1,4 +1,4 @@
-//! Sudden death at every step of a workflow with one activity.
+//! A crash at every step of a workflow with one activity.
 
 use perdure_kernel::ErrorKind;
 use perdure_proto::api::{enums::WorkflowExecutionStatus, workflowservice as ws};
@@ -6,7 +6,7 @@ use perdure_rpc::matching::AddTask;
 
 use crate::kit::*;
 
-/// Where the workflow is when the node dies.
+/// The workflow's step when the node crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
     StartUncommitted,
@@ -57,7 +57,7 @@ const STEPS: [Step; 20] = {
     ]
 };
 
-/// What workers hold when the node dies, and what was offered to them.
+/// The tasks that workers hold, and those offered to them, when the node crashes.
 #[derive(Default)]
 struct Held {
     workflow_task: Option<WorkflowTask>,
@@ -65,7 +65,7 @@ struct Held {
     offered: Vec<AddTask>,
 }
 
-/// Sends a request whose commit is caught `before` it is applied or after; the node dies with it.
+/// Sends a request whose commit is held `before` or after it is applied. The node crashes in that state.
 async fn caught<R>(world: &World, before: bool, send: impl FnOnce() -> Pending<R>) {
     if before {
         world.script.hold()
@@ -78,7 +78,7 @@ async fn caught<R>(world: &World, before: bool, send: impl FnOnce() -> Pending<R
     assert!(!pending.is_answered());
 }
 
-/// Goes as far as `last`.
+/// Runs the workflow up to step `last`.
 async fn go(world: &World, node: &Node, last: Step) -> Held {
     let mut held = Held::default();
     match last {
@@ -151,7 +151,7 @@ async fn go(world: &World, node: &Node, last: Step) -> Held {
 }
 
 #[test]
-fn a_workflow_goes_on_after_sudden_death_at_any_step() {
+fn a_workflow_continues_after_a_crash_at_any_step() {
     run(async {
         for step in STEPS {
             let mut world = World::new();
@@ -162,22 +162,22 @@ fn a_workflow_goes_on_after_sudden_death_at_any_step() {
             offered.extend(world.matching.take_all());
             let node = world.crash(node).await;
             world.script.release();
-            // The client asks again, whatever it heard: the workflow is started once.
+            // The client retries regardless of the response. The workflow starts once.
             let run_id = node.ask("order", start("order")).await.unwrap().run_id;
 
-            // The worker that had a task only in the shard's memory has it no more.
+            // A task whose start was only in the shard's memory is lost to its worker.
             if step == Step::WorkflowTaskTaken || step == Step::LastTaskTaken {
                 let refused = node.decide(&held.workflow_task.unwrap(), Vec::new()).await.unwrap_err();
                 assert_eq!(refused.kind, ErrorKind::NotFound, "{step:?}");
             } else if step == Step::WorkflowTaskFlushed {
                 node.decide(&held.workflow_task.unwrap(), one_activity(&[])).await.unwrap();
             }
-            // The one that runs the activity goes on with it.
+            // The worker that runs the activity continues.
             let running = [Step::ActivityTaken, Step::ActivityEndUncommitted].contains(&step);
             if running {
                 node.complete_activity(&held.activity.unwrap()).await.unwrap();
             } else if step == Step::ActivityStartUnanswered {
-                // Its start is durable, and whoever asks again in the same match is told so.
+                // The start is durable, so a retry with the same request id succeeds.
                 let activity = offered.iter().find(|task| !is_workflow(task)).unwrap();
                 let activity = node.take_activity_task(activity).await.unwrap();
                 node.complete_activity(&activity).await.unwrap();
@@ -229,7 +229,7 @@ fn tasks_that_nobody_took_are_offered_again() {
         assert_eq!(first.task.scheduled_event_id, again.task.scheduled_event_id);
         let taken = shared(node.take_workflow_task_as(&again, "second").await.unwrap());
         assert_eq!(node.take_workflow_task_as(&first, "first").await.unwrap_err().kind, ErrorKind::StaleTask);
-        // The same match asks again: the same answer.
+        // A retry with the same request id gets the same response.
         assert_eq!(shared(node.take_workflow_task_as(&again, "second").await.unwrap()), taken);
     });
 }
@@ -246,7 +246,7 @@ fn a_task_whose_start_was_lost_is_offered_again_also_by_a_busy_shard() {
             if !taken_late {
                 node.take_workflow_task(&task).await.unwrap();
             }
-            // Enough for the rows to be deleted, in less time than a start may stay in memory.
+            // Enough tasks to trigger a range delete, within the lazy flush interval.
             for index in 0..600 {
                 let id = format!("other-{index}");
                 node.ask(&id, start(&id)).await.unwrap();
@@ -276,7 +276,7 @@ fn a_run_that_was_read_by_its_run_id_can_be_succeeded() {
         let task = world.workflow_task(&node).await;
         pass(secs(1)).await;
         let node = world.crash(node).await;
-        // Nothing but the worker's answer, which names the run.
+        // Only the worker's completion, which specifies the run id, loads the run.
         node.decide(&task, vec![continue_as_new()]).await.unwrap();
         let second = node.current_run("order").await;
         assert_ne!(first, second);

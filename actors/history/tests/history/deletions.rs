@@ -1,4 +1,4 @@
-//! Deletion: once it is acknowledged the run goes, whatever happens.
+//! Deletion: once it is acknowledged, the run is deleted despite any fault.
 
 use perdure_kernel::ErrorKind;
 use perdure_persistence::{Operation, ShardStore, StoreErrorKind};
@@ -15,7 +15,7 @@ async fn runs(world: &World) -> usize {
     world.memory.list_executions(SHARD, None, 10).await.unwrap().keys.len()
 }
 
-/// Nothing of the workflow is left, and its id can be used again.
+/// Asserts that nothing of the workflow is left and that its id can be reused.
 async fn require_gone(world: &World, node: &Node) {
     settle().await;
     assert_eq!(runs(world).await, 0);
@@ -70,21 +70,21 @@ fn an_earlier_run_goes_and_the_current_one_stays() {
         let node = world.crash(node).await;
         assert_eq!(node.current_run("order").await, second);
         world.work_until_closed(&node, "order").await;
-        // Without its current run the id points to nothing, whatever else there was.
+        // Without its current run the id points to nothing, even if other runs existed.
         node.ask("order", delete("order", "")).await.unwrap();
         require_gone(&world, &node).await;
     });
 }
 
 #[test]
-fn an_acknowledged_deletion_survives_sudden_death() {
+fn an_acknowledged_deletion_survives_a_crash() {
     run(async {
         for closed in [false, true] {
             let mut world = World::new();
             let node = world.boot().await;
             world.begin(&node, "order", if closed { vec![complete_workflow()] } else { Vec::new() }).await;
             settle().await;
-            // The second commit, which removes the run, is caught before it is applied.
+            // The second commit, which deletes the run, is held before it is applied.
             world.script.hold_after();
             let deleted = node.send("order", delete("order", ""));
             settle().await;

@@ -1,4 +1,4 @@
-//! Tasks on their way to their queues.
+//! Dispatch of tasks to their queues.
 
 use perdure_kernel::{ErrorKind, ServiceError};
 use perdure_persistence::{Operation, StoreErrorKind};
@@ -21,7 +21,7 @@ async fn on_offer() -> (World, Node, Offered) {
 }
 
 #[test]
-fn a_refused_task_is_offered_again_and_a_dropped_one_is_not() {
+fn a_rejected_task_is_offered_again_and_a_dropped_one_is_not() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -32,7 +32,7 @@ fn a_refused_task_is_offered_again_and_a_dropped_one_is_not() {
             settle().await;
             assert!(world.matching.try_offer().is_none(), "not in a loop");
         }
-        // Dropped unanswered: unknown, so again.
+        // The offer is dropped without a response. Its outcome is unknown, so it is retried.
         drop(world.matching.offer().await);
         let task = world.matching.task().await;
         pass(secs(10)).await;
@@ -46,11 +46,11 @@ fn a_refused_task_is_offered_again_and_a_dropped_one_is_not() {
     });
 }
 
-/// A workflow task that seemed to be lost went to a second worker, and both end it. What the second one says does not
-/// count, so it must not hear that it does, and the activities that the first one got with the answer are not for it too.
-/// The first one asks again when it never heard the answer.
+/// A workflow task that seemed lost went to a second worker, and both complete it. The second completion has no effect,
+/// so it must not succeed or get the activities from the first worker's response. The first worker retries if it never
+/// got its response.
 #[test]
-fn who_is_second_to_end_a_workflow_task_gets_no_activities() {
+fn the_second_completion_of_a_workflow_task_gets_no_activities() {
     run(async {
         let (_world, node, offered) = on_offer().await;
         let first = node.take_workflow_task_as(&offered.request, "queue-1:7").await.unwrap();
@@ -66,10 +66,10 @@ fn who_is_second_to_end_a_workflow_task_gets_no_activities() {
     });
 }
 
-/// The shard lost its lease, and with it a start that was in memory only. What a queue says of the offer before that counts
-/// no more: the worker that it gave the task to will be refused.
+/// The shard lost its lease, and with it a start that was in memory only. A queue's response to the earlier offer must
+/// be ignored, because the worker that got the task will be rejected.
 #[test]
-fn what_a_queue_says_of_an_offer_before_a_lease_was_lost_is_not_heard() {
+fn a_response_to_an_offer_from_a_lost_lease_is_ignored() {
     run(async {
         let (world, node, before) = on_offer().await;
         node.take_workflow_task_as(&before.request, "queue-1:7").await.unwrap();
@@ -79,7 +79,7 @@ fn what_a_queue_says_of_an_offer_before_a_lease_was_lost_is_not_heard() {
 
         answer(before, Ok(()));
         settle().await;
-        // The queue that has it now dies.
+        // The queue that now has the task crashes.
         drop(again);
         pass(secs(5)).await;
         let offered = world.matching.try_offer().expect("the task is offered until a worker has it");
@@ -93,7 +93,7 @@ async fn give_back(node: &Node, task: &AddTask, start: &str) -> bool {
     node.history.ask(Address::new(node.key("order"), ""), node.caller(), Box::new(request), None).await.unwrap()
 }
 
-/// A queue that moves to another node has a start whose answer got lost, and the shard has moved since it offered the task.
+/// A moving queue has a start whose response was lost, and the shard has moved since it offered the task.
 #[test]
 fn a_task_that_its_queue_gives_back_is_offered_with_its_start() {
     run(async {
@@ -114,7 +114,7 @@ fn a_task_that_its_queue_gives_back_is_offered_with_its_start() {
     });
 }
 
-/// A queue that stops gives the task back; the next one may store it before a worker comes.
+/// A stopping queue returns the task. The next queue may store it before a worker polls.
 #[test]
 fn a_task_that_is_offered_again_keeps_its_start() {
     run(async {
@@ -131,10 +131,10 @@ fn a_task_that_is_offered_again_keeps_its_start() {
     });
 }
 
-/// A queue that dies between a start and its worker has given the task to nobody. Where it had stored the task before, only
-/// its successor knows of it. Two workers may then have the same workflow task, but never the same activity.
+/// A queue that crashes between a start and its delivery has given the task to no worker. If it had stored the task,
+/// only its successor knows of it. Two workers may then have the same workflow task, but never the same activity.
 #[test]
-fn a_start_that_went_down_with_its_queue_is_the_next_queues() {
+fn the_next_queue_takes_over_the_start_of_a_crashed_queue() {
     run(async {
         let (world, node, offered) = on_offer().await;
         let task = offered.request.clone();
@@ -176,14 +176,14 @@ fn a_task_whose_sticky_worker_is_gone_goes_to_the_normal_queue() {
         let task = world.matching.try_offer().map(take).unwrap();
         assert_eq!((is_sticky(&task), &*task.queue.name), (false, QUEUE));
         let taken = node.take_workflow_task(&task).await.unwrap();
-        // A worker without the workflow in its cache gets all of it.
+        // A worker without the workflow in its cache gets the full history.
         assert_eq!(events_of(&taken)[0].event_id, 1);
         node.decide(&taken, vec![complete_workflow()]).await.unwrap();
     });
 }
 
 #[test]
-fn a_sticky_worker_gets_only_the_news() {
+fn a_sticky_worker_gets_only_new_events() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -221,7 +221,7 @@ fn tasks_wait_for_a_namespace_that_is_not_known_yet() {
     });
 }
 
-/// Answers that come while the lease is being taken again must neither be lost nor keep the shard busy.
+/// Responses that arrive while the lease is being reacquired must neither be lost nor keep the shard busy.
 #[test]
 fn answers_about_tasks_of_an_earlier_lease_do_no_harm() {
     run(async {
@@ -240,10 +240,10 @@ fn answers_about_tasks_of_an_earlier_lease_do_no_harm() {
     });
 }
 
-/// Rows of finished tasks are deleted many at a time. What they ask for is not done again, and no queue has to keep it
-/// until a worker comes.
+/// Rows of finished tasks are deleted in batches. Leftover tasks are not run again, and no queue has to keep them until
+/// a worker polls.
 #[test]
-fn what_workers_have_done_is_not_offered_after_a_restart() {
+fn finished_tasks_are_not_offered_after_a_restart() {
     run(async {
         for orderly in [false, true] {
             let mut world = World::new();
@@ -270,8 +270,8 @@ fn what_workers_have_done_is_not_offered_after_a_restart() {
                 world.crash(node).await
             };
             settle().await;
-            // One activity and one workflow task wait for a worker. In an orderly stop the store hears that their
-            // queues have them.
+            // One activity and one workflow task wait for a worker. A graceful stop records that their queues have
+            // them.
             let offered = world.matching.take_all();
             assert_eq!(offered.len(), if orderly { 0 } else { 2 }, "{offered:?}");
             assert!(offered.iter().all(|task| task.task.offered_before), "their queues may have them");

@@ -1,4 +1,4 @@
-//! Commits that fail: what callers hear, and what is true afterwards.
+//! Failed commits: the errors that callers get, and the state afterwards.
 
 use perdure_kernel::{ErrorKind, ServiceError, invariants::Invariant};
 use perdure_persistence::{Operation, ShardStore, StoreErrorKind};
@@ -18,7 +18,7 @@ pub(crate) const FAULTS: [Fault; 7] = [
     Fault::After(StoreErrorKind::OutcomeUnknown),
 ];
 
-/// What the caller of a failed write must hear.
+/// Asserts the error text that the caller of a failed write gets.
 pub(crate) fn require_wording(error: &ServiceError, fault: Fault) {
     let (Fault::Before(kind) | Fault::After(kind)) = fault;
     let unknown = kind == StoreErrorKind::OutcomeUnknown;
@@ -32,7 +32,7 @@ pub(crate) fn require_wording(error: &ServiceError, fault: Fault) {
 }
 
 #[test]
-fn a_start_happens_once_whatever_became_of_its_first_commit() {
+fn a_start_happens_once_for_any_outcome_of_its_first_commit() {
     run(async {
         for fault in FAULTS {
             let mut world = World::new();
@@ -54,7 +54,7 @@ fn a_start_happens_once_whatever_became_of_its_first_commit() {
 }
 
 #[test]
-fn a_signal_happens_once_whatever_became_of_its_first_commit() {
+fn a_signal_happens_once_for_any_outcome_of_its_first_commit() {
     run(async {
         for fault in FAULTS {
             let mut world = World::new();
@@ -129,7 +129,7 @@ fn every_answer_of_a_worker_can_be_repeated_after_a_failed_commit() {
 }
 
 #[test]
-fn what_waited_behind_a_failed_commit_was_never_sent() {
+fn decisions_behind_a_failed_commit_are_never_sent() {
     run(async {
         for fault in FAULTS {
             let mut world = World::new();
@@ -164,7 +164,7 @@ fn another_owner_is_fenced_and_fences() {
         settle().await;
         let other = world.boot().await;
         settle().await;
-        // The second node holds the lease; the first learns of it by its next write and takes it back.
+        // The second node holds the lease. The first finds out on its next write and reacquires it.
         assert_eq!(node.ask("order", start("order")).await.unwrap_err().kind, ErrorKind::Unavailable);
         let run_id = node.ask("order", start("order")).await.unwrap().run_id;
         assert_eq!(other.ask("order", signal("order", "one")).await.unwrap_err().kind, ErrorKind::Unavailable);
@@ -175,7 +175,7 @@ fn another_owner_is_fenced_and_fences() {
 }
 
 #[test]
-fn requests_wait_for_a_store_that_is_away() {
+fn requests_wait_for_an_unavailable_store() {
     run(async {
         let mut world = World::new();
         for kind in [StoreErrorKind::Unavailable, StoreErrorKind::OutcomeUnknown, StoreErrorKind::Corrupt] {
@@ -194,9 +194,9 @@ fn requests_wait_for_a_store_that_is_away() {
     });
 }
 
-/// A client that gives up before the store is back knows why.
+/// A client whose deadline ends before the store recovers gets the store's error.
 #[test]
-fn who_cannot_wait_for_the_store_hears_what_is_wrong_with_it() {
+fn a_caller_near_its_deadline_gets_the_store_error() {
     run(async {
         let mut world = World::new();
         for _ in 0..100 {
@@ -215,12 +215,12 @@ fn who_cannot_wait_for_the_store_hears_what_is_wrong_with_it() {
 }
 
 #[test]
-fn a_failed_read_refuses_one_request() {
+fn a_failed_read_fails_one_request() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
         node.ask("order", start("order")).await.unwrap();
-        // Its queue has its task: nothing but the requests reads the run.
+        // The queue has the run's task, so only the requests load the run.
         let task = world.matching.task().await;
         let mut node = node;
         for operation in [Operation::LoadExecution, Operation::CurrentRun] {
@@ -244,7 +244,7 @@ fn a_failed_read_refuses_one_request() {
 }
 
 #[test]
-fn a_store_that_has_not_what_its_owner_has_written_breaks_a_promise() {
+fn a_store_that_lost_a_write_violates_an_invariant() {
     run(async {
         for fault in FAULTS {
             let mut world = World::new();

@@ -5,7 +5,7 @@ use perdure_persistence::ShardStore;
 use crate::kit::*;
 
 #[test]
-fn a_start_is_written_once_the_time_to_keep_it_is_over() {
+fn a_start_is_written_after_the_lazy_flush_interval() {
     run(async {
         for kept_for in [millis(500), millis(100), secs(3)] {
             let mut world = World::new();
@@ -21,7 +21,7 @@ fn a_start_is_written_once_the_time_to_keep_it_is_over() {
             pass(millis(20)).await;
             assert_eq!(world.script.commits(), before + 1, "{kept_for:?}");
             assert_eq!(kinds(&node.events("order", "").await).len(), 3);
-            // Durable: another node takes the worker's answer.
+            // The start is durable, so another node accepts the worker's completion.
             let node = world.crash(node).await;
             node.decide(&task, vec![complete_workflow()]).await.unwrap();
         }
@@ -68,7 +68,7 @@ fn starts_that_are_due_together_are_written_together() {
 }
 
 #[test]
-fn a_drain_writes_what_was_kept() {
+fn a_drain_writes_unsaved_starts() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;

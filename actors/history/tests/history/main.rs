@@ -1,5 +1,5 @@
-//! The shards of a node over the in-memory store: what is told when, and what is left after every kind of
-//! failure. Paused time; no test sleeps.
+//! A node's shards over the in-memory store: when responses are sent, and what survives each kind of failure. Time is
+//! paused, so no test sleeps.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 

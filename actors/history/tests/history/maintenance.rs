@@ -1,4 +1,4 @@
-//! What the server's own jobs ask of a shard: removals, repairs, descriptions.
+//! Shard calls from maintenance jobs: removal, repair and describe.
 
 use perdure_execution::audit::{self, Found, Problem};
 use perdure_kernel::{ExecutionKey, Timestamp};
@@ -11,7 +11,7 @@ async fn runs(world: &World) -> Vec<ExecutionKey> {
     world.memory.list_executions(SHARD, None, 1000).await.unwrap().keys
 }
 
-/// What does not hold of any run in the store of a world with one shard.
+/// Returns the inconsistencies of all runs in the store of a single-shard world.
 pub(super) async fn problems(world: &World) -> Vec<(String, Problem)> {
     let store = &world.memory;
     let mut all = Vec::new();
@@ -62,7 +62,7 @@ fn runs_open_and_closed_are_removed() {
 }
 
 #[test]
-fn what_is_derived_from_a_record_is_written_anew() {
+fn repair_rewrites_derived_data() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -72,7 +72,7 @@ fn what_is_derived_from_a_record_is_written_anew() {
         world.memory.remove_visibility(std::slice::from_ref(&key)).await.unwrap();
         assert_eq!(problems(&world).await, [("order".to_owned(), Problem::NotShown)]);
 
-        // A failure says so and changes nothing.
+        // A failed repair returns an error and changes nothing.
         world.script.fail(Operation::Commit, 0, Fault::Before(StoreErrorKind::Unavailable));
         let repair = || node.history.ask(key.clone().into(), node.caller(), RepairRun, None);
         repair().await.unwrap_err();
@@ -81,7 +81,7 @@ fn what_is_derived_from_a_record_is_written_anew() {
 
         repair().await.unwrap();
         assert_eq!(problems(&world).await, []);
-        // It still wakes, once.
+        // The timer still fires, once.
         pass(secs(61)).await;
         let task = world.workflow_task(&node).await;
         let fired = kinds(events_of(&task)).iter().filter(|kind| *kind == "TimerFired").count();
@@ -106,7 +106,7 @@ fn a_shard_describes_itself() {
         assert!(shown.timers >= 1 && shown.next_timer.is_some() && shown.commit_age.is_none());
         assert!(shown.cache_bytes > 0 && shown.cache_bytes < shown.cache_bytes_max);
 
-        // Also while the store does not answer.
+        // Describe also works while the store is blocked.
         world.script.hold();
         let _signal = node.send("order", signal("order", "hello"));
         settle().await;

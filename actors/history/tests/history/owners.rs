@@ -1,4 +1,4 @@
-//! Shards that go from node to node: joining, leaving, dying, and nodes that do not agree.
+//! Shard movement: nodes that join, leave, crash or have different views.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ fn ids() -> Vec<String> {
     (0..24).map(|number| format!("order-{number}")).collect()
 }
 
-/// Names of all signals in a workflow's history, and how often each is there.
+/// Counts the signals in a workflow's history by name.
 async fn signals(node: &Node, id: &str) -> BTreeMap<String, usize> {
     let mut names = BTreeMap::new();
     for event in node.events(id, "").await {
@@ -31,7 +31,7 @@ async fn signals(node: &Node, id: &str) -> BTreeMap<String, usize> {
     names
 }
 
-/// A signal under way: to whom, its name, and its answer.
+/// A signal in flight: its workflow id, its name and its response.
 type Signal = (String, String, Pending<ws::SignalWorkflowExecutionResponse>);
 
 /// Signals all workflows through all nodes.
@@ -47,7 +47,7 @@ fn round(nodes: &[&Node], number: usize) -> Vec<Signal> {
     sent
 }
 
-/// Load balancers and probes are told by this that a node is of use.
+/// Load balancers and probes use this to tell that a node is ready.
 #[test]
 fn a_node_is_loaded_when_it_has_the_leases_of_its_shards() {
     run(async {
@@ -58,7 +58,7 @@ fn a_node_is_loaded_when_it_has_the_leases_of_its_shards() {
         cluster.world.script.refuse_writes(false);
         timeout(secs(5), cluster.node("a:1").loaded()).await.unwrap();
 
-        // One that gets its share of them has to take them first. One that nobody sees is of no use.
+        // A joining node must first acquire its shards. A node that is not a member is not ready.
         cluster.start("b:1", &["a:1", "b:1"]).await;
         assert!(cluster.node("b:1").loaded().now_or_never().is_none());
         cluster.sees("a:1", &["b:1"]);
@@ -67,8 +67,8 @@ fn a_node_is_loaded_when_it_has_the_leases_of_its_shards() {
     });
 }
 
-/// Another node has taken the shard, found that the task waits in its queue already, and deleted its row. The first one knows
-/// nothing of it: a start that it kept in memory would be all there is.
+/// Another node took the shard, found the task already in its queue, and deleted its row. The first node is unaware, so
+/// a start that it kept in memory would be the only copy.
 #[test]
 fn a_task_that_waited_in_its_queue_is_started_with_the_lease_alone() {
     run(async {
@@ -84,8 +84,8 @@ fn a_task_that_waited_in_its_queue_is_started_with_the_lease_alone() {
     });
 }
 
-/// Another node has taken the shard and offers the task anew. The first one still offers it too, and is asked for the start of
-/// either: the other node forgets the task once it hears of a start, which must be stored then.
+/// Another node took the shard and offers the task again. The first node still offers it too, and gets the start
+/// request for either copy. The other node forgets the task once it starts, so the start must be stored.
 #[test]
 fn a_task_that_another_owner_offers_is_started_with_the_lease_alone() {
     run(async {
@@ -108,9 +108,9 @@ fn a_task_that_another_owner_offers_is_started_with_the_lease_alone() {
     });
 }
 
-/// The start of the task is lost with the panic, so that it was given to a worker counts no more.
+/// The panic loses the task's start, so the earlier delivery to a worker no longer counts.
 #[test]
-fn a_shard_that_panicked_hears_no_answer_to_what_it_offered_before() {
+fn a_shard_that_panicked_ignores_responses_to_earlier_offers() {
     run(async {
         let mut world = World::new();
         world.settings.lazy_flush = secs(3_600);
@@ -128,7 +128,7 @@ fn a_shard_that_panicked_hears_no_answer_to_what_it_offered_before() {
     });
 }
 
-/// Whoever asks while shards move gets an answer, and everything that was acknowledged is there once.
+/// Every request gets a response while shards move, and every acknowledged change is applied once.
 #[test]
 fn a_task_that_both_owners_of_a_moved_shard_have_offered_starts_once() {
     run(async {
@@ -200,7 +200,7 @@ fn a_queue_that_has_moved_leaves_a_recent_start_to_its_last_owner() {
 }
 
 #[test]
-fn nobody_notices_nodes_that_join_and_leave() {
+fn callers_do_not_notice_nodes_that_join_and_leave() {
     run(async {
         let mut cluster = Cluster::new(SHARDS);
         cluster.start("a:1", &["a:1"]).await;
@@ -216,7 +216,7 @@ fn nobody_notices_nodes_that_join_and_leave() {
                     cluster.sees("a:1", &["a:1", "b:1"]);
                 }
                 5 => {
-                    // One hears of it later than the others.
+                    // One node gets the new view later than the others.
                     cluster.start("c:1", &["a:1", "b:1", "c:1"]).await;
                     cluster.sees("b:1", &["a:1", "b:1", "c:1"]);
                 }
@@ -256,10 +256,10 @@ fn nobody_notices_nodes_that_join_and_leave() {
     });
 }
 
-/// A node that has lost its shards and has not heard of it knows of nothing that happened since. Whoever asks it may try
-/// again, and a task queue keeps its tasks.
+/// A node that unknowingly lost its shards has stale state. Its callers get retryable errors, and a task queue keeps
+/// its tasks.
 #[test]
-fn who_has_lost_a_shard_refuses_nothing_for_good() {
+fn a_stale_owner_returns_only_retryable_errors() {
     run(async {
         let mut cluster = Cluster::new(1);
         cluster.start("a:1", &["a:1"]).await;
@@ -272,14 +272,14 @@ fn who_has_lost_a_shard_refuses_nothing_for_good() {
         let refused = unaware.ask("order", signal("order", "first")).await.unwrap_err();
         assert_eq!(refused.kind.retry(), Retry::Yes, "{refused:?}");
         unaware.ask("order", signal("order", "second")).await.unwrap();
-        // With the lease in hand it is sure.
+        // With the lease held, the rejection is final.
         let refused = unaware.ask("never", signal("never", "third")).await.unwrap_err();
         assert_eq!(refused.kind, ErrorKind::NotFound);
     });
 }
 
 #[test]
-fn who_has_lost_a_shard_calls_no_event_invalid_that_came_since() {
+fn a_stale_owner_does_not_reject_newer_events_as_invalid() {
     run(async {
         let mut cluster = Cluster::new(1);
         cluster.start("a:1", &["a:1"]).await;
@@ -299,9 +299,9 @@ fn who_has_lost_a_shard_calls_no_event_invalid_that_came_since() {
     });
 }
 
-/// Those who wait for something wait on at the new owner.
+/// Waiting requests continue to wait at the new owner.
 #[test]
-fn what_waits_in_a_shard_goes_with_it() {
+fn waiting_requests_move_with_their_shard() {
     run(async {
         let mut cluster = Cluster::new(SHARDS);
         let both = ["a:1", "b:1"];
@@ -331,7 +331,7 @@ fn what_waits_in_a_shard_goes_with_it() {
     });
 }
 
-/// What a node acknowledged before it died is there, and its shards are served again at once.
+/// Changes that a node acknowledged survive its crash, and its shards are served again immediately.
 #[test]
 fn the_shards_of_a_node_that_dies_go_to_the_others() {
     run(async {
@@ -355,10 +355,10 @@ fn the_shards_of_a_node_that_dies_go_to_the_others() {
     });
 }
 
-/// Each of two nodes takes itself for the only one. Both go on, neither for long at a time, and nothing that either
-/// acknowledged is lost. Then they see each other.
+/// Each of two nodes considers itself the only one. Both make progress in short turns, and no acknowledged change is
+/// lost. Then their views converge.
 #[test]
-fn two_that_both_believe_they_own_a_shard_do_not_fight_without_end() {
+fn two_owners_of_a_shard_do_not_contend_forever() {
     run(async {
         let mut cluster = Cluster::new(1);
         cluster.start("a:1", &["a:1"]).await;
@@ -390,8 +390,8 @@ fn two_that_both_believe_they_own_a_shard_do_not_fight_without_end() {
     });
 }
 
-/// The owner asks for its lease, and another node that took itself for the owner takes it before the answer is there.
-/// That one lets go at once, and tells the owner while it still waits.
+/// The owner requests its lease, and a node with a stale view takes the lease before the response arrives. That node
+/// releases it immediately, and notifies the owner while the owner still waits.
 #[test]
 fn a_lease_that_was_gone_before_it_arrived_is_taken_again() {
     run(async {
@@ -408,13 +408,13 @@ fn a_lease_that_was_gone_before_it_arrived_is_taken_again() {
         pass(HELD).await;
         let node = cluster.node(owner);
         let told = node.history.describe_shard(ShardId(1), node.caller()).await.unwrap();
-        // Each lease has the next number.
+        // Each acquisition increments the range id.
         assert_eq!(told.range_id, i64::try_from(cluster.world.script.count(Operation::AcquireShard)).ok());
     });
 }
 
-/// A node that is cut off wants a child started, its parent ends, and another node takes the shard. The call arrives when
-/// nobody waits for that child any more.
+/// A partitioned node requests a child's start, the parent closes, and another node takes the shard. The call arrives
+/// when no parent waits for the child.
 #[test]
 fn a_child_that_is_started_after_its_parent_has_ended_ends_too() {
     run(async {
@@ -440,10 +440,10 @@ fn a_child_that_is_started_after_its_parent_has_ended_ends_too() {
     });
 }
 
-/// A node that hears nothing goes on with shards that are others' by now. What it is asked then is done by their new
-/// owner as soon as it knows him.
+/// A partitioned node keeps serving shards that other nodes now own. Its requests go to the new owner as soon as it
+/// learns of that owner.
 #[test]
-fn a_node_that_was_cut_off_hands_on_what_it_was_asked() {
+fn a_partitioned_node_forwards_its_requests() {
     run(async {
         let mut cluster = Cluster::new(1);
         let all = ["a:1", "b:1"];
@@ -457,7 +457,7 @@ fn a_node_that_was_cut_off_hands_on_what_it_was_asked() {
         cluster.sees(other, &[other]);
         pass(secs(1)).await;
         cluster.node(other).ask("order", signal("order", "there")).await.unwrap();
-        // Its write is refused, for the lease is gone: nobody is told before it is done.
+        // The write is fenced because the lease is lost. The caller gets no response until the request is applied.
         let mut asked = cluster.node(owner).send("order", signal("order", "here"));
         pass(millis(100)).await;
         assert!(!asked.is_answered());

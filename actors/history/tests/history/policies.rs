@@ -1,4 +1,4 @@
-//! Starts that meet another run of their id, and runs that follow others.
+//! Starts that conflict with another run of their id, and successor runs.
 
 use perdure_kernel::{ErrorKind, time::span_to_proto};
 use perdure_persistence::ShardStore;
@@ -138,7 +138,7 @@ fn a_signal_with_start_signals_or_starts() {
     });
 }
 
-/// How a run ends so that another one follows.
+/// The ways in which a run closes with a successor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Follows {
     ContinueAsNew,
@@ -147,7 +147,7 @@ enum Follows {
     RetryAfterTimeout,
 }
 
-/// The policy that the frontend makes of an empty one.
+/// The frontend's defaults for an empty retry policy.
 fn retry_policy() -> RetryPolicy {
     RetryPolicy {
         initial_interval: Some(span_to_proto(secs(1))),
@@ -202,7 +202,7 @@ fn a_following_run_starts_in_the_commit_that_ends_the_one_before() {
                 let second = world.memory.current_run(SHARD, &node.key("order")).await.unwrap().unwrap();
                 assert_ne!(first, second, "{follows:?}, crashes: {crashes}");
                 assert_eq!(node.current_run("order").await, second);
-                // Its client never got the answer, and asks again.
+                // The client never got the response, and retries.
                 let again = node.ask("order", Box::new(begin)).await.unwrap();
                 assert_eq!((&again.run_id, again.started), (&first, true));
                 let events = node.events("order", &first).await;
@@ -214,7 +214,7 @@ fn a_following_run_starts_in_the_commit_that_ends_the_one_before() {
                     other => panic!("{other:?}"),
                 };
                 assert_eq!(*named, second);
-                // The new run goes on, after its backoff, and whoever owns the shard.
+                // The new run continues after its backoff, whichever node owns the shard.
                 let node = world.crash(node).await;
                 settle().await;
                 pass(secs(61)).await;

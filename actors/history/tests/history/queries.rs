@@ -11,7 +11,7 @@ use perdure_rpc::{QueueKind, history::QueryTaskStart};
 
 use crate::kit::*;
 
-/// A workflow that waits for a timer. With a sticky worker if that is wanted.
+/// Starts a workflow that waits for a timer, optionally with a sticky worker.
 async fn waiting(world: &World, node: &Node, sticky_queue: Option<&str>) {
     node.ask("order", start("order")).await.unwrap();
     let task = world.workflow_task(node).await;
@@ -20,7 +20,7 @@ async fn waiting(world: &World, node: &Node, sticky_queue: Option<&str>) {
     node.ask("order", completion).await.unwrap();
 }
 
-/// The answers of a worker to the queries of its task.
+/// A worker's results for the queries in its task.
 fn answers(task: &WorkflowTask, kind: QueryResultType) -> std::collections::BTreeMap<String, WorkflowQueryResult> {
     let answer = WorkflowQueryResult { result_type: kind.into(), error_message: "no".into(), ..Default::default() };
     task.queries.keys().map(|id| (id.clone(), answer.clone())).collect()
@@ -64,7 +64,7 @@ fn a_sticky_worker_that_is_gone_hands_its_queries_to_others() {
             assert_eq!(asked.request.queue.kind, QueueKind::Normal);
             asked.reply.send(Ok(Default::default()));
             pending.wait().await.unwrap();
-            // The next one does not try it first.
+            // The next query skips the sticky queue.
             let _pending = node.send("order", query("order"));
             assert_eq!(world.matching.query().await.request.queue.kind, QueueKind::Normal);
         }
@@ -72,7 +72,7 @@ fn a_sticky_worker_that_is_gone_hands_its_queries_to_others() {
 }
 
 #[test]
-fn a_refusal_of_the_worker_is_passed_on() {
+fn a_worker_error_is_passed_on() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -85,7 +85,7 @@ fn a_refusal_of_the_worker_is_passed_on() {
 }
 
 #[test]
-fn a_query_goes_with_the_task_that_is_on_its_way() {
+fn a_query_goes_with_the_pending_task() {
     run(async {
         for kind in [QueryResultType::Answered, QueryResultType::Failed] {
             let mut world = World::new();
@@ -125,7 +125,7 @@ fn queries_without_an_answer_go_on_their_own() {
         waiting(&world, &node, None).await;
         node.ask("order", signal("order", "one")).await.unwrap();
         let task = world.workflow_task(&node).await;
-        // It came too late for the task.
+        // The query arrived too late for the task.
         let pending = node.send("order", query("order"));
         settle().await;
         assert!(task.queries.is_empty());
@@ -135,7 +135,7 @@ fn queries_without_an_answer_go_on_their_own() {
     });
 }
 
-/// Every way in which a run can end lets the queries go that waited for its task.
+/// However a run closes, the queries that waited for its task are released.
 #[test]
 fn queries_are_released_when_the_run_ends() {
     run(async {
@@ -214,7 +214,7 @@ fn replace_with_signal(workflow_id: &str) -> Box<ws::SignalWithStartWorkflowExec
 }
 
 #[test]
-fn only_so_many_queries_wait_for_a_task() {
+fn buffered_queries_are_limited() {
     run(async {
         let mut world = World::new();
         world.namespaces.change(|namespace| namespace.limits.buffered_queries_max = 2);
@@ -225,7 +225,7 @@ fn only_so_many_queries_wait_for_a_task() {
         let ErrorKind::ResourceExhausted { cause, .. } = refused.kind else { panic!("{refused:?}") };
         assert_eq!(cause, ResourceExhaustedCause::BusyWorkflow);
         assert!(refused.message.starts_with("consistent query buffer is full, "), "{}", refused.message);
-        // One that nobody waits for any more makes room.
+        // An abandoned query frees its slot.
         drop(waiting.pop());
         let mut next = node.send("order", query("order"));
         settle().await;
@@ -259,7 +259,7 @@ fn queries_on_closed_runs_are_rejected_or_answered() {
 }
 
 #[test]
-fn queries_wait_on_when_the_shard_starts_anew() {
+fn queries_keep_waiting_when_the_shard_reloads() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -277,7 +277,7 @@ fn queries_wait_on_when_the_shard_starts_anew() {
     });
 }
 
-/// What is read without the lease may be out of date when it comes back.
+/// State that was read without the lease may be stale when the query returns.
 #[test]
 fn a_query_that_comes_back_waits_for_the_lease() {
     run(async {

@@ -1,4 +1,4 @@
-//! Histories: pages, waits, and what a running retry adds.
+//! History reads: pages, long polls, and the transient events of a running retry.
 
 use perdure_kernel::ErrorKind;
 use perdure_persistence::{Operation, StoreErrorKind};
@@ -13,7 +13,7 @@ use perdure_rpc::{Caller, history::WithToken};
 
 use crate::kit::*;
 
-/// A workflow with `count` signals; gives its run.
+/// Starts a workflow with `count` signals and returns its run id.
 async fn with_signals(node: &Node, count: usize) -> String {
     let run_id = node.ask("order", start("order")).await.unwrap().run_id;
     for index in 0..count {
@@ -45,7 +45,7 @@ fn a_reader_waits_for_what_comes_next() {
         assert_eq!(events.iter().map(|event| event.event_id).collect::<Vec<_>>(), [4]);
         let token = page(&answer.next_page_token).unwrap();
         assert_eq!((token.run_id, token.next_event_id), (run_id, 5));
-        // The run's end ends the wait for good.
+        // The run's close ends the long poll without a further token.
         node.ask("order", terminate("order")).await.unwrap();
         let answer = second.wait().await.unwrap();
         assert_eq!(answer.history.unwrap().events.len(), 1);
@@ -53,7 +53,7 @@ fn a_reader_waits_for_what_comes_next() {
     });
 }
 
-/// What is gone is not broken.
+/// A deleted run is not reported as corrupt.
 #[test]
 fn a_run_that_is_deleted_while_it_is_read_is_not_found() {
     run(async {
@@ -69,9 +69,9 @@ fn a_run_that_is_deleted_while_it_is_read_is_not_found() {
     });
 }
 
-/// Nothing of a read is lost with a commit that failed, so its caller need not hear of it.
+/// A failed commit does not affect a read, so its caller gets no error.
 #[test]
-fn a_reader_waits_on_when_the_shard_starts_anew() {
+fn a_long_poll_keeps_waiting_when_the_shard_reloads() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -96,7 +96,7 @@ fn the_wait_ends_in_time_with_a_token_to_go_on() {
         let mut world = World::new();
         let node = world.boot().await;
         let run_id = with_signals(&node, 1).await;
-        // (deadline of the caller, when it hears)
+        // (caller's deadline, time of the response)
         let cases =
             [(None, secs(20)), (Some(secs(90)), secs(20)), (Some(secs(8)), secs(7)), (Some(millis(500)), secs(0))];
         for (deadline, hears) in cases {
@@ -111,9 +111,9 @@ fn the_wait_ends_in_time_with_a_token_to_go_on() {
     });
 }
 
-/// The wait of a reader ends while a commit is under way: what that writes is not told yet.
+/// A long poll that expires while a commit is in flight does not return that commit's events.
 #[test]
-fn a_wait_that_ends_during_a_commit_tells_nothing_of_it() {
+fn a_poll_that_expires_during_a_commit_returns_no_uncommitted_events() {
     run(async {
         for closes in [false, true] {
             let mut world = World::new();
@@ -215,7 +215,7 @@ fn pages_join_up_wherever_the_events_are() {
                     if token.is_none() {
                         break;
                     }
-                    // What comes while it is read is read too.
+                    // Events that are added during the read are returned too.
                     if events.len() < all.len() {
                         let late = format!("meanwhile-{size}-{}", events.len());
                         node.ask("order", signal("order", &late)).await.unwrap();
@@ -288,7 +288,7 @@ fn a_worker_reads_the_history_of_its_task_page_by_page() {
     });
 }
 
-/// A task that is tried again after a failure has no events of its own; its worker sees them all the same.
+/// A workflow task that is retried after a failure has no stored events, but its worker still sees them.
 #[test]
 fn a_retried_task_shows_its_events_to_those_who_replay() {
     run(async {

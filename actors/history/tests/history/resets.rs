@@ -1,4 +1,4 @@
-//! Resets under faults: one run comes of one request, with all that its history told.
+//! Resets under faults: each request creates one run, with all of its history.
 
 use perdure_kernel::ErrorKind;
 use perdure_persistence::{Operation, ShardStore, StoreErrorKind};
@@ -41,7 +41,7 @@ async fn busy(world: &World, node: &Node) -> String {
 }
 
 #[test]
-fn one_run_comes_of_a_request_whatever_became_of_its_commit() {
+fn a_reset_creates_one_run_for_any_outcome_of_its_commit() {
     run(async {
         for fault in [
             Fault::Before(StoreErrorKind::LeaseLost),
@@ -71,7 +71,7 @@ fn one_run_comes_of_a_request_whatever_became_of_its_commit() {
 }
 
 #[test]
-fn sudden_death_in_the_middle_of_a_reset() {
+fn a_crash_in_the_middle_of_a_reset() {
     run(async {
         for applied in [false, true] {
             let mut world = World::new();
@@ -114,7 +114,7 @@ fn histories_are_read_from_the_store() {
         assert_eq!(runs(&world).await, 1);
         let second = node.ask("order", reset("order", 4)).await.unwrap().run_id;
         assert_eq!(signal_names(&node.events("order", &second).await), names);
-        // The new run's history is whole in the store, too, and can be reset itself.
+        // The new run's history is also complete in the store, and the run can be reset in turn.
         let node = world.crash(node).await;
         let events = node.events("order", &second).await;
         assert_eq!(signal_names(&events), names);
@@ -127,7 +127,7 @@ fn histories_are_read_from_the_store() {
 }
 
 #[test]
-fn signals_of_later_runs_are_done_again_along_the_chain() {
+fn signals_of_later_runs_are_reapplied_along_the_chain() {
     run(async {
         for restart in [false, true] {
             let mut world = World::new();

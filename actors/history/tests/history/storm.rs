@@ -1,4 +1,4 @@
-//! Many workflows while commits fail, reads fail and nodes die, as a seed says. A seed is the whole test.
+//! Many workflows under seeded commit failures, read failures and crashes. The seed determines the whole test.
 
 use perdure_kernel::{ErrorKind, Random, ServiceResult, random::SplitMix};
 use perdure_persistence::{Operation, StoreErrorKind};
@@ -10,7 +10,7 @@ use crate::kit::*;
 
 const SEEDS: u64 = 20;
 const WORKFLOWS: usize = 10;
-/// Rounds after which a workflow that is not closed is taken to be stuck.
+/// The number of rounds after which an open workflow counts as stuck.
 const ROUNDS_MAX: usize = 2000;
 
 struct Storm {
@@ -25,7 +25,7 @@ impl Storm {
         self.node.as_ref().unwrap()
     }
 
-    /// Something bad, perhaps.
+    /// Injects a fault at random.
     async fn blow(&mut self) {
         use StoreErrorKind::{OutcomeUnknown, Unavailable};
         if self.calm {
@@ -45,7 +45,7 @@ impl Storm {
         }
     }
 
-    /// A request as a client makes it: again and again while it hears that it may.
+    /// Sends a request as a client does, retrying on retryable errors.
     async fn insist<R>(&mut self, send: impl Fn(&Node) -> Pending<R>) -> ServiceResult<R> {
         for _ in 0..ROUNDS_MAX {
             self.blow().await;
@@ -57,7 +57,7 @@ impl Storm {
         panic!("no answer but try again");
     }
 
-    /// A worker does what a task asks for. Gives the task back when it has to be tried later.
+    /// Runs a task as a worker. Returns the task if it must be retried later.
     async fn work(&mut self, task: AddTask) -> Option<AddTask> {
         self.blow().await;
         let later = |kind: ErrorKind| (kind == ErrorKind::Unavailable).then(|| task.clone());
@@ -67,7 +67,7 @@ impl Storm {
                 Err(error) => return later(error.kind),
             };
             let (id, completion) = (run_of(&task).business_id, decisions(&taken, one_activity(events_of(&taken))));
-            // Whatever the answer is: if the task is not done, it comes again.
+            // Ignore the response: an unfinished task is offered again.
             let _ = self.insist(|node| node.send(&id, completion.clone())).await;
         } else {
             let taken = match self.node().take_activity_task(&task).await {

@@ -28,11 +28,11 @@ fn a_panic_restarts_one_shard_and_no_other() {
         let unharmed = node.send(&other, watch_close(&other));
         world.matching.take_all();
         settle().await;
-        // The shard looks the namespace up to hand the signal's task over.
+        // The shard looks up the namespace to dispatch the signal's task.
         world.namespaces.panic_once();
         let hasty = node.send(&id, start_with_signal(&id));
         settle().await;
-        // The signal was durable; its caller hears that the outcome is not known, or success.
+        // The signal was durable. Its caller gets success or an unknown outcome.
         if let Err(error) = hasty.wait().await {
             assert_eq!(error.kind, ErrorKind::Unavailable);
         }
@@ -42,7 +42,7 @@ fn a_panic_restarts_one_shard_and_no_other() {
         assert!(error.message.contains("is restarting; try again"), "{error}");
         assert_eq!(node.status(&other).await, WorkflowExecutionStatus::Running);
 
-        // Back after a while, with all that was durable, and the task is handed over.
+        // The shard restarts with all durable state and dispatches the task.
         pass(secs(1)).await;
         assert_eq!(node.status(&id).await, WorkflowExecutionStatus::Running);
         let task = world.matching.task().await;
@@ -109,7 +109,7 @@ fn a_drain_answers_everything_in_flight() {
 }
 
 #[test]
-fn a_drain_does_not_wait_for_a_store_that_is_away() {
+fn a_drain_does_not_wait_for_an_unavailable_store() {
     run(async {
         use perdure_persistence::{Operation, StoreErrorKind};
         let mut world = World::new();

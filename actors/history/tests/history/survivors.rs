@@ -1,4 +1,4 @@
-//! Timers outlive nodes, and none fires early.
+//! Timers survive node crashes, and none fires early.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use perdure_proto::api::{enums::WorkflowExecutionStatus, history::HistoryEvent, 
 
 use crate::kit::*;
 
-/// How late a timer may be: the resolution of the actor's timer, and store calls take no time here.
+/// How late a timer may fire: the resolution of the actor's timer. Store calls take no time here.
 const LATE_MAX: Duration = millis(2);
 
 /// A workflow that waits for something, and the event that ends the wait.
@@ -19,9 +19,9 @@ struct Case {
 }
 
 enum Prepare {
-    /// The start itself waits.
+    /// The start is delayed.
     Start(Box<ws::StartWorkflowExecutionRequest>),
-    /// The first decisions wait.
+    /// The first workflow task's commands cause the wait.
     Decide(Vec<perdure_proto::api::command::Command>),
     /// A worker took the activity.
     TakeActivity(Vec<perdure_proto::api::command::Command>),
@@ -42,7 +42,7 @@ fn cases() -> Vec<Case> {
     ]
 }
 
-/// Prepares the wait; gives the instant at which it began.
+/// Sets up the wait and returns its start time.
 async fn prepare(world: &World, node: &Node, prepare: Prepare) -> Timestamp {
     match prepare {
         Prepare::Start(start) => drop(node.ask("order", start).await.unwrap()),
@@ -66,9 +66,9 @@ fn find<'e>(events: &'e [HistoryEvent], name: &str) -> Option<&'e HistoryEvent> 
 }
 
 #[test]
-fn what_a_run_waits_for_comes_in_time_whoever_owns_the_shard() {
+fn timers_fire_on_time_across_owner_changes() {
     run(async {
-        // Dies never; dies and comes back before it is due; is dead when it is due.
+        // No crash; a crash with a restart before the timer is due; a node that is down when it is due.
         for (crash_after, down_for) in [(None, secs(0)), (Some(secs(4)), secs(0)), (Some(secs(4)), secs(20_000))] {
             for case in cases() {
                 let mut world = World::new();
@@ -102,7 +102,7 @@ fn what_a_run_waits_for_comes_in_time_whoever_owns_the_shard() {
 }
 
 #[test]
-fn retention_removes_run_and_pointer_whoever_owns_the_shard() {
+fn retention_removes_run_and_pointer_across_owner_changes() {
     run(async {
         for crashes in [false, true] {
             let mut world = World::new();
@@ -150,8 +150,7 @@ fn retention_of_an_old_run_leaves_the_current_one_alone() {
     });
 }
 
-/// The wake-up row of a timer that was cancelled fires for nothing and is deleted; a timer set much later
-/// needs a row of its own.
+/// A cancelled timer's row fires without effect and is deleted. A timer that is set much later needs its own row.
 #[test]
 fn a_timer_set_after_a_void_wake_up_survives() {
     run(async {
@@ -177,7 +176,7 @@ fn a_timer_set_after_a_void_wake_up_survives() {
     });
 }
 
-/// The next task of a workflow; those of others are taken over.
+/// Returns a workflow's next task, and acknowledges the tasks of other workflows.
 async fn workflow_task_of(world: &World, node: &Node, workflow_id: &str) -> WorkflowTask {
     loop {
         let task = world.matching.task().await;
@@ -187,7 +186,7 @@ async fn workflow_task_of(world: &World, node: &Node, workflow_id: &str) -> Work
     }
 }
 
-/// Lets so many timers fire that the shard deletes the rows of those that did.
+/// Fires enough timers that the shard deletes their rows.
 async fn delete_finished_timers(world: &World, node: &Node) {
     for index in 0..300 {
         let id = format!("late-{index}");
@@ -211,7 +210,7 @@ fn deleting_fired_timers_spares_those_of_the_same_commit_and_the_one_before() {
                 node.ask(&id, start_later(&id, secs(1))).await.unwrap();
             }
             if behind {
-                // The commit of "order" is in flight when the timers end, and the next one has the range.
+                // The commit of "order" is in flight when the timers finish, and the next commit has the range delete.
                 pass(millis(990)).await;
                 world.script.hold();
                 let _first = node.send("order", start_later("order", secs(30)));
@@ -239,7 +238,7 @@ fn deleting_fired_timers_spares_those_of_the_same_commit_and_the_one_before() {
 }
 
 #[test]
-fn a_wake_up_that_could_not_be_worked_off_comes_again() {
+fn a_wake_up_that_failed_is_retried() {
     run(async {
         for (operation, fault) in [
             (Operation::LoadExecution, Fault::Before(StoreErrorKind::Unavailable)),
@@ -270,7 +269,7 @@ fn wake_ups_wait_for_a_namespace_that_is_not_known_yet() {
         world.namespaces.set_unknown(true);
         pass(secs(90)).await;
         assert!(world.matching.try_offer().is_none());
-        // Other timers come and go, and the rows of those that are done are deleted.
+        // Other timers fire, and their rows are deleted.
         world.namespaces.set_unknown(false);
         let node = {
             world.namespaces.set_unknown(true);

@@ -5,10 +5,9 @@ use perdure_persistence::{Operation, ShardStore, StoreErrorKind};
 
 use crate::kit::*;
 
-/// Starts `count` workflows whose first tasks are due one second apart, in an order that is not theirs,
-/// from `first` seconds on.
+/// Starts `count` workflows in shuffled order. Their first tasks are due one second apart, from `first` seconds on.
 async fn start_spread(node: &Node, count: u64, first: u64) {
-    // Coprime with every count used here, so that each position is met once.
+    // Coprime with every count used here, so that each position is visited once.
     const STRIDE: u64 = 7919;
     let mut pending = Vec::new();
     for index in 0..count {
@@ -27,7 +26,7 @@ async fn start_spread(node: &Node, count: u64, first: u64) {
     }
 }
 
-/// Lets the time of all of them come; gives their ids in the order of their tasks.
+/// Advances time until all timers have fired. Returns the workflow ids in task order.
 async fn offered(world: &World, seconds: u64) -> Vec<String> {
     let mut ids = Vec::new();
     let until = world.now() + secs(seconds);
@@ -52,7 +51,7 @@ fn more_timers_than_fit_are_left_to_the_store_and_fire_in_order() {
         let node = world.boot().await;
         start_spread(&node, COUNT, 100_000).await;
         let begun = world.script.count(Operation::ReadTimers);
-        // Timers that are set now come before those that were left to the store, or after them.
+        // New timers are due before or after those that are only in the store.
         for (id, delay) in [("early", 50_000), ("late", 200_000)] {
             node.ask(id, start_later(id, secs(delay))).await.unwrap();
         }
@@ -77,7 +76,7 @@ fn more_timers_than_a_page_are_read_as_they_come_due() {
         start_spread(&node, COUNT, 20_000).await;
         let node = world.crash(node).await;
         settle().await;
-        // A page cannot be read at first, and while one is read another timer is set.
+        // The first page reads fail, and another timer is set during a page read.
         world.script.fail(Operation::ReadTimers, 0, Fault::Before(StoreErrorKind::Unavailable));
         world.script.fail(Operation::ReadTimers, 0, Fault::Before(StoreErrorKind::Unavailable));
         pass(secs(19_900)).await;
@@ -107,7 +106,7 @@ fn a_timer_waits_its_time_whether_the_clock_is_set_back_or_right_again() {
         assert!(!is_due("soon"));
         pass(secs(2)).await;
         assert!(is_due("soon"));
-        // Nothing tells the shard that the time of "late" has come all at once.
+        // The shard gets no notification that "late" has suddenly become due.
         world.clock.set_back(secs(0));
         pass(secs(61)).await;
         assert!(is_due("late"));
@@ -115,7 +114,7 @@ fn a_timer_waits_its_time_whether_the_clock_is_set_back_or_right_again() {
     });
 }
 
-/// All timers in memory end at once, so the page must be asked for again without a timer that says so.
+/// All timers in memory finish together, so the page read must be retried without a timer to trigger it.
 #[test]
 fn a_page_that_could_not_be_read_is_asked_for_again() {
     run(async {
@@ -155,7 +154,7 @@ fn rows_of_fired_timers_and_of_finished_tasks_are_deleted_by_range() {
         let tasks = || world.memory.read_immediate(SHARD, 0, 1000);
         assert!(timers().await.unwrap().len() >= 44);
         assert_eq!(tasks_in(&tasks().await.unwrap()), 300);
-        // Tasks that matching has not answered for stay.
+        // Tasks that matching has not acknowledged stay.
         let open = world.matching.try_offer().unwrap();
         let taken = world.matching.take_all();
         assert_eq!(taken.len(), 299);
@@ -165,7 +164,7 @@ fn rows_of_fired_timers_and_of_finished_tasks_are_deleted_by_range() {
         assert!(tasks_in(&tasks().await.unwrap()) >= 301, "the first of them is still open");
         answer(open, Ok(()));
         world.matching.take_all();
-        // One more range is worth it only when as many have finished again.
+        // The next range delete needs as many finished tasks again.
         for index in 0..300 {
             let id = format!("more-{index}");
             node.ask(&id, start(&id)).await.unwrap();

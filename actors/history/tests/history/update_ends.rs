@@ -1,4 +1,4 @@
-//! Updates of runs that leave memory, end, pause or stop while somebody waits.
+//! Updates whose run is evicted, closed, paused or stopped while a caller waits.
 
 use perdure_kernel::{ErrorKind, ServiceError};
 use perdure_persistence::Operation;
@@ -10,7 +10,7 @@ use perdure_proto::api::{
 use super::queries::replace;
 use crate::kit::*;
 
-/// Has everything that may leave memory leave it.
+/// Evicts everything that can be evicted.
 async fn evict(node: &Node) {
     for index in 0..4 {
         let id = format!("other-{index}");
@@ -19,7 +19,7 @@ async fn evict(node: &Node) {
 }
 
 #[test]
-fn who_waits_keeps_the_update_in_memory() {
+fn a_waiting_caller_keeps_the_update_in_memory() {
     run(async {
         let mut world = World::new();
         world.settings.cache_bytes = 0;
@@ -38,7 +38,7 @@ fn who_waits_keeps_the_update_in_memory() {
 }
 
 #[test]
-fn an_update_that_left_memory_is_asked_for_again() {
+fn an_evicted_update_is_requested_again() {
     run(async {
         for taken in [false, true] {
             let mut world = World::new();
@@ -122,14 +122,14 @@ fn an_outcome_that_cannot_be_read_is_not_made_up() {
     });
 }
 
-/// The client is to try again: it finds the next run.
+/// Asserts a busy error. The client's retry finds the next run.
 fn require_busy(error: &ServiceError) {
     let ErrorKind::ResourceExhausted { cause, .. } = error.kind else { panic!("{error:?}") };
     assert_eq!(cause, ResourceExhaustedCause::BusyWorkflow);
     assert_eq!(error.message, "workflow operation can not be applied because workflow is closing");
 }
 
-/// Every way in which a run ends over updates that somebody waits for: what is said, and not before it is stored.
+/// For every way in which a run closes with waiting updates, checks the response and that it follows the commit.
 #[test]
 fn updates_end_with_their_run() {
     run(async {
@@ -210,11 +210,11 @@ fn a_run_that_continues_while_an_update_waits_for_its_worker_sends_the_client_on
         let first = world.idle(&node, "order").await;
         node.ask("order", signal("order", "one")).await.unwrap();
         let task = world.workflow_task(&node).await;
-        // It comes while the worker decides.
+        // The update arrives while the worker has the task.
         let waiting = node.send("order", update("order", "u", Stage::Completed));
         let polled = node.send("order", poll_update("order", "u", Stage::Completed));
         settle().await;
-        // A first attempt to close has not seen it.
+        // The first attempt to close has not seen the update.
         let mut done = node.decide(&task, vec![continue_as_new()]).await;
         if node.current_run("order").await == first {
             let again = world.workflow_task(&node).await;
@@ -253,7 +253,7 @@ fn a_paused_run_takes_no_updates() {
         let error = node.ask("order", update_with_start("order", "u")).await.unwrap_err();
         let ErrorKind::MultiOperation { operations } = error.kind else { panic!("{error:?}") };
         assert_eq!(operations[1], Some(ServiceError::failed_precondition(text)));
-        // One that was admitted before waits for the end of the pause, as all do.
+        // An update that was admitted earlier waits for the unpause like everything else.
         assert!(!waiting.is_answered());
         let unpause = ws::UnpauseWorkflowExecutionRequest {
             workflow_id: "order".into(),
@@ -267,7 +267,7 @@ fn a_paused_run_takes_no_updates() {
 }
 
 #[test]
-fn an_orderly_stop_sends_everybody_away() {
+fn a_graceful_stop_releases_all_callers() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;

@@ -1,4 +1,4 @@
-//! Updates: who hears what and when, and what is left of one that was only in memory.
+//! Updates: which caller gets which response and when, and what happens to an update that was only in memory.
 
 use perdure_kernel::{ErrorKind, ServiceError};
 use perdure_persistence::{Operation, ShardStore, StoreErrorKind};
@@ -12,7 +12,7 @@ use perdure_runtime::Permits;
 use super::failures::{FAULTS, require_wording};
 use crate::kit::*;
 
-/// Has the shard give up all that it has in memory, by a commit of another workflow that fails.
+/// Makes the shard reload by failing another workflow's commit.
 async fn reload(world: &World, node: &Node) {
     world.script.fail(Operation::Commit, 0, Fault::Before(StoreErrorKind::Unavailable));
     node.ask("other", start("other")).await.unwrap_err();
@@ -20,7 +20,7 @@ async fn reload(world: &World, node: &Node) {
 }
 
 #[test]
-fn an_update_is_told_when_it_is_stored() {
+fn an_update_is_reported_when_it_is_stored() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -61,7 +61,7 @@ fn an_update_is_told_when_it_is_stored() {
         let answer = completed.wait().await.unwrap();
         assert_eq!((answer.stage(), answer.outcome), (Stage::Completed, outcome("done")));
         assert_eq!(polled.wait().await.unwrap().outcome, outcome("done"));
-        // Whoever asks again, whatever for, hears the outcome.
+        // A repeated request gets the outcome, whichever stage it waits for.
         let again = node.ask("order", update("order", "u", Stage::Accepted)).await.unwrap();
         assert_eq!((again.stage(), again.outcome), (Stage::Completed, outcome("done")));
         assert!(world.matching.try_offer().is_none());
@@ -93,7 +93,7 @@ fn a_rejected_update_leaves_nothing() {
 }
 
 #[test]
-fn a_shard_that_starts_anew_asks_again_for_whoever_waits() {
+fn a_reloaded_shard_retries_waiting_updates() {
     run(async {
         for taken in [false, true] {
             let mut world = World::new();
@@ -103,10 +103,10 @@ fn a_shard_that_starts_anew_asks_again_for_whoever_waits() {
             let lost = world.matching.task().await;
             let held = if taken { Some(node.take_workflow_task(&lost).await.unwrap()) } else { None };
             reload(&world, &node).await;
-            // Tasks in the same place of a history are told apart by the time at which they start.
+            // Tasks at the same position in a history are distinguished by their start time.
             pass(millis(1)).await;
             assert!(!waiting.is_answered());
-            // The client needs to do nothing. Where matching still has the lost task, it is the same as its successor.
+            // The client need not act. If matching still has the lost task, it is identical to its successor.
             let task = match &held {
                 Some(_) => world.workflow_task(&node).await,
                 None => node.take_workflow_task(&lost).await.unwrap(),
@@ -123,12 +123,12 @@ fn a_shard_that_starts_anew_asks_again_for_whoever_waits() {
     });
 }
 
-/// Where an update is when the node dies.
+/// The update's step when the node crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Admitted,
     Sent,
-    /// The signal that came while the worker had it has made the task an ordinary one.
+    /// A signal that arrived while the worker had the speculative task has made it a normal one.
     SentAndWritten,
     AcceptanceUncommitted,
     AcceptanceUnanswered,
@@ -138,7 +138,7 @@ enum Step {
     Completed,
 }
 
-/// Goes as far as `last`. Gives the callers that wait, and what the worker holds.
+/// Runs up to step `last`. Returns the waiting callers and the worker's task.
 async fn go(
     world: &World,
     node: &Node,
@@ -187,7 +187,7 @@ async fn go(
 }
 
 #[test]
-fn a_retry_after_sudden_death_is_the_same_update() {
+fn a_retry_after_a_crash_is_the_same_update() {
     run(async {
         use Step::*;
         for step in [
@@ -223,14 +223,15 @@ fn a_retry_after_sudden_death_is_the_same_update() {
                 drop(node.take_workflow_task_as(task, "before the crash").await);
             }
             if step == SentAndWritten {
-                // What the worker holds is stored: its word counts, and it repeats what the shard has lost.
+                // The worker's task is stored, so its completion is accepted. It includes the request that the shard
+                // lost.
                 let said = says(&held.unwrap(), vec![accept("u"), respond("u", "first")]);
                 node.ask("order", said).await.unwrap();
             } else if !stored {
                 if accepted {
                     node.ask("order", signal("order", "two")).await.unwrap();
                 }
-                // The start that only the dead node knew of ends by its timeout.
+                // The start that only the crashed node knew of times out.
                 let task = world.workflow_task(&node).await;
                 assert_eq!(task.messages.len(), usize::from(!accepted), "{step:?}");
                 let mut said = vec![respond("u", "first")];
@@ -251,7 +252,7 @@ fn a_retry_after_sudden_death_is_the_same_update() {
 }
 
 #[test]
-fn nobody_hears_of_an_outcome_that_is_not_the_stored_one() {
+fn callers_get_only_the_stored_outcome() {
     run(async {
         for fault in FAULTS {
             let mut world = World::new();
@@ -272,7 +273,7 @@ fn nobody_hears_of_an_outcome_that_is_not_the_stored_one() {
             let told = waiting.wait().await.unwrap().outcome;
             let runs = if applied { 1 } else { 2 };
             assert_eq!((worker.runs(), &told), (runs, &outcome(&format!("run {runs}"))), "{fault:?}");
-            // The client's own retry, too, after a crash, too.
+            // The same holds for the client's own retry after a crash.
             let node = world.crash(node).await;
             let again = node.ask("order", update("order", "u", Stage::Completed)).await.unwrap();
             assert_eq!(again.outcome, told, "{fault:?}");
@@ -284,7 +285,7 @@ fn nobody_hears_of_an_outcome_that_is_not_the_stored_one() {
 }
 
 #[test]
-fn an_outcome_comes_once_whatever_became_of_its_own_commit() {
+fn an_update_completes_once_for_any_outcome_of_its_commit() {
     run(async {
         for fault in FAULTS {
             let mut world = World::new();
@@ -310,7 +311,7 @@ fn an_outcome_comes_once_whatever_became_of_its_own_commit() {
 }
 
 #[test]
-fn callers_wait_only_so_long() {
+fn update_waits_expire() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;
@@ -323,12 +324,12 @@ fn callers_wait_only_so_long() {
                 node.ask("order", says(&task, vec![accept("u")])).await.unwrap();
             }
             let polled = node.send("order", poll_update("order", "u", Stage::Completed));
-            // One who has less time than that hears that it is over.
+            // A caller with a shorter deadline gets a timeout.
             let error = node.send_as(node.caller_for(secs(3)), "order", update("order", "u", Stage::Completed));
             let error = error.wait().await.unwrap_err();
             let deadline = ServiceError::new(ErrorKind::DeadlineExceeded, "context deadline exceeded");
             assert_eq!((error, world.now().since(began).as_secs()), (deadline, 3));
-            // All others hear how far it is, and may wait on.
+            // Other callers get the current stage and may poll again.
             let answer = waiting.wait().await.unwrap();
             assert_eq!(world.now().since(began).as_secs(), 20);
             assert_eq!((answer.stage(), answer.outcome), (reached, None));
@@ -339,13 +340,13 @@ fn callers_wait_only_so_long() {
 }
 
 #[test]
-fn those_who_wait_and_what_they_wait_for_are_bounded() {
+fn waiting_callers_and_updates_are_bounded() {
     run(async {
         let mut world = World::new();
         world.namespaces.change(|namespace| namespace.limits.updates_in_flight_max = 2);
         let node = world.boot().await;
         world.idle(&node, "order").await;
-        // Whoever waits is admitted to the node by a permit, and has it until the answer.
+        // A waiting caller holds an admission permit until its response.
         let permits = Permits::new("calls", 3);
         let send = |id: &str| {
             let request = update("order", id, Stage::Completed);
@@ -366,7 +367,7 @@ fn those_who_wait_and_what_they_wait_for_are_bounded() {
         assert_eq!(one.await.unwrap(), same.await.unwrap());
         two.await.unwrap();
         assert_eq!((worker.runs(), permits.in_use()), (2, 0));
-        // Those who run out of time make room as well; the update itself stays in flight.
+        // A wait that expires also frees its permit. The update itself stays in flight.
         let slow = send("three");
         assert_eq!(slow.await.unwrap().stage(), Stage::Admitted);
         assert_eq!(permits.in_use(), 0);
@@ -379,7 +380,7 @@ fn those_who_wait_and_what_they_wait_for_are_bounded() {
 fn a_run_is_started_once_for_its_update() {
     run(async {
         for fault in FAULTS {
-            // The first commit is the start; the second what the worker says of the update.
+            // The first commit is the start; the second is the worker's response to the update.
             for commit in 0..2 {
                 let mut world = World::new();
                 let node = world.boot().await;

@@ -1,4 +1,4 @@
-//! What lists show is what was acknowledged.
+//! Visibility reflects every acknowledged change.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -35,7 +35,7 @@ fn a_start_and_an_end_are_listed_once_they_are_answered() {
         assert_eq!((row.status, &*row.key.run_id, row.start_time), (Status::Running, &*started.run_id, world.now()));
         assert_eq!((row.task_queue.as_str(), row.closed, &row.root, &row.parent), (QUEUE, None, &None, &None));
 
-        // Nothing that lists do not show writes a row.
+        // A change that does not affect visibility writes no record.
         node.ask("order", signal("order", "hello")).await.unwrap();
         assert_eq!(list(&world, &node.namespace_id).await, std::slice::from_ref(row));
 
@@ -51,7 +51,7 @@ fn a_start_and_an_end_are_listed_once_they_are_answered() {
         assert_eq!(closed.history_size_bytes, info.history_size_bytes);
         assert_eq!(closed.state_transition_count, info.state_transition_count);
 
-        // Retention takes the row with the run.
+        // Retention deletes the record with the run.
         pass(Duration::from_secs(10 * 24 * 3600)).await;
         settle().await;
         assert_eq!(statuses(&world, &node).await, []);
@@ -71,9 +71,9 @@ fn a_run_and_its_successor_change_in_one_step() {
     });
 }
 
-/// Whatever became of a commit, the list and the run agree afterwards.
+/// Whatever a commit's outcome, the visibility record and the run agree afterwards.
 #[test]
-fn lists_and_runs_agree_after_failures() {
+fn visibility_and_runs_agree_after_failures() {
     run(async {
         for fault in [Fault::Before(StoreErrorKind::OutcomeUnknown), Fault::After(StoreErrorKind::OutcomeUnknown)] {
             let mut world = World::new();

@@ -1,4 +1,4 @@
-//! Lists beside the store: rows come after the commits, and in the end they are what the runs say.
+//! A separate visibility store: records are written after the commits, and eventually match the runs.
 
 use perdure_execution::activity::{Input, Reply};
 use perdure_kernel::{BusinessKey, VisibilityRecord};
@@ -20,7 +20,7 @@ const FAULTS: [Fault; 5] = [
     Fault::After(StoreErrorKind::OutcomeUnknown),
 ];
 
-/// The lists are what the runs say. Gives the rows.
+/// Asserts that the visibility records match the runs, and returns the records.
 pub(super) async fn agreed(world: &World, node: &Node, lists: &Lists) -> Vec<VisibilityRecord> {
     let listed = rows(&lists.memory, &node.namespace_id).await;
     assert_eq!(listed, world.shown().await);
@@ -74,12 +74,12 @@ fn rows_follow_the_commits_which_do_not_wait() {
         node.ask("other", replace("other")).await.unwrap();
         settle().await;
         assert_eq!(agreed(&world, &node, &lists).await.len(), 3);
-        // Nothing that lists do not show is written.
+        // A change that does not affect visibility writes no record.
         let before = lists.writes().len();
         node.ask("other", signal("other", "hello")).await.unwrap();
         settle().await;
         assert_eq!(lists.writes().len(), before);
-        // Retention takes the rows of those that are closed.
+        // Retention deletes the records of closed runs.
         pass(secs(10 * 24 * 3600)).await;
         assert_eq!(ids(&agreed(&world, &node, &lists).await), ["other"]);
     });
@@ -134,7 +134,7 @@ fn standalone_activities_are_listed_changed_and_removed_alike() {
 }
 
 #[test]
-fn a_write_that_fails_is_made_again() {
+fn a_failed_write_is_retried() {
     run(async {
         for fault in FAULTS {
             let (mut world, lists, writes) = World::with_lists();
@@ -157,7 +157,7 @@ fn a_write_that_fails_is_made_again() {
 }
 
 #[test]
-fn a_store_that_does_not_answer_is_given_up_and_asked_again() {
+fn a_write_that_times_out_is_retried() {
     run(async {
         let (mut world, lists, writes) = World::with_lists();
         let node = world.boot().await;
@@ -182,7 +182,7 @@ fn a_store_that_does_not_answer_is_given_up_and_asked_again() {
 }
 
 #[test]
-fn a_row_that_the_store_does_not_take_holds_up_no_other() {
+fn a_rejected_record_blocks_no_other() {
     run(async {
         let (mut world, lists, writes) = World::with_lists();
         let node = world.boot().await;
@@ -207,7 +207,7 @@ fn a_row_that_the_store_does_not_take_holds_up_no_other() {
 }
 
 #[test]
-fn what_was_acknowledged_is_shown_after_sudden_death() {
+fn acknowledged_changes_are_visible_after_a_crash() {
     run(async {
         for applied in [false, true] {
             let (mut world, lists, writes) = World::with_lists();
@@ -225,7 +225,7 @@ fn what_was_acknowledged_is_shown_after_sudden_death() {
             node.ask("b", delete("b", "")).await.unwrap();
             node.ask("d", start("d")).await.unwrap();
             settle().await;
-            // Death at the gate, again and again.
+            // Crash repeatedly while a write is held.
             for _ in 0..3 {
                 node = world.crash(node).await;
                 settle().await;
@@ -237,9 +237,9 @@ fn what_was_acknowledged_is_shown_after_sudden_death() {
     });
 }
 
-/// The shard starts anew while a write of its past self is on its way, which then comes after the new one's.
+/// The shard reloads while a write is in flight. That write then arrives after a newer one.
 #[test]
-fn a_write_from_the_past_changes_nothing() {
+fn a_stale_write_changes_nothing() {
     run(async {
         for fault in [Fault::Before(StoreErrorKind::LeaseLost), Fault::After(StoreErrorKind::OutcomeUnknown)] {
             for removed in [false, true] {
@@ -268,13 +268,13 @@ fn a_write_from_the_past_changes_nothing() {
 }
 
 #[test]
-fn a_removal_is_the_last_word_wherever_the_node_dies() {
+fn a_removal_is_final_wherever_the_node_crashes() {
     run(async {
         for (fault, dies) in FAULTS.into_iter().flat_map(|fault| [(fault, false), (fault, true)]) {
             let (mut world, lists, writes) = World::with_lists();
             let mut node = world.boot().await;
             node.ask("order", start("order")).await.unwrap();
-            // The row of the start, that of the end, and the removal are written, or try to be.
+            // The writes for the start, the close and the deletion are attempted.
             for after in [0, 0, 1] {
                 writes.fail(Operation::WriteVisibility, after, fault);
             }
@@ -310,7 +310,7 @@ fn a_node_stops_although_the_store_does_not_answer() {
     });
 }
 
-/// While the store is away, few tasks are in memory, and none is lost.
+/// While the visibility store is unavailable, few tasks are in memory and none is lost.
 #[test]
 fn tasks_beyond_the_bound_are_read_again() {
     const RUNS: usize = 350;
@@ -323,7 +323,7 @@ fn tasks_beyond_the_bound_are_read_again() {
             for n in 0..RUNS {
                 let id = format!("order-{n}");
                 node.ask(&id, start(&id)).await.unwrap();
-                // Others end meanwhile: rows of finished tasks are deleted as far as they may be.
+                // Other tasks finish meanwhile, and their rows are deleted as far as is safe.
                 world.matching.take_all();
                 if n % 3 == 0 {
                     node.ask(&id, terminate(&id)).await.unwrap();
@@ -346,9 +346,9 @@ fn tasks_beyond_the_bound_are_read_again() {
     });
 }
 
-/// While all that is in memory is written and the rest is not read yet, the rows of the rest stay.
+/// The rows of spilled tasks stay when all tasks in memory are written and the spilled ones are not reloaded yet.
 #[test]
-fn rows_of_tasks_that_were_left_outlive_those_of_finished_ones() {
+fn rows_of_spilled_tasks_outlive_those_of_finished_ones() {
     run(async {
         let (mut world, lists, writes) = World::with_lists();
         world.settings.visibility_tasks_max = 2;
@@ -364,7 +364,7 @@ fn rows_of_tasks_that_were_left_outlive_those_of_finished_ones() {
         writes.release();
         settle().await;
         assert_eq!(rows(&lists.memory, &node.namespace_id).await.len(), 2);
-        // Enough finished tasks for their rows to be deleted, in no time.
+        // Enough finished tasks to trigger a range delete, without advancing time.
         for n in 0..300 {
             let id = format!("other-{n}");
             node.ask(&id, start(&id)).await.unwrap();
@@ -394,9 +394,10 @@ fn a_run_that_cannot_be_read_is_asked_again() {
     });
 }
 
-/// A node whose lists are in the store again has nobody to tell: what is left is done with.
+/// A node that switches back to visibility in the main store has no separate store to write to, and finishes the
+/// remaining tasks.
 #[test]
-fn tasks_are_done_with_where_commits_bring_the_rows() {
+fn leftover_tasks_finish_when_commits_write_visibility() {
     run(async {
         let (mut world, _lists, writes) = World::with_lists();
         let node = world.boot().await;

@@ -1,4 +1,4 @@
-//! Lists beside the store through any storm: in the end they are what the runs say. A seed is the whole test.
+//! A separate visibility store under seeded faults eventually matches the runs. The seed determines the whole test.
 
 use perdure_execution::activity::Input;
 use perdure_kernel::{Random, random::SplitMix};
@@ -15,11 +15,11 @@ use crate::kit::*;
 const SEEDS: u64 = 25;
 const STEPS: u64 = 120;
 
-/// Ids of workflows, and as many of activities.
+/// The number of workflow ids, and of activity ids.
 const IDS: u64 = 6;
 
 #[test]
-fn lists_are_what_the_runs_say_after_any_storm() {
+fn visibility_matches_the_runs_after_any_storm() {
     run(async {
         let mut rows = 0;
         for seed in 0..SEEDS {
@@ -60,7 +60,7 @@ async fn ride(seed: u64) -> usize {
     }
     lists.refuse(None);
     writes.release();
-    // Faults that nothing has met yet still come.
+    // Injected faults that have not fired yet are still pending.
     pass(secs(120)).await;
     for id in 0..IDS {
         let id = format!("last-{id}");
@@ -72,7 +72,7 @@ async fn ride(seed: u64) -> usize {
     agreed(&world, &node, &lists).await.len()
 }
 
-/// Something that lists show, or shall not show any more. It may fail: then it happened or not.
+/// Makes a change that adds, updates or deletes a visibility record. If it fails, its outcome is unknown.
 async fn change(node: &Node, id: &str, step: u64, random: &mut SplitMix) {
     match random.below(9) {
         0..=2 => {

@@ -1,4 +1,4 @@
-//! A store that takes no writes for a while, because its disk is full.
+//! A store that is read-only for a while because its disk is full.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
 use perdure_persistence::Operation;
@@ -7,7 +7,7 @@ use perdure_proto::api::enums::{ResourceExhaustedCause, ResourceExhaustedScope, 
 use super::commits::signal_names;
 use crate::kit::{tally::Input::*, *};
 
-/// What whoever wants a change hears at once.
+/// Asserts the error that a change gets immediately.
 fn require_refusal<T: std::fmt::Debug>(answer: ServiceResult<T>) {
     let refusal = ServiceError::not_stored("as the test wants it");
     let (cause, scope) = (ResourceExhaustedCause::PersistenceStorageLimit, ResourceExhaustedScope::System);
@@ -16,7 +16,7 @@ fn require_refusal<T: std::fmt::Debug>(answer: ServiceResult<T>) {
 }
 
 #[test]
-fn what_is_stored_is_served_and_changes_are_refused_until_there_is_room() {
+fn a_full_disk_serves_reads_and_rejects_changes() {
     run(async {
         let mut world = World::new();
         world.archetypes = tally::registry().into();
@@ -31,7 +31,7 @@ fn what_is_stored_is_served_and_changes_are_refused_until_there_is_room() {
             if restarts {
                 node = world.crash(node).await;
             } else {
-                // The first one is tried.
+                // The first change is attempted.
                 let error = node.ask("a", signal("a", "first")).await.unwrap_err();
                 assert_eq!(error.kind, ErrorKind::Unavailable);
                 assert!(error.message.contains("nothing changed; try again"), "{error}");
@@ -47,7 +47,7 @@ fn what_is_stored_is_served_and_changes_are_refused_until_there_is_room() {
                 assert_eq!(kinds(&node.events("b", "").await).len(), 2);
                 assert_eq!(node.tally("t", Read).wait().await.unwrap(), Some(1));
             }
-            // Its workflow task cannot be done.
+            // The query's workflow task cannot complete.
             require_refusal(node.ask("a", query("a")).await);
             assert_eq!(world.now(), began, "nobody waits");
             world.script.refuse_writes(false);
@@ -61,9 +61,9 @@ fn what_is_stored_is_served_and_changes_are_refused_until_there_is_room() {
     });
 }
 
-/// The lease is asked for again, which is a write, but not in a loop.
+/// The shard retries the lease acquisition, which is a write, but not in a busy loop.
 #[test]
-fn whoever_waits_for_news_hears_it_once_there_is_room() {
+fn a_long_poll_gets_new_events_once_writes_resume() {
     run(async {
         let mut world = World::new();
         let node = world.boot().await;

@@ -1,4 +1,4 @@
-//! The other side of completion callbacks, as the test plays it.
+//! A fake destination for completion callbacks.
 
 use std::{
     collections::VecDeque,
@@ -9,15 +9,15 @@ use std::{
 use async_trait::async_trait;
 use perdure_outbound::{CallbackRequest, CallbackSender, Undelivered};
 
-/// What the other side does with a request.
+/// How the destination handles a request.
 pub(crate) enum Play {
-    /// Answers.
+    /// Responds immediately.
     Answer(Result<(), Undelivered>),
-    /// Answers after so long.
+    /// Responds after a delay.
     After(Duration, Result<(), Undelivered>),
 }
 
-/// Answers by script; what is not in the script is taken. Outlives nodes.
+/// Responds as scripted, and accepts unscripted requests. Outlives nodes.
 #[derive(Clone, Default)]
 pub(crate) struct Callbacks(Arc<Mutex<Inner>>);
 
@@ -32,7 +32,7 @@ impl Callbacks {
         self.0.lock().unwrap().script.extend(plays);
     }
 
-    /// Requests since the last look.
+    /// Returns the requests since the last call.
     pub(crate) fn seen(&self) -> Vec<CallbackRequest> {
         std::mem::take(&mut self.0.lock().unwrap().seen)
     }

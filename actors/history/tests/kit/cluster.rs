@@ -1,4 +1,4 @@
-//! Several nodes over one store, on a network in memory. The test says what each of them sees.
+//! Several nodes over one store and an in-memory network. The test controls each node's view.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,7 +12,7 @@ use perdure_rpc::{
 
 use super::{Node, World};
 
-/// A cluster of nodes that run history.
+/// A cluster of nodes that run the history service.
 pub(crate) struct Cluster {
     pub(crate) world: World,
     pub(crate) network: Network,
@@ -20,7 +20,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// A cluster without nodes, with so many shards.
+    /// Creates a cluster with `shards` shards and no nodes.
     pub(crate) fn new(shards: u32) -> Self {
         let mut world = World::new();
         world.shards = shards;
@@ -58,7 +58,7 @@ impl Cluster {
         self.nodes.push((address, node, sender));
     }
 
-    /// What a node sees from now on.
+    /// Sets a node's view.
     pub(crate) fn sees(&self, address: &str, members: &[&str]) {
         let (_, _, views) = self.nodes.iter().find(|(name, ..)| *name == address).unwrap();
         views.send(self.view(address, members));
@@ -70,7 +70,7 @@ impl Cluster {
         views.send(self.view(address, members).after_deaths(1));
     }
 
-    /// All nodes see the same.
+    /// Sets the view of all nodes.
     pub(crate) fn all_see(&self, members: &[&str]) {
         for (address, ..) in &self.nodes {
             self.sees(address, members);
@@ -81,31 +81,31 @@ impl Cluster {
         &self.nodes.iter().find(|(name, ..)| *name == address).unwrap().1
     }
 
-    /// Whether a node is there.
+    /// Whether a node is running.
     pub(crate) fn has(&self, address: &str) -> bool {
         self.nodes.iter().any(|(name, ..)| *name == address)
     }
 
-    /// The node that has a workflow id in the eyes of who sees `members`.
+    /// The node that owns a workflow id in the view of `members`.
     pub(crate) fn owner_of(&self, workflow_id: &str, members: &[&'static str]) -> &'static str {
         let shard = ShardMap::uniform(self.world.shards).shard_of(&self.nodes[0].1.key(workflow_id));
         self.owner_of_shard(shard, members)
     }
 
-    /// The same of a shard.
+    /// The node that owns a shard in the view of `members`.
     pub(crate) fn owner_of_shard(&self, shard: ShardId, members: &[&'static str]) -> &'static str {
         let view = self.view("", members);
         let owner = view.shard_owner(shard).unwrap();
         members.iter().find(|member| ***member == *owner.address).unwrap()
     }
 
-    /// A workflow id that `owner` has in the eyes of who sees `members`.
+    /// A workflow id that `owner` owns in the view of `members`.
     pub(crate) fn id_at(&self, owner: &str, members: &[&'static str]) -> String {
         let ids = (0..).map(|number| format!("order-{number}"));
         ids.into_iter().find(|id| self.owner_of(id, members) == owner).unwrap()
     }
 
-    /// A node ends from one moment to the next.
+    /// Crashes a node.
     pub(crate) async fn kill(&mut self, address: &str) {
         let index = self.nodes.iter().position(|(name, ..)| *name == address).unwrap();
         let (_, node, _) = self.nodes.remove(index);
@@ -113,7 +113,7 @@ impl Cluster {
         node.crash().await;
     }
 
-    /// A node that nobody sees any more gives its shards away and stops.
+    /// Has a node that is no longer in any view hand over its shards and stop.
     pub(crate) async fn leave(&mut self, address: &str) {
         let index = self.nodes.iter().position(|(name, ..)| *name == address).unwrap();
         let (_, node, _views) = self.nodes.remove(index);

@@ -1,4 +1,4 @@
-//! A visibility store beside the main one.
+//! A separate visibility store.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,10 +19,10 @@ use tokio::sync::Notify;
 
 use super::{Script, World};
 
-/// Rows and runs that a test has at most.
+/// Maximum records and runs in a test.
 const ALL: usize = 10_000;
 
-/// Takes rows as a memory store does, but for those of ids it is told to refuse.
+/// An in-memory visibility store that can reject the records of a chosen id.
 #[derive(Default)]
 pub(crate) struct Lists {
     pub(crate) memory: MemoryStore,
@@ -52,17 +52,17 @@ impl VisibilityWriter for Lists {
 }
 
 impl Lists {
-    /// Refuses every write with a row of this id, until the next call without one.
+    /// Rejects every write that has a record of this id, until it is called with `None`.
     pub(crate) fn refuse(&self, id: Option<&str>) {
         *self.refused.lock().unwrap() = id.map(str::to_owned).into_iter().collect();
     }
 
-    /// Lets the next write wait, alone, until it is told to go on.
+    /// Holds only the next write, until it is notified.
     pub(crate) fn hold_one(&self) -> Arc<Notify> {
         Arc::clone(self.held.lock().unwrap().insert(Arc::default()))
     }
 
-    /// Ids in each write that was not refused.
+    /// The ids in each accepted write.
     pub(crate) fn writes(&self) -> Vec<Vec<String>> {
         self.writes.lock().unwrap().clone()
     }
@@ -76,14 +76,14 @@ pub(crate) async fn rows(store: &MemoryStore, namespace: &NamespaceId) -> Vec<Vi
 }
 
 impl World {
-    /// A world whose lists are kept beside the store, and the script of their writes.
+    /// A world with a separate visibility store, and the script for that store's writes.
     pub(crate) fn with_lists() -> (Self, Arc<Lists>, Script) {
         let (lists, script) = (Arc::<Lists>::default(), Script::default());
         let writer = Decorated::with(Arc::clone(&lists), script.clone());
         (Self { visibility: Some(Arc::new(writer)), ..Self::new() }, lists, script)
     }
 
-    /// What lists show of every run, as the store has it.
+    /// The expected visibility record of every run in the main store.
     pub(crate) async fn shown(&self) -> Vec<VisibilityRecord> {
         let mut shown = Vec::new();
         for shard in (1..=self.shards).map(ShardId) {

@@ -1,4 +1,4 @@
-//! Task queues as the shards see them: all calls come out in one line.
+//! Fake task queues. All calls from the shards arrive in one inbox.
 
 use std::{
     collections::VecDeque,
@@ -62,42 +62,42 @@ impl Matching {
         }
     }
 
-    /// The next task, if it is already here; not answered yet.
+    /// The next offer, unacknowledged, if it has already arrived.
     pub(crate) fn try_offer(&self) -> Option<Offered> {
         self.sort_in();
         self.tasks.lock().unwrap().pop_front()
     }
 
-    /// The next task; not answered yet. Lets time go on until there is one.
+    /// The next offer, unacknowledged. Advances time until there is one.
     pub(crate) async fn offer(&self) -> Offered {
         super::settle().await;
         loop {
             if let Some(offered) = self.try_offer() {
                 return offered;
             }
-            // Time goes on only when nothing else can.
+            // Paused time advances only when nothing else can run.
             tokio::time::sleep(super::millis(1)).await;
         }
     }
 
-    /// The next task, taken over. Lets time go on until there is one.
+    /// Acknowledges and returns the next task. Advances time until there is one.
     pub(crate) async fn task(&self) -> AddTask {
         take(self.offer().await)
     }
 
-    /// Takes over all tasks that are here.
+    /// Acknowledges and returns all tasks that have arrived.
     pub(crate) fn take_all(&self) -> Vec<AddTask> {
         std::iter::from_fn(|| self.try_offer()).map(take).collect()
     }
 
-    /// The next direct query. Lets time go on until there is one.
+    /// The next direct query. Advances time until there is one.
     pub(crate) async fn query(&self) -> Asked {
         super::settle().await;
         loop {
             if let Some(asked) = self.try_query() {
                 return asked;
             }
-            // Time goes on only when nothing else can.
+            // Paused time advances only when nothing else can run.
             tokio::time::sleep(super::millis(1)).await;
         }
     }
@@ -109,7 +109,7 @@ impl Matching {
     }
 }
 
-/// Takes an offered task over.
+/// Acknowledges an offered task.
 pub(crate) fn take(offered: Offered) -> AddTask {
     let task = offered.request.clone();
     answer(offered, Ok(()));
@@ -127,7 +127,7 @@ pub(crate) fn is_workflow(task: &AddTask) -> bool {
     task.queue.task_type == TaskType::Workflow
 }
 
-/// Whether a task went to a worker's own queue.
+/// Whether a task went to a sticky queue.
 pub(crate) fn is_sticky(task: &AddTask) -> bool {
     task.queue.kind == QueueKind::Sticky
 }

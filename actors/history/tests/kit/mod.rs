@@ -1,4 +1,4 @@
-//! A node's history service over a scripted store, with a task queue and namespaces that the test plays.
+//! A node's history service over a scripted store, with fake task queues and namespaces.
 
 mod callbacks;
 mod cluster;
@@ -37,16 +37,16 @@ pub(crate) use self::{
     worker::*,
 };
 
-/// Where tests begin. Not a round second, so that nothing works by being one.
+/// The start time of all tests. It is not a whole second, so that no test can depend on that.
 pub(crate) const BEGINNING: Timestamp = Timestamp::from_nanos(1_700_000_000_123_456_789);
 
 /// The shard that holds every id of a world with one shard.
 pub(crate) const SHARD: ShardId = ShardId(1);
 
-/// Virtual time after which a test that waits is taken to wait for ever.
+/// Virtual time after which a waiting test counts as hung.
 const TEST_TIME_MAX: Duration = Duration::from_secs(60 * 24 * 3600);
 
-/// Turns given to other tasks before nothing more is expected of them without time going on.
+/// The number of yields after which other tasks are assumed to be idle until time advances.
 const TURNS_TO_SETTLE: usize = 400;
 
 /// What outlives a node: the store, the task queues, the namespaces and the time.
@@ -59,9 +59,9 @@ pub(crate) struct World {
     pub(crate) clock: Arc<TokioClock>,
     pub(crate) archetypes: Arc<Registry>,
     pub(crate) callbacks: Callbacks,
-    /// Where closed workflows go.
+    /// Archives for closed workflows.
     pub(crate) archives: Arc<Archives>,
-    /// Where lists are kept, if not in the store.
+    /// The separate visibility store, if there is one.
     pub(crate) visibility: Option<Arc<dyn VisibilityWriter>>,
     pub(crate) settings: HistorySettings,
     pub(crate) shards: u32,
@@ -93,20 +93,20 @@ impl World {
         self.clock.now()
     }
 
-    /// A node over the store as it is.
+    /// Starts a node over the current store.
     pub(crate) async fn boot(&mut self) -> Node {
         self.boots += 1;
         Node::start(self, self.boots).await
     }
 
-    /// Sudden death and a new node: what was only in memory is gone.
+    /// Crashes a node and starts a new one. In-memory state is lost.
     pub(crate) async fn crash(&mut self, node: Node) -> Node {
         node.crash().await;
         self.boot().await
     }
 }
 
-/// The namespace of all tests: without the spacing of starts and the jitter of retention.
+/// The namespace of all tests, with no minimum interval between starts and no retention jitter.
 fn namespace() -> Namespace {
     let mut namespace = Namespace::new(NamespaceId::from("3c0ffee0-0000-4000-8000-000000000001"), "tests");
     namespace.limits.id_reuse_interval_min = Duration::ZERO;
@@ -124,14 +124,14 @@ pub(crate) fn run(test: impl Future<Output = ()>) {
     tokio::task::LocalSet::new().block_on(&runtime, bounded);
 }
 
-/// Lets everything happen that can happen without time going on.
+/// Runs everything that can run without advancing time.
 pub(crate) async fn settle() {
     for _ in 0..TURNS_TO_SETTLE {
         tokio::task::yield_now().await;
     }
 }
 
-/// Lets time go on.
+/// Advances time.
 pub(crate) async fn pass(time: Duration) {
     settle().await;
     tokio::time::sleep(time).await;

@@ -1,9 +1,9 @@
-//! Which run a request means, as the frontend and the task queues read it.
+//! Extracts a request's target run, as the frontend and the task queues do.
 
 use perdure_proto::{api::common::WorkflowExecution, api::workflowservice as ws, records::QueuedTask, tokens};
 use perdure_rpc::history::{ActivityTaskStart, UpdateWithStart, UpdateWorkflow, WithToken, WorkflowTaskStart};
 
-/// A request that says which run it means.
+/// A request that specifies its target run.
 pub(crate) trait Names {
     /// The run's id; empty for the current one.
     fn run_id(&self) -> &str;

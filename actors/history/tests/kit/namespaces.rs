@@ -22,7 +22,7 @@ impl Namespaces {
         Self { namespace, unknown: AtomicBool::new(false), panics: AtomicBool::new(false) }
     }
 
-    /// The snapshot in force.
+    /// The current snapshot.
     pub(crate) fn snapshot(&self) -> Arc<Namespace> {
         Arc::clone(&self.namespace.lock().unwrap())
     }
@@ -32,7 +32,7 @@ impl Namespaces {
         change(Arc::make_mut(&mut self.namespace.lock().unwrap()));
     }
 
-    /// Whether the namespace is not in the cache for a while.
+    /// Sets whether the namespace is missing from the cache.
     pub(crate) fn set_unknown(&self, unknown: bool) {
         self.unknown.store(unknown, Ordering::SeqCst);
     }

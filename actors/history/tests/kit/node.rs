@@ -11,7 +11,7 @@ use tokio::task::{JoinHandle, LocalSet};
 
 use super::{Names, Namespaces, World};
 
-/// A running node. All of it lives in one task, so that it can die at once.
+/// A running node. It lives in one task, so that it can be crashed instantly.
 pub(crate) struct Node {
     pub(crate) history: HistoryClient,
     pub(super) shards: Arc<History>,
@@ -22,7 +22,7 @@ pub(crate) struct Node {
     life: JoinHandle<()>,
 }
 
-/// A request under way.
+/// A request in flight.
 pub(crate) struct Pending<R> {
     answer: Pin<Box<dyn Future<Output = ServiceResult<R>>>>,
     answered: Option<ServiceResult<R>>,
@@ -33,7 +33,7 @@ impl<R> Pending<R> {
         Self { answer: Box::pin(answer), answered: None }
     }
 
-    /// Whether the answer is here.
+    /// Whether the response has arrived.
     pub(crate) fn is_answered(&mut self) -> bool {
         if self.answered.is_none() {
             self.answered = (&mut self.answer).now_or_never();
@@ -41,7 +41,7 @@ impl<R> Pending<R> {
         self.answered.is_some()
     }
 
-    /// The answer.
+    /// Waits for the response.
     pub(crate) async fn wait(self) -> ServiceResult<R> {
         match self.answered {
             Some(answered) => answered,
@@ -66,7 +66,7 @@ impl Node {
         Self::start_with(world, seed, |_, _| None).await
     }
 
-    /// A node that reaches others through the courier that `connect` makes on its system.
+    /// Starts a node that reaches other nodes through the peer client that `connect` creates on its actor system.
     pub(super) async fn start_with(
         world: &World,
         seed: u64,
@@ -111,24 +111,24 @@ impl Node {
         }
     }
 
-    /// Resolves when all shards that belong here can be asked.
+    /// Resolves when all of this node's shards are ready.
     pub(crate) async fn loaded(&self) {
         self.shards.loaded().await;
     }
 
-    /// Sudden death: every task ends where it stands.
+    /// Crashes the node: every task is aborted.
     pub(crate) async fn crash(mut self) {
         self.life.abort();
         let ended = (&mut self.life).await;
         assert!(ended.is_err_and(|ended| ended.is_cancelled()));
     }
 
-    /// What it found broken of what must always hold.
+    /// The invariant violations that the node has reported.
     pub(crate) fn violations(&self) -> Vec<Violation> {
         self.system.violations().all()
     }
 
-    /// Orderly stop.
+    /// Stops the node gracefully.
     pub(crate) async fn stop(&self) -> ShutdownReport {
         self.system.shutdown(Duration::from_secs(30)).await
     }
@@ -142,7 +142,7 @@ impl Node {
         Caller { client_name: "temporal-go".into(), ..Caller::server(self.namespaces.snapshot()) }
     }
 
-    /// A caller that waits so long.
+    /// A caller with the timeout `time`.
     pub(crate) fn caller_for(&self, time: Duration) -> Caller {
         Caller { deadline: Some(self.clock.now() + time), ..self.caller() }
     }

@@ -50,7 +50,7 @@ pub(crate) fn start_as(workflow_id: &str, request_id: &str) -> Box<ws::StartWork
     Box::new(ws::StartWorkflowExecutionRequest { request_id: request_id.into(), ..*start(workflow_id) })
 }
 
-/// A start whose first task waits.
+/// A start with a start delay.
 pub(crate) fn start_later(workflow_id: &str, delay: Duration) -> Box<ws::StartWorkflowExecutionRequest> {
     let workflow_start_delay = Some(span_to_proto(delay));
     Box::new(ws::StartWorkflowExecutionRequest { workflow_start_delay, ..*start(workflow_id) })
@@ -136,13 +136,13 @@ pub(crate) type WorkflowTask = Box<ws::PollWorkflowTaskQueueResponse>;
 /// What a worker gets with an activity task.
 pub(crate) type ActivityTask = Box<ws::PollActivityTaskQueueResponse>;
 
-/// Whose task it is.
+/// The task's run.
 pub(crate) fn run_of(task: &AddTask) -> records::ExecutionRef {
     task.task.execution.clone().unwrap()
 }
 
 impl Node {
-    /// Runs of an id's history, oldest event first: the current run's when `run_id` is empty.
+    /// A run's history, oldest event first. An empty `run_id` selects the current run.
     pub(crate) async fn events(&self, workflow_id: &str, run_id: &str) -> Vec<HistoryEvent> {
         let mut events = Vec::new();
         let mut token = None;
@@ -170,12 +170,12 @@ impl Node {
         described.workflow_execution_info.unwrap().execution.unwrap().run_id
     }
 
-    /// A poller takes a workflow task: a match of its own.
+    /// A poller starts a workflow task with the default request id.
     pub(crate) async fn take_workflow_task(&self, task: &AddTask) -> ServiceResult<WorkflowTask> {
         self.take_workflow_task_as(task, "match").await
     }
 
-    /// A poller takes a workflow task in the match `request_id`.
+    /// A poller starts a workflow task with `request_id`.
     pub(crate) async fn take_workflow_task_as(&self, task: &AddTask, request_id: &str) -> ServiceResult<WorkflowTask> {
         let request = WorkflowTaskStart {
             task: task.task.clone(),
@@ -186,12 +186,12 @@ impl Node {
         self.ask(&run_of(task).business_id, Box::new(request)).await
     }
 
-    /// A poller takes an activity task.
+    /// A poller starts an activity task.
     pub(crate) async fn take_activity_task(&self, task: &AddTask) -> ServiceResult<ActivityTask> {
         self.take_activity_task_as(task, "match").await
     }
 
-    /// A poller takes an activity task in the match `request_id`.
+    /// A poller starts an activity task with `request_id`.
     pub(crate) async fn take_activity_task_as(&self, task: &AddTask, request_id: &str) -> ServiceResult<ActivityTask> {
         let request = ActivityTaskStart {
             task: task.task.clone(),
@@ -199,7 +199,7 @@ impl Node {
             queue: task.queue.clone(),
             poll: Arc::new(ws::PollActivityTaskQueueRequest { identity: "worker".into(), ..Default::default() }),
         };
-        // Of a workflow, or one of its own.
+        // The activity belongs to a workflow or is standalone.
         let run = run_of(task);
         let archetype = Archetype(run.archetype.try_into().unwrap());
         let key = BusinessKey { archetype, ..self.key(&run.business_id) };
@@ -230,7 +230,7 @@ pub(crate) fn token_of(task: &WorkflowTask) -> tokens::WorkflowTask {
     tokens::WorkflowTask::decode(task.task_token.clone()).unwrap()
 }
 
-/// A workflow task as every worker sees it that is given it: without what tells them apart.
+/// A workflow task without the token field that distinguishes the workers that got it.
 pub(crate) fn shared(mut task: WorkflowTask) -> WorkflowTask {
     task.task_token = tokens::WorkflowTask { given: 0, ..token_of(&task) }.encode_to_vec().into();
     task

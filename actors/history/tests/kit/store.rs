@@ -1,4 +1,4 @@
-//! A store whose calls wait, fail and are counted as the test says.
+//! A store whose calls the test can hold, fail and count.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -16,13 +16,13 @@ pub(crate) const HELD: Duration = Duration::from_secs(5);
 /// How a call fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// Without having been made.
+    /// Before it is applied.
     Before(StoreErrorKind),
-    /// After it was carried out.
+    /// After it is applied.
     After(StoreErrorKind),
 }
 
-/// How a store may fail a commit in a storm.
+/// The commit faults that storm tests inject.
 pub(crate) const COMMIT_FAULTS: [Fault; 5] = [
     Fault::Before(StoreErrorKind::LeaseLost),
     Fault::Before(StoreErrorKind::Conflict),
@@ -31,13 +31,13 @@ pub(crate) const COMMIT_FAULTS: [Fault; 5] = [
     Fault::After(StoreErrorKind::OutcomeUnknown),
 ];
 
-/// Where held writes wait: commits, or writes of lists.
+/// Where held writes wait. Applies to commits and visibility writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Gate {
     Open,
     /// Before they are applied.
     Before,
-    /// Applied, but their answer is not on its way yet.
+    /// After they are applied, before the response is sent.
     After,
 }
 
@@ -54,21 +54,21 @@ struct State {
     passes: usize,
     waiting: usize,
     calls: BTreeMap<Operation, usize>,
-    /// Calls of an operation that go well, then how the next one fails.
+    /// Per operation: the number of calls that succeed, then the fault for the next one.
     faults: BTreeMap<Operation, VecDeque<(usize, Fault)>>,
-    /// Whether shards can write nothing.
+    /// Whether all shard writes are rejected.
     refuses_writes: bool,
     panics_next: bool,
-    /// The next call of this operation waits, before it is made or with its answer.
+    /// The next call of this operation is held, before it is applied or before its response.
     holds_next: Option<(Operation, Moment)>,
 }
 
 /// Where a single call is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Moment {
-    /// Nothing was done yet.
+    /// Before the call is applied.
     Call,
-    /// It was carried out, and nobody heard of it.
+    /// After the call is applied, before its response.
     Answer,
 }
 
@@ -103,13 +103,13 @@ impl Script {
         self.state().gate = Gate::After;
     }
 
-    /// Lets one waiting write go on.
+    /// Releases one waiting write.
     pub(crate) fn release_one(&self) {
         self.state().passes += 1;
         self.changed.notify_waiters();
     }
 
-    /// Lets all writes go on, now and from now on.
+    /// Releases all waiting writes and stops holding new ones.
     pub(crate) fn release(&self) {
         self.state().gate = Gate::Open;
         self.changed.notify_waiters();
@@ -133,17 +133,17 @@ impl Script {
         self.state().waiting
     }
 
-    /// Lets `after` calls of an operation go well and fails the next one.
+    /// Lets `after` calls of an operation succeed and fails the next one.
     pub(crate) fn fail(&self, operation: Operation, after: usize, fault: Fault) {
         self.state().faults.entry(operation).or_default().push_back((after, fault));
     }
 
-    /// Lets every write of a shard be refused, or none, as by a disk that is full.
+    /// Sets whether all shard writes are rejected, as with a full disk.
     pub(crate) fn refuse_writes(&self, refuses: bool) {
         self.state().refuses_writes = refuses;
     }
 
-    /// Has whoever calls next panic.
+    /// Makes the next call panic.
     pub(crate) fn panic_in_next_call(&self) {
         self.state().panics_next = true;
     }
@@ -163,7 +163,7 @@ impl Script {
         self.state().calls.values().sum()
     }
 
-    /// Notes a call, and says how it fails.
+    /// Counts a call and returns its fault, if any.
     fn enter(&self, operation: Operation) -> Option<Fault> {
         let panics = std::mem::take(&mut self.state().panics_next);
         assert!(!panics, "made to panic");
@@ -226,7 +226,7 @@ impl Interceptor for Script {
     ) -> StoreResult<T> {
         let fault = self.enter(operation);
         let held = matches!(operation, Operation::Commit | Operation::WriteVisibility);
-        // A store answers never at once.
+        // A real store never responds immediately.
         tokio::task::yield_now().await;
         if held {
             self.pass(Gate::Before).await;

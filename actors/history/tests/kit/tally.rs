@@ -21,7 +21,7 @@ const NUMBER: u16 = 1;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct State {
-    /// When one is added; unset for never.
+    /// The time of the next tick, which adds one; unset for never.
     tick_at: i64,
     ticks: i64,
     numbers: BTreeMap<String, i64>,
@@ -31,9 +31,9 @@ pub(crate) struct State {
 pub(crate) enum Input {
     /// Sets a named number.
     Put(&'static str, i64),
-    /// Forgets one.
+    /// Removes a named number.
     Drop(&'static str),
-    /// Adds one after that time, and again.
+    /// Adds one repeatedly at this interval.
     Tick(Duration),
     /// Stops the ticks.
     Pause,
@@ -41,7 +41,7 @@ pub(crate) enum Input {
     /// Waits for a sum.
     Await(i64),
     Remove,
-    /// Begins anew under a new run id.
+    /// Restarts under a new run id.
     Restart,
 }
 
@@ -54,7 +54,7 @@ fn sum(state: &State) -> i64 {
 impl Machine for Tally {
     type State = State;
     type Input = Input;
-    /// The sum; `None` when the wait was too long.
+    /// The sum; `None` if the wait expired.
     type Reply = Option<i64>;
 
     fn decide(
@@ -134,7 +134,7 @@ pub(crate) fn registry() -> Registry {
 }
 
 impl Node {
-    /// Asks a tally at once; the answer may be waited for later.
+    /// Sends a request to a tally immediately. The response can be awaited later.
     pub(crate) fn tally(&self, id: &str, input: Input) -> Pending<Option<i64>> {
         let key = BusinessKey { namespace_id: self.namespace_id.clone(), archetype: TALLY, business_id: id.into() };
         let (history, caller) = (self.history.clone(), self.caller());

@@ -1,4 +1,4 @@
-//! Updates: how clients ask for them, and what workers say of them.
+//! Update requests from clients, and update messages from workers.
 
 use std::{cell::Cell, rc::Rc};
 
@@ -52,7 +52,7 @@ pub(crate) fn poll_update(workflow_id: &str, id: &str, stage: Stage) -> Box<ws::
     })
 }
 
-/// A start, and an update that is waited for to its end.
+/// An update-with-start that waits for the update to complete.
 pub(crate) fn update_with_start(workflow_id: &str, id: &str) -> Box<UpdateWithStart> {
     Box::new(UpdateWithStart {
         start: *start(workflow_id),
@@ -120,14 +120,14 @@ pub(crate) fn failure_of(outcome: Option<&Outcome>) -> &str {
     }
 }
 
-/// What a worker says of updates, and decides nothing.
+/// A workflow task completion with update messages and no commands.
 pub(crate) fn says(task: &super::WorkflowTask, messages: Vec<Message>) -> Completion {
     let mut completion = decisions(task, Vec::new());
     completion.request.messages = messages;
     completion
 }
 
-/// Outcomes of all updates that a history tells.
+/// The outcomes of all updates in a history.
 pub(crate) fn outcomes_in(events: &[HistoryEvent]) -> Vec<Option<Outcome>> {
     let outcome = |event: &HistoryEvent| match &event.attributes {
         Some(Attributes::WorkflowExecutionUpdateCompletedEventAttributes(completed)) => Some(completed.outcome.clone()),
@@ -136,13 +136,13 @@ pub(crate) fn outcomes_in(events: &[HistoryEvent]) -> Vec<Option<Outcome>> {
     events.iter().filter_map(outcome).collect()
 }
 
-/// A worker that runs every update it is sent. Each run of one has an outcome of its own, so that it shows when
-/// something is told that is not what was stored.
+/// A worker that runs every update it gets. Each execution has a distinct outcome, which exposes a response that
+/// differs from the stored outcome.
 #[derive(Clone, Default)]
 pub(crate) struct Updater(Rc<Cell<usize>>);
 
 impl Updater {
-    /// Takes one task and answers it. What became of the answer is the store's doing.
+    /// Takes one task and completes it. The result depends on the store's faults.
     pub(crate) async fn work(&self, world: &World, node: &Node) -> ServiceResult<()> {
         let task = world.workflow_task(node).await;
         let mut messages = Vec::new();
@@ -163,7 +163,7 @@ impl Updater {
 }
 
 impl World {
-    /// A workflow whose worker has nothing to do. Gives the run's id.
+    /// Starts a workflow that then has nothing to do. Returns the run id.
     pub(crate) async fn idle(&self, node: &Node, workflow_id: &str) -> String {
         self.begin(node, workflow_id, Vec::new()).await
     }

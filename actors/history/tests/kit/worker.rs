@@ -1,4 +1,4 @@
-//! What workers decide, and a worker that works until there is nothing left to do.
+//! Worker commands, and a worker that runs until no task is left.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ pub(crate) fn schedule_activity(id: &str) -> Command {
     schedule_activity_within(id, Duration::from_secs(3600))
 }
 
-/// An activity whose one attempt may take so long.
+/// An activity with the given start-to-close timeout.
 pub(crate) fn schedule_activity_within(id: &str, start_to_close: Duration) -> Command {
     let attributes = ScheduleActivityTaskCommandAttributes {
         activity_id: id.into(),
@@ -100,18 +100,18 @@ pub(crate) fn signal_other(id: &str) -> Command {
     command(CommandType::SignalExternalWorkflowExecution, attributes)
 }
 
-/// A worker's answer to a workflow task.
+/// A workflow task completion.
 pub(crate) type Completion =
     Box<WithToken<perdure_proto::tokens::WorkflowTask, ws::RespondWorkflowTaskCompletedRequest>>;
 
-/// A worker's decisions about a workflow task.
+/// A workflow task completion with `commands`.
 pub(crate) fn decisions(task: &WorkflowTask, commands: Vec<Command>) -> Completion {
     let request = ws::RespondWorkflowTaskCompletedRequest { commands, ..Default::default() };
     Box::new(WithToken { token: token_of(task), request })
 }
 
 impl Node {
-    /// A worker answers a workflow task.
+    /// A worker completes a workflow task.
     pub(crate) async fn decide(
         &self,
         task: &WorkflowTask,
@@ -145,8 +145,8 @@ impl World {
         }
     }
 
-    /// Workers take tasks until the workflow is closed. The workflow runs one activity and completes. Gives
-    /// every task that was offered, also those that were stale.
+    /// Runs workers until the workflow closes. The workflow runs one activity and completes. Returns every offered
+    /// task, including stale ones.
     pub(crate) async fn work_until_closed(&self, node: &Node, workflow_id: &str) -> Vec<AddTask> {
         let mut seen = Vec::new();
         while node.status(workflow_id).await == WorkflowExecutionStatus::Running {
@@ -161,7 +161,7 @@ impl World {
     }
 }
 
-/// Whether a task is refused because it is not wanted any more.
+/// Whether an error means that the task is stale.
 fn is_over(error: &ServiceError) -> bool {
     matches!(error.kind, ErrorKind::StaleTask | ErrorKind::NotFound)
 }

@@ -1,4 +1,4 @@
-//! What runs of other archetypes put into the open batch.
+//! Adds the writes of non-workflow runs to the open batch.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -22,7 +22,7 @@ use crate::shard::{
     },
 };
 
-/// What a decision writes beside the run's record.
+/// What a decision writes in addition to the run's record.
 #[derive(Default)]
 struct Writes {
     items: BTreeSet<ItemName>,
@@ -32,7 +32,7 @@ struct Writes {
 }
 
 impl Shard {
-    /// Takes over a change of a run.
+    /// Applies a transition to a run and stages its write.
     pub(in crate::shard) fn change_archetype_run(
         &mut self,
         key: &BusinessKey,
@@ -52,7 +52,7 @@ impl Shard {
         self.stage_archetype_run(executions, index, Writes { items, tasks, shown, current: None }, staged);
     }
 
-    /// Takes over a new run; its id's pointer moves to it.
+    /// Stages a new run and makes it the current run of its business id.
     pub(in crate::shard) fn begin_archetype_run(
         &mut self,
         key: &BusinessKey,
@@ -70,7 +70,7 @@ impl Shard {
         self.stage_archetype_run(executions, index, Writes { items, tasks, shown, current: Some(pointer) }, staged);
     }
 
-    /// Writes a run that has not changed, with a row for its next wake-up.
+    /// Writes an unchanged run with a timer row for its next wake-up.
     pub(in crate::shard) fn rest_archetype_run(
         &mut self,
         key: &BusinessKey,
@@ -100,7 +100,7 @@ impl Shard {
         );
     }
 
-    /// Removes a run with all that is stored of it. Who waits for it asks again, and finds it gone.
+    /// Deletes a run and all its stored data. Waiting requests are retried and find no run.
     pub(in crate::shard) fn remove_archetype_run(
         &mut self,
         key: &BusinessKey,
@@ -132,7 +132,7 @@ impl Shard {
         let run = &mut executions.archetype_runs[index];
         let Some(machine) = self.machine(&run.key.business) else { return };
         if let Some(at) = machine.wake_at(&run.state).filter(|at| run.wake.0.is_unset() || *at < run.wake.0) {
-            // Never the unset time, however far back the machine wants to be woken.
+            // Avoid the unset timestamp, however early the requested wake-up is.
             let at = at.max(Timestamp::from_nanos(1));
             let Some(id) = self.batcher.add_wake(&run.key, at, run.wake, &mut staged) else { return };
             run.wake = (at, id);

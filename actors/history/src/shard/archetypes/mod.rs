@@ -1,5 +1,5 @@
-//! Executions of other archetypes than workflows: what they are asked, and how their machines' verdicts become
-//! commits and answers. The machines are found in the registry; nothing here knows what they decide about.
+//! Requests to non-workflow executions. Turns the verdicts of their state machines into commits and responses. The
+//! state machines come from the registry, so this module is independent of any archetype.
 
 mod commit;
 mod schedules;
@@ -31,8 +31,7 @@ use super::{
 pub(super) use self::waits::Waits;
 
 impl Shard {
-    /// Lets an execution's machine decide, and carries the verdict out. `until` is when an ask that was
-    /// made before stops waiting.
+    /// Runs an execution's state machine and applies the verdict. `until` is the wait deadline of a retried request.
     pub(in crate::shard) fn act(&mut self, at: Place<'_>, ask: ActAsk, until: Option<Timestamp>, ctx: &Ctx<Self>) {
         let Place { key, executions, found, .. } = at;
         let Some(machine) = self.machine(key) else { return ask.refuse(unregistered(key)) };
@@ -61,7 +60,7 @@ impl Shard {
                 let until = until.unwrap_or(patience);
                 self.waits.add(key, &mut executions.archetype_runs[index], until, ask, otherwise);
             }
-            // A machine cannot change or wait for what is not there.
+            // A state machine cannot change or wait for a run that does not exist.
             (
                 Verdict::Reply(reply)
                 | Verdict::Change(_, reply)
@@ -72,7 +71,7 @@ impl Shard {
         }
     }
 
-    /// What lists show of a run; `None` when they do not show it.
+    /// Returns a run's visibility change, or `None` if the run has no visibility record.
     pub(in crate::shard) fn shown_of_archetype_run(
         &self,
         key: &BusinessKey,
@@ -84,7 +83,7 @@ impl Shard {
         Some(VisibilityChange::Put { record, version: run.version })
     }
 
-    /// Whether a worker is still to get a task of a run.
+    /// Whether a run's task still has to be delivered to a worker.
     pub(in crate::shard) fn archetype_run_awaits_worker(
         &self,
         key: &BusinessKey,
@@ -96,13 +95,13 @@ impl Shard {
         self.machine(key).zip(run).is_some_and(|(machine, run)| machine.awaits_worker(&run.state, task))
     }
 
-    /// The machine of an id's archetype.
+    /// The state machine for a business id's archetype.
     fn machine(&self, key: &BusinessKey) -> Option<Arc<dyn AnyMachine>> {
         self.parts.archetypes.machine(key.archetype).cloned()
     }
 }
 
-/// The answer that goes out once the commit has ended.
+/// Returns a callback that responds once the commit has ended.
 fn answer_after(ask: ActAsk, answer: AnyValue) -> AfterCommit {
     let Ask { reply, permit, .. } = ask;
     Box::new(move |_, result, _| {
@@ -111,7 +110,7 @@ fn answer_after(ask: ActAsk, answer: AnyValue) -> AfterCommit {
     })
 }
 
-/// The refusal of what is asked of an archetype that this node does not know.
+/// The error for an archetype that is not registered on this node.
 fn unregistered(key: &BusinessKey) -> ServiceError {
     ServiceError::new(ErrorKind::Unimplemented, format!("archetype {} is not registered here", key.archetype.0))
 }

@@ -1,4 +1,4 @@
-//! What operators hear of schedules: every start is counted, and so is every one that did not come about.
+//! Metrics and logs for schedules. Every start is counted, including those that were missed, skipped or rejected.
 
 use perdure_execution::{archetype::AnyState, schedule::ScheduleState};
 use perdure_kernel::BusinessKey;
@@ -6,7 +6,7 @@ use perdure_kernel::BusinessKey;
 use crate::shard::Shard;
 
 impl Shard {
-    /// Tells what a change of a schedule did.
+    /// Emits metrics and logs for a schedule's transition.
     pub(super) fn report_schedule(&self, key: &BusinessKey, before: &AnyState, after: &AnyState) {
         let (Some(before), Some(after)) =
             (before.downcast_ref::<ScheduleState>(), after.downcast_ref::<ScheduleState>())
@@ -33,13 +33,24 @@ impl Shard {
         let schedule_id = &*key.business_id;
         if refused > 0 {
             let reason = &*after.last_refusal;
-            tracing::warn!(schedule_id, namespace = labels[0].1, reason, "a start of a schedule was refused");
+            tracing::warn!(schedule_id, namespace = labels[0].1, reason, "a scheduled workflow start was rejected");
         }
         if missed + dropped > 0 {
-            tracing::warn!(schedule_id, namespace = labels[0].1, missed, dropped, "starts of a schedule were left out");
+            tracing::warn!(
+                schedule_id,
+                namespace = labels[0].1,
+                missed,
+                dropped,
+                "scheduled workflow starts were missed or dropped"
+            );
         }
         if skipped > 0 {
-            tracing::info!(schedule_id, namespace = labels[0].1, skipped, "starts were skipped while another one ran");
+            tracing::info!(
+                schedule_id,
+                namespace = labels[0].1,
+                skipped,
+                "scheduled workflow starts were skipped because another run was open"
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What workers ask of standalone activities through calls that activities of workflows share.
+//! Worker calls to standalone activities, through the API that workflow activities also use.
 
 use perdure_execution::{
     activity::{FromReply, Input, Reply, TaskStart},
@@ -14,7 +14,7 @@ use perdure_runtime::Ctx;
 use crate::shard::{Shard, calls::outcome_of, dispatch::Place, memory::job::ActAsk};
 
 impl Shard {
-    /// Hands a call to the activity's machine.
+    /// Passes a call to the activity's state machine.
     pub(in crate::shard) fn ask_activity(&mut self, at: Place<'_>, call: HistoryCall, ctx: &Ctx<Self>) {
         let ask = match call {
             HistoryCall::StartActivityTask(ask) => as_act(ask, |start, caller| {
@@ -33,13 +33,16 @@ impl Shard {
             HistoryCall::ActivityHeartbeat(ask) => {
                 as_act(ask, |beat, _| Input::Heartbeat(beat.token, beat.request.details))
             }
-            other => return other.refuse(ServiceError::new(ErrorKind::Internal, "activities know no such call")),
+            other => {
+                return other
+                    .refuse(ServiceError::new(ErrorKind::Internal, "standalone activities do not support this call"));
+            }
         };
         self.act(at, ask, None, ctx);
     }
 }
 
-/// The call as an input of the machine, whose reply goes to the caller in the caller's terms.
+/// Converts a call to a state machine input, and the reply back to the caller's response type.
 fn as_act<Q, R>(ask: Ask<Q, R>, input: impl FnOnce(Q, &Caller) -> Input) -> ActAsk
 where
     R: FromReply + Send + 'static,

@@ -1,4 +1,4 @@
-//! Asks that wait for a run to change.
+//! Requests that wait for a run to change.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,7 +13,7 @@ use crate::shard::memory::{
     job::{ActAsk, Job, Selector},
 };
 
-/// When waits end. Bounded by the permits that their asks hold.
+/// The deadlines of waiting requests. Their admission permits bound their number.
 #[derive(Default)]
 pub(in crate::shard) struct Waits {
     next: u64,
@@ -21,7 +21,7 @@ pub(in crate::shard) struct Waits {
 }
 
 impl Waits {
-    /// Lets an ask wait for the run's next change until `until`.
+    /// Parks a request until the run's next change, or until `until`.
     pub(in crate::shard) fn add(
         &mut self,
         key: &BusinessKey,
@@ -35,12 +35,12 @@ impl Waits {
         run.waiting.push(Waiting { id: self.next, until, ask, otherwise });
     }
 
-    /// When the next wait ends.
+    /// The earliest wait deadline.
     pub(in crate::shard) fn next_due(&self) -> Option<Timestamp> {
         self.due.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// Something of this id became durable: who waits asks again.
+    /// Requeues the waiting requests of a business id after a change became durable.
     pub(in crate::shard) fn notify(&mut self, executions: &mut Executions) {
         let Executions { archetype_runs, waiting: jobs, .. } = executions;
         for run in archetype_runs {
@@ -52,7 +52,7 @@ impl Waits {
         }
     }
 
-    /// Takes back what was asked and waits, each with its run.
+    /// Removes and returns all waiting requests, each with its run id.
     pub(in crate::shard) fn take_all(&mut self, executions: &mut Executions) -> Vec<(Arc<str>, ActAsk)> {
         let mut asks = Vec::new();
         for run in &mut executions.archetype_runs {
@@ -64,7 +64,7 @@ impl Waits {
         asks
     }
 
-    /// Answers those that have waited long enough.
+    /// Responds to requests whose wait has expired.
     pub(in crate::shard) fn expire(&mut self, now: Timestamp, memory: &mut Memory) {
         while self.next_due().is_some_and(|at| at <= now) {
             let Some(((_, id), key)) = self.due.pop_first() else { return };

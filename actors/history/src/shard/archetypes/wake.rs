@@ -1,4 +1,4 @@
-//! A run's time has come.
+//! Timer wake-ups of non-workflow runs.
 
 use std::time::Duration;
 
@@ -8,16 +8,16 @@ use perdure_runtime::Ctx;
 
 use crate::shard::{Shard, commit::AfterCommit, dispatch::Place, timers::UNKNOWN_NAMESPACE_DELAY};
 
-/// Wait before a run is woken again that did nothing although it was due.
+/// Delay before a run is woken again if it was due but did nothing.
 const IDLE_WAKE_DELAY: Duration = Duration::from_secs(1);
 
 impl Shard {
-    /// The run sees what is due.
+    /// Lets the run's state machine process what is due.
     pub(in crate::shard) fn wake_archetype_run(&mut self, at: Place<'_>, entry: (Timestamp, i64), ctx: &Ctx<Self>) {
         let Place { key, executions, found, .. } = at;
         let expected = found.filter(|index| executions.archetype_runs[*index].wake.1 == entry.1);
         let (Some(index), Some(machine)) = (expected, self.machine(key)) else {
-            // The run is gone, or waits for another instant by now.
+            // The run was deleted, or this timer was superseded.
             return self.batcher.timers.finish(entry);
         };
         let now = ctx.time_of_day();
@@ -32,7 +32,7 @@ impl Shard {
         let verdict = machine.wake(&executions.archetype_runs[index].state, &mut env);
         let after: AfterCommit = Box::new(move |shard, _: ServiceResult<()>, _| shard.batcher.timers.finish(entry));
         let run = &mut executions.archetype_runs[index];
-        // This timer is spent. A run that still named it would count on it, and never be given another.
+        // This timer has fired. If the run still referred to it, the run would never get a new one.
         let spent = std::mem::replace(&mut run.wake, (Timestamp::EPOCH, 0));
         match verdict {
             Verdict::Change(transition, ()) => self.change_archetype_run(key, executions, index, transition, after),
@@ -41,11 +41,11 @@ impl Shard {
             Verdict::Reply(()) | Verdict::Wait { .. } => match machine.wake_at(&run.state) {
                 Some(at) if at <= now => {
                     let (archetype, id, run_id) = (key.archetype.0, &*key.business_id, &*run.key.run_id);
-                    tracing::error!(shard = %self.parts.id, archetype, id, run_id, "an execution sleeps on when it is due");
+                    tracing::error!(shard = %self.parts.id, archetype, id, run_id, "an execution made no progress when its timer fired");
                     run.wake = spent;
                     self.batcher.timers.postpone(entry, now + IDLE_WAKE_DELAY, run.key.clone());
                 }
-                // It waits for a later time or for none: the store must know before the old row goes.
+                // The run's next wake-up is later, or it has none. Store that before the old row is deleted.
                 Some(_) | None => self.rest_archetype_run(key, executions, index, after),
             },
         }

@@ -1,7 +1,7 @@
-//! Tasks that are not finished, and when they are tried again.
+//! Pending immediate tasks and their retry times.
 //!
-//! A task's row stays in the store until the task is finished, so that a crash loses none. Rows of finished
-//! tasks are deleted by range, inside a later commit.
+//! A task's row stays in the store until the task is finished, so a crash loses no task. A later commit deletes the
+//! rows of finished tasks by range.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,40 +13,40 @@ use perdure_execution::workflow::NewTask;
 use perdure_kernel::{Archetype, BusinessKey, ExecutionKey, NamespaceId, Random, Timestamp, backoff};
 use perdure_proto::records::{self, immediate_task::Task};
 
-/// Wait before a task that failed once is tried again; it doubles with every failure.
+/// Backoff after a task's first failure. It doubles with every failure.
 const RETRY_INITIAL: Duration = Duration::from_millis(100);
 
-/// Longest such wait.
+/// Maximum backoff.
 const RETRY_MAX: Duration = Duration::from_secs(10);
 
-/// Share of the wait that jitter may take away.
+/// Fraction of the backoff that jitter may subtract.
 const RETRY_JITTER: f64 = 0.2;
 
-/// Tasks that are not finished, by id.
+/// Pending tasks, by id.
 #[derive(Default)]
 pub(in crate::shard) struct Immediate {
-    /// Behind pointers: the map moves its entries around as others come and go.
+    /// Boxed, because the map moves its entries on insertion and removal.
     outstanding: BTreeMap<i64, Box<Outstanding>>,
     retries: BTreeSet<(Timestamp, i64)>,
     finished: usize,
     resumed: Vec<i64>,
-    /// Finished tasks whose rows must stay: should this node die, they have to be offered again.
+    /// Finished tasks whose rows must stay, so that they are offered again if this node crashes.
     kept: BTreeSet<i64>,
-    /// Rows below this are deleted, or are about to be.
+    /// The ack level: rows below it are deleted, or are about to be.
     acked: i64,
 }
 
 struct Outstanding {
     task: records::ImmediateTask,
     failures: i32,
-    /// An earlier owner of the shard left it, and may have finished it.
+    /// True if a previous shard owner left the task. That owner may have finished it.
     resumed: bool,
-    /// The start that it has, once matching has given it back: no worker has the task.
+    /// The start request id of a task that matching returned. No worker has such a task.
     start: String,
 }
 
 impl Immediate {
-    /// Takes in a task whose commit is not durable yet.
+    /// Adds a task whose commit is not durable yet.
     pub(in crate::shard) fn stage(&mut self, task: records::ImmediateTask) {
         self.take_in(task, false);
     }
@@ -56,7 +56,7 @@ impl Immediate {
         self.outstanding.insert(entry.task.id, Box::new(entry));
     }
 
-    /// Takes in tasks that an earlier owner of the shard left.
+    /// Adds tasks that a previous shard owner left.
     pub(in crate::shard) fn resume(&mut self, tasks: Vec<records::ImmediateTask>) {
         for task in tasks {
             self.resumed.push(task.id);
@@ -64,8 +64,8 @@ impl Immediate {
         }
     }
 
-    /// Whether a task of a run that this owner of the shard gave to matching is certainly with no worker: matching
-    /// has not said that it took the task over.
+    /// Whether a run's task is certain to be with no worker: this shard owner offered it, and matching has not
+    /// acknowledged it.
     pub(in crate::shard) fn is_on_offer(&self, run_id: &str, is_it: impl Fn(&Task) -> bool) -> bool {
         self.outstanding.values().filter(|outstanding| !outstanding.resumed).any(|outstanding| {
             let task = &outstanding.task;
@@ -74,13 +74,12 @@ impl Immediate {
         })
     }
 
-    /// Tasks that are not finished.
+    /// The number of pending tasks.
     pub(in crate::shard) fn len(&self) -> usize {
         self.outstanding.len()
     }
 
-    /// Whether runs have something to say to others that these have not heard yet. What workers are to do is not among
-    /// it, nor are lists.
+    /// Whether any task from one execution to another is pending. Worker tasks and visibility tasks do not count.
     pub(in crate::shard) fn has_internal_tasks(&self) -> bool {
         self.outstanding.values().filter_map(|outstanding| outstanding.task.task.as_ref()).any(|task| match task {
             Task::StartChild(_)
@@ -104,52 +103,52 @@ impl Immediate {
         })
     }
 
-    /// Tasks that were taken in that way since the last look.
+    /// Returns the tasks resumed since the last call.
     pub(in crate::shard) fn take_resumed(&mut self) -> Vec<i64> {
         std::mem::take(&mut self.resumed)
     }
 
-    /// A task that is not finished.
+    /// Returns a pending task.
     pub(in crate::shard) fn get(&self, id: i64) -> Option<&records::ImmediateTask> {
         self.outstanding.get(&id).map(|outstanding| &outstanding.task)
     }
 
-    /// The same, to change what is done with it. Its row stays as it is.
+    /// Returns a pending task for modification in memory. Its row does not change.
     pub(in crate::shard) fn get_mut(&mut self, id: i64) -> Option<&mut records::ImmediateTask> {
         self.outstanding.get_mut(&id).map(|outstanding| &mut outstanding.task)
     }
 
-    /// Has a task that matching gave back go on with this start.
+    /// Sets the start request id that a task returned by matching must reuse.
     pub(in crate::shard) fn go_on_with(&mut self, id: i64, start: String) {
         if let Some(outstanding) = self.outstanding.get_mut(&id) {
             outstanding.start = start;
         }
     }
 
-    /// The start that a task is to go on with; empty for one that has none.
+    /// The start request id that a task must reuse; empty if it has none.
     pub(in crate::shard) fn start_of(&self, id: i64) -> &str {
         self.outstanding.get(&id).map_or("", |outstanding| &outstanding.start)
     }
 
-    /// When the next failed task is tried again.
+    /// The time of the next retry.
     pub(in crate::shard) fn next_retry(&self) -> Option<Timestamp> {
         self.retries.first().map(|(at, _)| *at)
     }
 
-    /// A task that is to be tried again by now.
+    /// Pops a task whose retry is due.
     pub(in crate::shard) fn pop_retry(&mut self, now: Timestamp) -> Option<i64> {
         let due = self.next_retry().is_some_and(|at| at <= now);
         if due { self.retries.pop_first().map(|(_, id)| id) } else { None }
     }
 
-    /// Lets a task be tried again at a certain time.
+    /// Schedules a retry at the given time.
     pub(in crate::shard) fn retry_at(&mut self, id: i64, at: Timestamp) {
         if self.outstanding.contains_key(&id) {
             self.retries.insert((at, id));
         }
     }
 
-    /// Lets a task that failed be tried again, later with every failure.
+    /// Schedules a retry of a failed task, with exponential backoff.
     pub(in crate::shard) fn retry(&mut self, id: i64, now: Timestamp, random: &mut dyn Random) {
         let Some(outstanding) = self.outstanding.get_mut(&id) else { return };
         outstanding.failures = outstanding.failures.saturating_add(1);
@@ -157,7 +156,7 @@ impl Immediate {
         self.retries.insert((now + backoff::jitter_down(wait, RETRY_JITTER, random), id));
     }
 
-    /// Forgets a task that is not finished: its row is read again later.
+    /// Drops a pending task from memory. Its row is reloaded later.
     pub(in crate::shard) fn leave(&mut self, id: i64) {
         self.outstanding.remove(&id);
     }
@@ -167,8 +166,8 @@ impl Immediate {
         self.finished > 0
     }
 
-    /// The level below which all tasks are finished, once that is worth a write. Rows from `left` on are not
-    /// all in memory.
+    /// Returns the new ack level once `worth` tasks have finished. All tasks below it are finished. Rows from `left` on
+    /// are not all in memory.
     pub(in crate::shard) fn take_ack(&mut self, worth: usize, left: Option<i64>, next_id: i64) -> Option<i64> {
         if self.finished < worth {
             return None;
@@ -179,7 +178,7 @@ impl Immediate {
         Some(self.acked)
     }
 
-    /// Keeps a task's row in the store although matching has the task. False when it may be gone already.
+    /// Keeps a task's row in the store although matching has the task. Returns false if the row may already be deleted.
     pub(in crate::shard) fn keep(&mut self, id: i64) -> bool {
         let stored = id >= self.acked;
         if stored {
@@ -188,12 +187,12 @@ impl Immediate {
         stored
     }
 
-    /// A row that was kept is not needed any more.
+    /// Allows a kept row to be deleted.
     pub(in crate::shard) fn release(&mut self, id: i64) {
         self.kept.remove(&id);
     }
 
-    /// Nothing is left to do.
+    /// Marks a task as finished.
     pub(in crate::shard) fn finish(&mut self, id: i64) {
         if self.outstanding.remove(&id).is_some() {
             self.finished += 1;
@@ -201,7 +200,7 @@ impl Immediate {
     }
 }
 
-/// A task as it is stored.
+/// Converts a task to its stored record.
 pub(in crate::shard) fn stored_task(id: i64, key: &ExecutionKey, task: NewTask) -> records::ImmediateTask {
     let task = match task {
         NewTask::Workflow(task) => Task::WorkflowTask(task),
@@ -219,7 +218,7 @@ pub(in crate::shard) fn stored_task(id: i64, key: &ExecutionKey, task: NewTask) 
     records::ImmediateTask { id, execution: Some(execution_ref(key)), task: Some(task) }
 }
 
-/// A run as tasks name it.
+/// Converts a run's key to the reference that tasks store.
 pub(in crate::shard) fn execution_ref(key: &ExecutionKey) -> records::ExecutionRef {
     records::ExecutionRef {
         namespace_id: key.business.namespace_id.to_string(),
@@ -229,7 +228,7 @@ pub(in crate::shard) fn execution_ref(key: &ExecutionKey) -> records::ExecutionR
     }
 }
 
-/// The run that a task names.
+/// Converts a task's execution reference to the run's key.
 pub(in crate::shard) fn execution_key(execution: &records::ExecutionRef) -> ExecutionKey {
     ExecutionKey {
         business: BusinessKey {

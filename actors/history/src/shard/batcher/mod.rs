@@ -1,11 +1,11 @@
-//! What a shard writes, and which rows it still needs.
+//! The write batcher: group commit for a shard, and tracking of the rows that it still needs.
 //!
-//! Everything decided while one commit is under way goes into the next one, up to [`COMMIT_BYTES_MAX`]. A decision can
-//! bring rows of immediate tasks and of timers. They are deleted by range, inside later commits, once nobody needs
-//! them: neither what they ask for nor a row before them is still to be done.
+//! Decisions made while one commit is in flight go into the next one, up to [`COMMIT_BYTES_MAX`]. A decision can add
+//! rows for immediate tasks and timers. A later commit deletes such a row by range once it and all rows before it are
+//! finished.
 //!
-//! The ledger is told what was decided, what is done and what became of a commit; it knows neither the actor nor the
-//! store. `A` is whatever is done when a decision's commit has ended.
+//! The batcher's inputs are decisions, finished work and commit results. It depends on neither the actor nor the store.
+//! `A` is the action to run when a decision's commit has ended.
 
 pub(super) mod immediate;
 mod lease;
@@ -30,25 +30,25 @@ use self::{
     visibility::VisibilityQueue,
 };
 
-/// Finished task rows that are worth a range delete.
+/// The number of finished task rows that triggers a range delete.
 const FINISHED_ROWS_TO_ACK: usize = 256;
 
-/// Bytes that the decisions of one commit may have together; a larger decision is committed alone. By default Cassandra
-/// takes 16 MiB in a transaction, and MySQL 5.7 takes 4 MiB in a value, such as the row of a commit's tasks.
+/// Maximum total bytes of the decisions in one commit; a larger decision is committed alone. By default Cassandra
+/// accepts 16 MiB in a transaction, and MySQL 5.7 accepts 4 MiB in a value, such as the row of a commit's tasks.
 const COMMIT_BYTES_MAX: usize = 2 << 20;
 
-/// The books of a shard.
+/// A shard's pending writes, tasks and timers.
 pub(super) struct WriteBatcher<A> {
     shard: ShardId,
-    /// Fence and id source; `None` until the store gave it.
+    /// Fences writes and allocates ids; `None` until the lease is acquired.
     lease: Option<Lease>,
     open: Batch<A>,
     in_flight: Option<Vec<Staged<A>>>,
     /// When the commit in flight was sent.
     sent: Timestamp,
-    /// Whether another node may have taken the lease since: the next commit tells.
+    /// True if another node may have taken the lease. The next commit checks it.
     lease_check_due: bool,
-    /// What is decided now is a part of this.
+    /// The trace that new decisions belong to.
     pub(super) trace: Trace,
     pub(super) immediate: Immediate,
     pub(super) timers: TimerQueue,
@@ -96,17 +96,17 @@ impl<A> Batch<A> {
 
 /// A decision that waits for its commit.
 pub(super) struct Staged<A> {
-    /// `None`: nothing was decided, and somebody wants to know that the lease is still here.
+    /// `None` for a lease check, which writes nothing.
     key: Option<BusinessKey>,
     /// Approximate size of its write, tasks and timers.
     bytes: usize,
     tasks: Vec<i64>,
     wakes: Vec<(Timestamp, i64, ExecutionKey)>,
-    /// The wake-up that the run had before, if this gives it another: nobody need load the run for it.
+    /// The run's previous timer, if this decision replaces it. The run need not be loaded when that timer fires.
     void_wake: Option<(Timestamp, i64)>,
-    /// A finished task's row that was kept until this is stored.
+    /// A finished task's row that is kept until this decision is stored.
     kept_row: Option<i64>,
-    /// Counts the end of a run, if this is one.
+    /// The completion counter, if this decision closes a run.
     pub(super) ends: Option<Counter>,
     recording: Recording,
     after: A,
@@ -123,7 +123,7 @@ impl<A> Staged<A> {
         Self { key: None, bytes: 0, tasks, wakes, void_wake: None, kept_row: None, ends: None, recording, after }
     }
 
-    /// The same, with a finished task's row that was kept until this is stored.
+    /// Adds a finished task's row that is kept until this decision is stored.
     pub(super) fn releasing(self, kept_row: Option<i64>) -> Self {
         Self { kept_row, ..self }
     }
@@ -131,26 +131,26 @@ impl<A> Staged<A> {
 
 /// A decision whose commit is durable.
 pub(super) struct Stored<A> {
-    /// What it was about, if anything.
+    /// The business id of the decision, if it has one.
     pub(super) key: Option<BusinessKey>,
-    /// Tasks that may begin.
+    /// Tasks that may now start.
     pub(super) tasks: Vec<i64>,
-    /// What follows from it is a part of this.
+    /// The trace that follow-up work belongs to.
     pub(super) trace: Trace,
-    /// What is to be done now.
+    /// The action to run now.
     pub(super) after: A,
 }
 
-/// Decisions that were given up, as what is to be done about each.
+/// The after-commit actions of aborted decisions.
 pub(super) struct AbortedWrites<A> {
-    /// Those that were on their way to the store.
+    /// Decisions that were in flight.
     pub(super) sent: Vec<A>,
-    /// Those that were decided after them.
+    /// Later decisions, which were never sent.
     pub(super) unsent: Vec<A>,
 }
 
 impl<A> WriteBatcher<A> {
-    /// The books of a shard that has no lease yet.
+    /// Creates the batcher of a shard that has no lease yet.
     pub(super) fn new(shard: ShardId, visibility: VisibilityQueue) -> Self {
         Self {
             shard,
@@ -166,22 +166,22 @@ impl<A> WriteBatcher<A> {
         }
     }
 
-    /// New books in place of these.
+    /// Returns an empty batcher with the same configuration.
     pub(super) fn emptied(&self) -> Self {
         Self::new(self.shard, self.visibility.emptied())
     }
 
-    /// Begins to write under a lease.
+    /// Starts writing under a lease.
     pub(super) fn open(&mut self, lease: &ShardLease) {
         self.lease = Some(Lease::new(lease));
     }
 
-    /// Whether there is a lease to write under.
+    /// Whether the batcher holds a lease.
     pub(super) fn is_open(&self) -> bool {
         self.lease.is_some()
     }
 
-    /// Another node may have taken the lease: there will be a commit, even without anything to write.
+    /// Forces a commit, even an empty one, because another node may have taken the lease.
     pub(super) fn request_lease_check(&mut self) {
         self.lease_check_due = self.is_open();
     }
@@ -191,22 +191,22 @@ impl<A> WriteBatcher<A> {
         self.lease.as_ref().map(|lease| lease.range_id)
     }
 
-    /// Whether a new lease is due, because this one's ids run out.
+    /// Whether a new lease is needed because this one's ids are nearly exhausted.
     pub(super) fn is_used_up(&self) -> bool {
         self.lease.as_ref().is_some_and(Lease::is_used_up)
     }
 
-    /// Whether a task is of an earlier lease, under which it may have been begun.
+    /// Whether a task was created under an earlier lease, and so may already have been started.
     pub(super) fn has_inherited(&self, id: i64) -> bool {
         self.lease.as_ref().is_some_and(|lease| !lease.gave(id))
     }
 
-    /// An id that no task or timer of the shard ever had; `None` without a lease.
+    /// Allocates a unique task or timer id; `None` without a lease.
     pub(super) fn take_id(&mut self) -> Option<i64> {
         self.lease.as_mut().map(Lease::take_id)
     }
 
-    /// Puts a row for a run's next wake-up into the open batch, in place of the one `before`. Gives its id.
+    /// Adds a timer row for a run's next wake-up to the open batch, replacing `before`. Returns its id.
     pub(super) fn add_wake(
         &mut self,
         key: &ExecutionKey,
@@ -224,15 +224,15 @@ impl<A> WriteBatcher<A> {
         Some(id)
     }
 
-    /// Puts a task into the open batch; it may begin once that is durable. Gives its id.
+    /// Adds a task to the open batch and returns its id. The task may start once the batch is durable.
     pub(super) fn add_task(&mut self, key: &ExecutionKey, task: NewTask, staged: &mut Staged<A>) -> Option<i64> {
         let id = self.take_id()?;
         self.put_task(stored_task(id, key, task), staged);
         Some(id)
     }
 
-    /// Puts a task into the open batch that brings a run's row in a separate visibility store up to date. Does
-    /// nothing where rows go with the commit, or when such a task of the run waits anyway.
+    /// Adds a task to the open batch that updates a run's record in a separate visibility store. Does nothing if
+    /// visibility records are written with the commit, or if the run already has such a task waiting.
     pub(super) fn add_visibility(&mut self, key: &ExecutionKey, staged: &mut Staged<A>) {
         if !self.visibility.wants_task(key) {
             return;
@@ -249,7 +249,7 @@ impl<A> WriteBatcher<A> {
         self.open.tasks.push(task);
     }
 
-    /// Puts a decision's write into the open batch.
+    /// Adds a decision's write to the open batch.
     pub(super) fn push(&mut self, write: ExecutionWrite, mut staged: Staged<A>) {
         staged.recording = spans::commit(&self.trace, &write.key);
         staged.bytes += write.size();
@@ -257,42 +257,42 @@ impl<A> WriteBatcher<A> {
         self.open.staged.push(staged);
     }
 
-    /// Has something done once a commit that begins from now on is durable, whatever else there is to write.
+    /// Schedules `after` for when a commit that starts after this call is durable. That commit may be empty.
     pub(super) fn push_nothing(&mut self, after: A) {
         self.open.staged.push(Staged::nothing(after));
     }
 
-    /// Sets what is done once the decision pushed last is durable.
+    /// Sets the after-commit action of the last decision pushed.
     pub(super) fn after_last(&mut self, after: A) {
         if let Some(staged) = self.open.staged.last_mut() {
             staged.after = after;
         }
     }
 
-    /// How long a commit has been on its way; `None` without one.
+    /// How long the current commit has been in flight; `None` if there is none.
     pub(super) fn commit_age(&self, now: Timestamp) -> Option<Duration> {
         self.in_flight.as_ref().map(|_| now.since(self.sent))
     }
 
-    /// Whether everything decided is durable.
+    /// Whether all decisions are durable.
     pub(super) fn is_settled(&self) -> bool {
         self.in_flight.is_none() && self.open.staged.is_empty()
     }
 
-    /// As much of the open batch as fits, unless it is empty and the lease beyond doubt, or a commit is on its way. From
-    /// here on it is on its way itself.
+    /// Takes as much of the open batch as fits into a commit and marks it as in flight. Returns `None` if a commit is
+    /// already in flight, or if the batch is empty and no lease check is due.
     pub(super) fn next_commit(&mut self, now: Timestamp) -> Option<ShardCommit> {
         let due = self.in_flight.is_none() && (self.lease_check_due || !self.open.staged.is_empty());
         if due { self.send(FINISHED_ROWS_TO_ACK, now) } else { None }
     }
 
-    /// A commit that deletes the rows of finished tasks and timers, however few they are; `None` without any.
+    /// Returns a commit that deletes the rows of all finished tasks and timers, however few; `None` if there are none.
     pub(super) fn last_commit(&mut self, now: Timestamp) -> Option<ShardCommit> {
         let finished = self.immediate.has_finished() || self.timers.has_finished();
         if finished { self.send(1, now) } else { None }
     }
 
-    /// Rows of finished tasks are deleted with the batch when there are `worth` of them.
+    /// Builds a commit. It also deletes the rows of finished tasks if there are at least `worth` of them.
     fn send(&mut self, worth: usize, now: Timestamp) -> Option<ShardCommit> {
         let lease = self.lease.as_ref()?;
         let batch = self.open.take_commit();
@@ -315,7 +315,7 @@ impl<A> WriteBatcher<A> {
         })
     }
 
-    /// The commit is durable. Gives its decisions.
+    /// Marks the commit in flight as durable and returns its decisions.
     pub(super) fn committed(&mut self) -> impl Iterator<Item = Stored<A>> + use<A> {
         let staged = self.in_flight.take().unwrap_or_default();
         for decision in &staged {
@@ -337,8 +337,8 @@ impl<A> WriteBatcher<A> {
         staged.into_iter().map(stored)
     }
 
-    /// The commit failed, or it is not known what became of it. What was decided after it rests on it, and is given
-    /// up too.
+    /// Aborts the commit in flight, which failed or has an unknown outcome. Later decisions depend on it and are
+    /// aborted too.
     pub(super) fn give_up(&mut self) -> AbortedWrites<A> {
         let given_up = |mut staged: Staged<A>| {
             staged.recording.fail_with("the commit failed");
@@ -369,7 +369,7 @@ mod tests {
         ExecutionKey::workflow(&NamespaceId::from("ns"), &number.to_string(), "run")
     }
 
-    /// The rows that a store would have.
+    /// A model of the store's rows.
     #[derive(Default)]
     struct Rows {
         tasks: BTreeMap<(i64, i64), Vec<i64>>,
@@ -396,10 +396,10 @@ mod tests {
         }
     }
 
-    /// Decisions, commits and finished work in any order: whatever is still to be done has its row, and in the end
-    /// no row is left.
+    /// For any order of decisions, commits and completions, pending work always has its row, and no row is left at the
+    /// end.
     #[test]
-    fn a_row_stays_until_what_it_asks_for_is_done() {
+    fn a_row_stays_until_its_work_is_finished() {
         for seed in 0..200 {
             let mut random = SplitMix::new(seed);
             let mut batcher = WriteBatcher::new(ShardId(1), VisibilityQueue::new(None, 1));
@@ -417,7 +417,7 @@ mod tests {
                         let task = NewTask::SignalExternal(records::SignalExternal { initiated_event_id: 1 });
                         assert!(batcher.add_task(&key, task, &mut staged).is_some());
                         let at = now + Duration::from_millis(random.below(1_000));
-                        // Sometimes in place of the wake-up that was made last.
+                        // Sometimes replace the previous timer.
                         before = if random.below(2) == 0 { before } else { (Timestamp::EPOCH, 0) };
                         let id = batcher.add_wake(&key, at, before, &mut staged);
                         before = (at, id.expect("there is a lease"));
@@ -503,7 +503,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_decided_after_a_commit_that_failed_is_given_up_with_it() {
+    fn decisions_after_a_failed_commit_are_aborted_with_it() {
         let mut batcher = WriteBatcher::new(ShardId(1), VisibilityQueue::new(None, 1));
         let decide = |batcher: &mut WriteBatcher<u64>, number| {
             let key = run(number);
@@ -521,12 +521,12 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_in_doubt_is_tried_by_a_commit_that_began_after_the_doubt() {
+    fn a_lease_check_needs_a_commit_that_starts_after_the_request() {
         let mut batcher = WriteBatcher::<()>::new(ShardId(1), VisibilityQueue::new(None, 1));
         batcher.request_lease_check();
-        assert!(batcher.next_commit(START).is_none(), "there is no lease to doubt");
+        assert!(batcher.next_commit(START).is_none(), "there is no lease to check");
         batcher.open(&lease());
-        assert!(batcher.next_commit(START).is_none(), "nothing to write, and no doubt");
+        assert!(batcher.next_commit(START).is_none(), "nothing to write, and no lease check");
         batcher.request_lease_check();
         assert_eq!(batcher.next_commit(START).map(|commit| (commit.range_id, commit.executions.len())), Some((7, 0)));
         batcher.request_lease_check();

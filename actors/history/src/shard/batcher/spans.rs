@@ -1,4 +1,4 @@
-//! What is recorded of a decision on its way to the store.
+//! Trace spans for commits.
 
 use perdure_kernel::ExecutionKey;
 use perdure_rpc::{
@@ -6,10 +6,10 @@ use perdure_rpc::{
     trace::{Part, RUN_ID, Recording, WORKFLOW_ID},
 };
 
-/// From a decision until the store has it.
+/// The span from a decision until it is durable.
 const COMMIT: &str = "persistence.ShardStore/commit";
 
-/// Records a decision about a run until its commit has ended.
+/// Starts a span for a decision about a run. The span ends with the commit.
 pub(super) fn commit(trace: &Trace, run: &ExecutionKey) -> Recording {
     let mut recording = trace.step(Part::History, COMMIT);
     recording.note(WORKFLOW_ID, &run.business.business_id);

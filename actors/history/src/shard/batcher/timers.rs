@@ -1,7 +1,7 @@
-//! The timer queue: which run wakes when.
+//! The timer queue, which orders the wake-ups of runs.
 //!
-//! Rows that are due soon are in memory; when there are too many, the latest are left to the store and
-//! read when their turn comes. A shard without distant timers reads nothing.
+//! Rows that are due soon are kept in memory. If there are too many, the latest stay only in the store and are paged in
+//! later. A shard without distant timers reads nothing.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,19 +15,19 @@ use prost::Message;
 
 use super::immediate::execution_key;
 
-/// Rows read at a time.
+/// Rows per read.
 pub(in crate::shard) const PAGE: usize = 2_500;
 
-/// Rows kept in memory.
+/// Maximum rows in memory.
 const ROWS_MAX: usize = 5_000;
 
-/// Below so many rows in memory the next page is read.
+/// Low-water mark: the next page is read when fewer rows are in memory.
 const ROWS_LOW: usize = 500;
 
-/// Wait before a page is read again after the store failed.
+/// Delay before a failed page read is retried.
 const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Position of a timer: when, and which.
+/// A timer's position: its fire time and id.
 type Entry = (Timestamp, i64);
 
 /// Later than every entry.
@@ -36,24 +36,24 @@ const END: Entry = (Timestamp::MAX, i64::MAX);
 /// Timers in memory.
 pub(in crate::shard) struct TimerQueue {
     entries: BTreeMap<Entry, Pending>,
-    /// Stored rows before this are all in memory.
+    /// All stored rows before this position are in memory.
     horizon: Entry,
-    /// Stored rows that fired and are being worked off.
+    /// Stored rows that have fired and are being processed.
     firing: BTreeSet<Entry>,
-    /// Rows that are on their way to the store.
+    /// Rows whose commit is not durable yet.
     staged: BTreeSet<Entry>,
     finished: usize,
     reading: bool,
-    /// When the next page may be read: later than now after the store failed.
+    /// The earliest time for the next page read. It is in the future after a store error.
     read_at: Timestamp,
 }
 
 struct Pending {
     key: ExecutionKey,
     stored: bool,
-    /// The timer that could not be worked off and is tried again.
+    /// The original entry, if this one retries a timer that could not be processed.
     again: Option<Entry>,
-    /// Its run has another one by now: it wakes nobody.
+    /// True if the run has a newer timer, so that this one wakes nothing.
     void: bool,
 }
 
@@ -78,7 +78,7 @@ impl Default for TimerQueue {
 }
 
 impl TimerQueue {
-    /// Takes in the first page that an earlier owner left.
+    /// Adds the first page of timers that a previous owner left.
     pub(in crate::shard) fn resume(&mut self, rows: Vec<TimerRow>, page: usize) {
         let full = rows.len() >= page;
         let mut last = None;
@@ -102,7 +102,7 @@ impl TimerQueue {
         }
     }
 
-    /// Notes a row that goes to the store: no range may delete it before it is known to be there.
+    /// Records a row that is being written. No range delete may cover it until it is known to be stored.
     pub(in crate::shard) fn stage(&mut self, entry: Entry) {
         self.staged.insert(entry);
     }
@@ -110,7 +110,7 @@ impl TimerQueue {
     /// Adds a timer whose row is in the store.
     pub(in crate::shard) fn insert_stored(&mut self, fire_at: Timestamp, id: i64, key: ExecutionKey) {
         self.staged.remove(&(fire_at, id));
-        // The page that is being read may miss it.
+        // A page read in flight may miss this row.
         if (fire_at, id) >= self.horizon && !self.reading {
             return;
         }
@@ -129,43 +129,43 @@ impl TimerQueue {
         self.entries.insert(entry, Pending { key, stored: false, again: None, void: false });
     }
 
-    /// Lets a timer that fired but could not be worked off fire again. Its row, if it has one, stays.
+    /// Reschedules a timer that fired but could not be processed. Its row, if any, stays.
     pub(in crate::shard) fn postpone(&mut self, entry: Entry, until: Timestamp, key: ExecutionKey) {
         self.entries.insert((until, entry.1), Pending { key, stored: false, again: Some(entry), void: false });
     }
 
-    /// Takes a timer back.
+    /// Removes a timer.
     pub(in crate::shard) fn remove(&mut self, entry: Entry) {
         if self.entries.remove(&entry).is_some_and(|pending| pending.stored) {
             self.finished += 1;
         }
     }
 
-    /// Has a timer wake nobody when its time comes. Its row is deleted then, with others.
+    /// Marks a timer as superseded. When it is due it wakes nothing, and its row is deleted with the others.
     pub(in crate::shard) fn make_void(&mut self, entry: Entry) {
         if let Some(pending) = self.entries.get_mut(&entry) {
             pending.void = true;
         }
     }
 
-    /// Whether the row that a run names as its next wake-up is there and lies ahead. A row whose time has come by the
-    /// clock of an earlier owner may have fired for nothing and be deleted, though this one's clock is behind.
+    /// Whether the row that a run refers to as its next wake-up exists and is in the future. A row that was due by a
+    /// previous owner's clock may have fired without effect and been deleted, even if this owner's clock is behind.
     pub(in crate::shard) fn will_wake(&self, entry: Entry, now: Timestamp) -> bool {
         entry.0 > now && (entry >= self.horizon || self.entries.contains_key(&entry) || self.staged.contains(&entry))
     }
 
-    /// Timers in memory, when the first of them is due, and until when all stored ones are among them (`None`:
-    /// all are).
+    /// Returns the number of timers in memory, the first fire time, and the time up to which all stored timers are in
+    /// memory (`None` if all are).
     pub(in crate::shard) fn describe(&self) -> (usize, Option<Timestamp>, Option<Timestamp>) {
         (self.entries.len(), self.first_due(), (self.horizon < END).then_some(self.horizon.0))
     }
 
-    /// When the next page of them is due.
+    /// When the next page should be read.
     pub(in crate::shard) fn next_page(&self) -> Option<Timestamp> {
         self.wants_page().then_some(self.read_at)
     }
 
-    /// When the next timer is due, in the time of day.
+    /// When the next timer is due, in wall-clock time.
     pub(in crate::shard) fn first_due(&self) -> Option<Timestamp> {
         self.entries.first_key_value().map(|((at, _), _)| *at)
     }
@@ -175,7 +175,7 @@ impl TimerQueue {
         self.finished > 0
     }
 
-    /// The instant before which all rows are finished, once that is worth a write. Never later than `now`.
+    /// Returns the time before which all rows are finished, once `worth` rows have finished. Never later than `now`.
     pub(in crate::shard) fn take_ack(&mut self, worth: usize, now: Timestamp) -> Option<Timestamp> {
         if self.finished < worth {
             return None;
@@ -186,7 +186,7 @@ impl TimerQueue {
         open.into_iter().flatten().min().map(|(at, _)| at.min(now))
     }
 
-    /// A timer that is due, and the run that it wakes.
+    /// Pops a due timer, with the run that it wakes.
     pub(in crate::shard) fn pop_due(&mut self, now: Timestamp) -> Option<(Entry, ExecutionKey)> {
         let (entry, pending) = loop {
             if self.first_due().is_none_or(|at| at > now) {
@@ -205,7 +205,7 @@ impl TimerQueue {
         Some((entry, pending.key))
     }
 
-    /// A timer that fired is worked off: its row is not needed any more.
+    /// Marks a fired timer as processed, so that its row can be deleted.
     pub(in crate::shard) fn finish(&mut self, entry: Entry) {
         if self.firing.remove(&entry) {
             self.finished += 1;
@@ -216,7 +216,7 @@ impl TimerQueue {
         !self.reading && self.horizon < END && self.entries.len() < ROWS_LOW
     }
 
-    /// After which entry the next page is to be read now, if it is time for one.
+    /// Starts a page read if one is due. Returns the entry to read after.
     pub(in crate::shard) fn begin_page(&mut self, now: Timestamp) -> Option<Entry> {
         if !self.wants_page() || self.read_at > now {
             return None;
@@ -226,13 +226,13 @@ impl TimerQueue {
         Some((at, id - 1))
     }
 
-    /// The page is here.
+    /// Adds the page that was read.
     pub(in crate::shard) fn end_page(&mut self, rows: Vec<TimerRow>) {
         self.reading = false;
         self.resume(rows, PAGE);
     }
 
-    /// The page cannot be read: it is tried again later.
+    /// Schedules a retry of a failed page read.
     pub(in crate::shard) fn page_failed(&mut self, now: Timestamp) {
         self.reading = false;
         self.read_at = now + READ_RETRY_DELAY;
@@ -269,7 +269,7 @@ mod tests {
         queue.insert_stored(at(10), 10, key());
         assert_eq!(queue.first_due(), Some(at(1)));
         assert_eq!(fire(&mut queue, at(9)), [1, 2, 3]);
-        // The page was read before row 12 was written: it is not on it.
+        // The page was read before row 12 was written, so it lacks that row.
         queue.reading = true;
         queue.insert_stored(at(12), 12, key());
         queue.resume(vec![row(10), row(11), row(13)], 3);
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_spare_what_is_pending_firing_or_on_its_way() {
+    fn range_deletes_spare_pending_firing_and_staged_rows() {
         let mut queue = TimerQueue::default();
         let end = |queue: &mut TimerQueue, entry| {
             queue.finish(entry);
@@ -288,7 +288,7 @@ mod tests {
         queue.stage((at(2), 99));
         assert_eq!(end(&mut queue, (at(3), 3)), Some(at(1)));
         assert_eq!(end(&mut queue, (at(1), 1)), Some(at(2)));
-        assert_eq!(end(&mut queue, (at(2), 2)), Some(at(2)), "a row is on its way");
+        assert_eq!(end(&mut queue, (at(2), 2)), Some(at(2)), "a row is being written");
         queue.insert_stored(at(2), 99, key());
         fire(&mut queue, at(3));
         assert_eq!(end(&mut queue, (at(2), 99)), Some(at(4)));
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_that_an_owner_whose_clock_was_ahead_has_deleted_wakes_nobody() {
+    fn a_row_deleted_by_an_owner_with_a_fast_clock_wakes_no_run() {
         let mut queue = TimerQueue::default();
         queue.resume(vec![row(5), row(7)], 2);
         assert!(queue.will_wake((at(5), 5), at(4)) && !queue.will_wake((at(5), 5), at(5)));
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timer_in_whose_place_there_is_another_wakes_nobody() {
+    fn a_superseded_timer_wakes_no_run() {
         let mut queue = TimerQueue::default();
         queue.resume((1..=3).map(row).collect(), 10);
         queue.make_void((at(2), 2));
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_postponed_timer_fires_again_under_its_own_name() {
+    fn a_postponed_timer_fires_again_with_its_original_entry() {
         let mut queue = TimerQueue::default();
         queue.resume(vec![row(1)], 10);
         assert_eq!(fire(&mut queue, at(1)), [1]);

@@ -1,7 +1,7 @@
-//! What waits to be written to a visibility store beside the main database.
+//! Pending writes to a visibility store that is separate from the main database.
 //!
-//! An entry is a run, not a row: what lists show of it is asked for when its turn comes, so many changes of one
-//! run become one row. Its task stays in the main database until the row is written.
+//! An entry refers to a run. The run's visibility record is built when the entry is processed, so many changes to one
+//! run coalesce into one write. The entry's task stays in the main database until the record is written.
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet, VecDeque},
@@ -13,65 +13,65 @@ use perdure_kernel::{ExecutionKey, Random, Timestamp, backoff};
 use perdure_persistence::{VisibilityChange, VisibilityWriter};
 use perdure_runtime::StopSignal;
 
-/// Rows in one write.
+/// Maximum records per write.
 const BATCH_MAX: usize = 256;
 
-/// Tasks that were left to the store are read when so small a part of the room is used.
+/// Spilled tasks are reloaded when the queue is down to its capacity divided by this.
 const LOW_PART: usize = 5;
 
-/// Wait after a write failed; it doubles with every failure in a row.
+/// Backoff after a failed write. It doubles with every consecutive failure.
 const RETRY_INITIAL: Duration = Duration::from_millis(100);
 
-/// Longest such wait.
+/// Maximum backoff.
 const RETRY_MAX: Duration = Duration::from_secs(10);
 
-/// Share of the wait that jitter may take away.
+/// Fraction of the backoff that jitter may subtract.
 const RETRY_JITTER: f64 = 0.2;
 
-/// A shard's visibility queue. Without a writer it is always empty: rows go with the commits.
+/// A shard's visibility queue. Without a writer it is always empty, because records are written with the commits.
 pub(in crate::shard) struct VisibilityQueue {
     pub(in crate::shard) writer: Option<Arc<dyn VisibilityWriter>>,
     /// Tasks in memory whose commits are durable.
     held: HashMap<i64, Held>,
-    /// As many as there may be. Beyond it tasks are left to the store, and read again when there is room.
+    /// The capacity. Further tasks are spilled: they stay only in the store and are reloaded when there is space.
     held_max: usize,
-    /// Those whose turn has not come, in order.
+    /// Tasks that wait to be processed, in order.
     waiting: VecDeque<i64>,
-    /// Runs of the waiting ones: what changes of them meanwhile needs no task of its own.
+    /// The runs of the waiting tasks. Further changes to these runs need no new task.
     expected: HashSet<ExecutionKey>,
-    /// Tasks whose runs were asked what lists show of them.
+    /// Tasks whose visibility record has been requested from the run.
     asked: BTreeSet<i64>,
-    /// What they said, for the next write.
+    /// Records that are ready for the next write.
     ready: Vec<(i64, VisibilityChange)>,
-    /// Tasks of the write under way; empty without one.
+    /// The tasks of the write in flight; empty if there is none.
     writing: Vec<i64>,
-    /// Rows that the next write may have. A write that fails halves it, so that a row which the store does not
-    /// take ends up alone and holds up no other for long.
+    /// Maximum records in the next write. A failed write halves it. This isolates a record that the store rejects, so
+    /// that it does not block the others for long.
     batch: usize,
     failures: i32,
-    /// Until when nothing is tried.
+    /// The end of the current backoff.
     pause: Option<Timestamp>,
-    /// Tasks from this one on were left to the store; some of them may be in memory.
+    /// The first spilled task. Some later tasks may also be in memory.
     left: Option<i64>,
     reading: bool,
-    /// Says that the shard stops.
+    /// Signals that the shard is stopping.
     pub(in crate::shard) stopping: StopSignal,
 }
 
 struct Held {
     key: ExecutionKey,
-    /// When its commit was durable, or when this owner of the shard found it.
+    /// When the task's commit became durable, or when this shard owner loaded the task.
     since: Timestamp,
 }
 
-/// What becomes of a task that is due.
+/// The result of enqueuing a due task.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::shard) enum Due {
-    /// It is in the queue.
+    /// The task was queued.
     Held,
-    /// It is done with: an earlier task of its run waits, or there is no store to tell.
+    /// The task is unnecessary: an earlier task of its run is waiting, or there is no separate store.
     Needless,
-    /// There is no room: it must be read again.
+    /// The queue is full. The task was spilled and must be reloaded.
     Left,
 }
 
@@ -95,43 +95,43 @@ impl VisibilityQueue {
         }
     }
 
-    /// An empty queue in place of this one.
+    /// Returns an empty queue with the same configuration.
     pub(in crate::shard) fn emptied(&self) -> Self {
         Self::new(self.writer.clone(), self.held_max)
     }
 
-    /// Whether rows are written by this queue, not by the commits.
+    /// Whether visibility records are written by this queue instead of by the commits.
     pub(in crate::shard) fn is_separate(&self) -> bool {
         self.writer.is_some()
     }
 
-    /// Whether a change of what lists show of a run needs a task.
+    /// Whether a change to a run's visibility record needs a task.
     pub(in crate::shard) fn wants_task(&self, key: &ExecutionKey) -> bool {
         self.is_separate() && !self.expected.contains(key)
     }
 
-    /// The first task that was left to the store: rows from it on must stay.
+    /// The first spilled task. Rows from this id on must not be deleted.
     pub(in crate::shard) fn left(&self) -> Option<i64> {
         self.left
     }
 
-    /// Begins no more writes, and gives the one under way little time. What was not written stays in the store.
+    /// Starts no more writes, and gives the write in flight a short grace period. Unwritten tasks stay in the store.
     pub(in crate::shard) fn stop(&self) {
         self.stopping.raise();
     }
 
-    /// When the next try is due that no message brings about: the end of a write is one.
+    /// When the next attempt is due, if it needs a timer. The end of a write arrives as a message and needs none.
     pub(in crate::shard) fn next_try(&self) -> Option<Timestamp> {
         self.pause.filter(|_| self.writing.is_empty() && !self.is_empty() && !self.stopping.is_raised())
     }
 
-    /// Takes in a task whose commit is durable, or one that is to be tried again.
+    /// Enqueues a task whose commit is durable, or a task that is being retried.
     pub(in crate::shard) fn due(&mut self, id: i64, key: ExecutionKey, now: Timestamp) -> Due {
         if !self.wants_task(&key) {
             self.held.remove(&id);
             return Due::Needless;
         }
-        // The page that is being read may miss it.
+        // A page read in flight may miss this task.
         if !self.held.contains_key(&id) && !self.reading && (self.left.is_some() || !self.has_capacity()) {
             self.left = Some(self.left.map_or(id, |left| left.min(id)));
             return Due::Left;
@@ -146,12 +146,12 @@ impl VisibilityQueue {
         self.held.len() < self.held_max
     }
 
-    /// Whether there is nothing to do, now or later.
+    /// Whether no tasks remain, in memory or spilled.
     pub(in crate::shard) fn is_empty(&self) -> bool {
         self.held.is_empty() && self.left.is_none()
     }
 
-    /// Whether something may be done now.
+    /// Whether the queue can make progress now.
     pub(in crate::shard) fn can_go_on(&mut self, now: Timestamp) -> bool {
         if !self.writing.is_empty() || self.stopping.is_raised() {
             return false;
@@ -163,7 +163,7 @@ impl VisibilityQueue {
         true
     }
 
-    /// A task whose run is to be asked now.
+    /// Pops the next task whose visibility record should be requested.
     pub(in crate::shard) fn ask_next(&mut self) -> Option<(i64, ExecutionKey)> {
         if self.asked.len() + self.ready.len() >= self.batch {
             return None;
@@ -175,25 +175,25 @@ impl VisibilityQueue {
         Some((id, key))
     }
 
-    /// What lists show of a run that was asked.
+    /// Supplies a requested visibility record.
     pub(in crate::shard) fn answer(&mut self, id: i64, change: VisibilityChange) {
         if self.asked.remove(&id) {
             self.ready.push((id, change));
         }
     }
 
-    /// A run that was asked cannot say. Its task is tried again by whoever found out.
+    /// Cancels the request for a record that is not available. The caller retries the task.
     pub(in crate::shard) fn no_answer(&mut self, id: i64) {
         self.asked.remove(&id);
     }
 
-    /// Nothing is to be said for a task.
+    /// Drops a task that has nothing to write.
     pub(in crate::shard) fn forget(&mut self, id: i64) {
         self.asked.remove(&id);
         self.held.remove(&id);
     }
 
-    /// The changes of the next write, which is under way from here on.
+    /// Returns the changes for the next write and marks that write as in flight.
     pub(in crate::shard) fn take_ready(&mut self) -> Option<Vec<VisibilityChange>> {
         let count = self.ready.len().min(self.batch);
         let (ids, changes): (Vec<i64>, Vec<VisibilityChange>) = self.ready.drain(..count).unzip();
@@ -201,7 +201,7 @@ impl VisibilityQueue {
         (count > 0).then_some(changes)
     }
 
-    /// The write went well. Gives its tasks, which are done with, and since when each was due.
+    /// Records a successful write. Returns its finished tasks, each with the time when it became due.
     pub(in crate::shard) fn written(&mut self) -> Vec<(i64, Timestamp)> {
         self.failures = 0;
         self.batch = (self.batch * 2).min(BATCH_MAX);
@@ -209,7 +209,7 @@ impl VisibilityQueue {
         ids.into_iter().filter_map(|id| self.held.remove(&id).map(|held| (id, held.since))).collect()
     }
 
-    /// The write failed: its tasks go to the end of the line. Gives those that are not needed any more.
+    /// Records a failed write and moves its tasks to the back of the queue. Returns those that are no longer needed.
     pub(in crate::shard) fn failed(&mut self, now: Timestamp, random: &mut dyn Random) -> Vec<i64> {
         self.failures = self.failures.saturating_add(1);
         let wait = backoff::exponential(RETRY_INITIAL, 2.0, RETRY_MAX, self.failures);
@@ -233,15 +233,14 @@ impl VisibilityQueue {
         self.pause = Some(until);
     }
 
-    /// From where tasks that were left are to be read now, if there is room for them. From here on they are
-    /// being read.
+    /// Starts to reload spilled tasks if there is space for them. Returns the first id to read.
     pub(in crate::shard) fn begin_reading(&mut self) -> Option<i64> {
         let from = self.left.filter(|_| !self.reading && self.held.len() <= self.held_max / LOW_PART)?;
         self.reading = true;
         Some(from)
     }
 
-    /// Reading has ended: tasks from `left` on are still in the store only.
+    /// Ends a reload. Tasks from `left` on remain spilled.
     pub(in crate::shard) fn end_reading(&mut self, left: Option<i64>) {
         self.reading = false;
         self.left = left;
@@ -286,7 +285,7 @@ mod tests {
         VisibilityQueue::new(Some(Arc::new(Nowhere)), max)
     }
 
-    /// Asks and answers as far as it goes. Gives the tasks of the write that begins, if it is time for one.
+    /// Requests and supplies as many records as possible. Returns the tasks of the write that starts, if one is due.
     fn turn(queue: &mut VisibilityQueue, now: Timestamp) -> Option<Vec<i64>> {
         if queue.is_empty() || !queue.can_go_on(now) {
             return None;
@@ -307,13 +306,13 @@ mod tests {
     }
 
     #[test]
-    fn a_waiting_task_covers_what_changes_of_its_run() {
+    fn a_waiting_task_covers_later_changes_to_its_run() {
         let mut queue = queue(10);
         assert!(queue.wants_task(&key("a")));
         assert_eq!(queue.due(1, key("a"), NOW), Due::Held);
         assert!(!queue.wants_task(&key("a")) && queue.wants_task(&key("b")));
         assert_eq!(queue.due(2, key("a"), NOW), Due::Needless);
-        // Once the run was asked, what changes after that is news.
+        // Once the record was requested, a later change needs a new task.
         assert_eq!(turn(&mut queue, NOW), Some(vec![1]));
         assert!(queue.wants_task(&key("a")));
         assert_eq!(queue.due(3, key("a"), NOW), Due::Held);
@@ -325,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn one_write_at_a_time_and_a_pause_after_each_that_failed() {
+    fn writes_are_serial_and_back_off_after_a_failure() {
         let mut queue = queue(10);
         queue.due(1, key("a"), NOW);
         assert_eq!(turn(&mut queue, NOW), Some(vec![1]));
@@ -346,7 +345,7 @@ mod tests {
         }
         assert!(waits[0] <= RETRY_INITIAL && waits.iter().all(|wait| *wait <= RETRY_MAX));
         assert!(*waits.last().unwrap() >= RETRY_MAX.mul_f64(1.0 - RETRY_JITTER));
-        // Without anything left to do nothing is due.
+        // An empty queue has no attempt due.
         let mut emptied = queue_with_pause(now);
         emptied.forget(1);
         assert_eq!(emptied.next_try(), None);
@@ -355,15 +354,15 @@ mod tests {
         assert_eq!((queue.next_try(), turn(&mut queue, now + RETRY_MAX)), (None, None));
     }
 
-    /// One row in many is not taken: the others get through within a few writes.
+    /// If the store rejects one record of many, the others are written within a few attempts.
     #[test]
-    fn a_row_that_is_not_taken_ends_up_alone() {
+    fn a_rejected_record_is_isolated() {
         const ROWS: i64 = 1000;
         let mut queue = queue(2000);
         (0..ROWS).for_each(|id| assert_eq!(queue.due(id, key(&id.to_string()), NOW), Due::Held));
         let (mut now, mut writes) = (NOW, 0);
         while queue.len() > 1 {
-            let Some(ids) = turn(&mut queue, now) else { panic!("it stands still") };
+            let Some(ids) = turn(&mut queue, now) else { panic!("the queue makes no progress") };
             assert!(!ids.is_empty() && ids.len() <= BATCH_MAX);
             writes += 1;
             if ids.contains(&7) {
@@ -378,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_bound_tasks_are_left_until_there_is_room() {
+    fn tasks_beyond_the_capacity_are_spilled_until_there_is_space() {
         let mut queue = queue(2);
         let due = |queue: &mut VisibilityQueue, id: i64| queue.due(id, key(&id.to_string()), NOW);
         let outcomes: Vec<Due> = (1..=4).map(|id| due(&mut queue, id)).collect();
@@ -386,16 +385,16 @@ mod tests {
         assert_eq!((queue.left(), queue.begin_reading()), (Some(3), None));
         turn(&mut queue, NOW);
         queue.written();
-        // Room alone is not enough: those that were left come first.
+        // Free space is not enough: spilled tasks come first.
         assert_eq!(due(&mut queue, 5), Due::Left);
         assert_eq!((queue.begin_reading(), queue.begin_reading()), (Some(3), None));
-        // The page that is being read may miss it.
+        // A page read in flight may miss this task.
         assert_eq!(due(&mut queue, 6), Due::Held);
         assert_eq!(due(&mut queue, 3), Due::Held);
         queue.end_reading(Some(4));
         assert_eq!(due(&mut queue, 7), Due::Left);
         assert_eq!(queue.left(), Some(4));
-        // One that is tried again was not left.
+        // A retried task is not spilled.
         turn(&mut queue, NOW);
         queue.failed(NOW, &mut SplitMix::new(1));
         assert!(queue.can_go_on(NOW + RETRY_MAX));

@@ -1,4 +1,4 @@
-//! Activities of workflows: taken by a poller, reported on by their worker.
+//! Workflow activities: task starts for pollers, and outcomes from workers.
 
 use perdure_execution::{
     Env,
@@ -23,7 +23,7 @@ use crate::shard::{
 };
 
 impl Shard {
-    /// A poller took an activity task.
+    /// Starts an activity task for a poller.
     pub(super) fn start_activity(
         &mut self,
         at: Place<'_>,
@@ -32,7 +32,7 @@ impl Shard {
     ) {
         let Some((target, Ask { caller, request, reply, .. })) = at.run_for(ask) else { return };
         let Target { key, executions, index, .. } = target;
-        // The poll may have waited for long, and the namespace's rules may be others by now.
+        // The poll may have waited a long time, and the namespace's rules may have changed.
         let namespace = self.parts.namespaces.by_id(&key.namespace_id).unwrap_or(caller.namespace);
         let ActivityTaskStart { task, request_id, poll, .. } = *request;
         let state = &executions.runs[index].state;
@@ -59,7 +59,7 @@ impl Shard {
     }
 }
 
-/// An activity's outcome as the machine takes it.
+/// Runs the state machine on an activity's outcome.
 pub(super) fn decide_outcome(
     state: &WorkflowState,
     request: Box<WithToken<tokens::ActivityTask, ActivityOutcome>>,
@@ -70,7 +70,7 @@ pub(super) fn decide_outcome(
     activity_outcome::decide(state, &token, outcome, reporter, env)
 }
 
-/// An outcome as machines know it, and who reports it.
+/// Converts a request to the state machine's outcome and reporter.
 pub(in crate::shard) fn outcome_of(
     request: ActivityOutcome,
 ) -> (activity_outcome::Outcome, activity_outcome::Reporter) {

@@ -1,4 +1,4 @@
-//! How a machine's decision about a run becomes a commit and an answer.
+//! Turns a state machine's decision about a run into a commit and a response.
 
 use std::sync::Arc;
 
@@ -23,10 +23,9 @@ use crate::shard::{
     handover::SavedRequest,
 };
 
-/// A request whose machine has decided: who waits for the answer, and the request itself in case it has to be made
-/// again.
+/// A decided request: its reply channel, and the request itself in case it must be retried.
 pub(super) struct Decided<Q, R> {
-    /// Whose bounds hold.
+    /// The namespace whose limits apply.
     pub(super) namespace: Arc<Namespace>,
     pub(super) saved_request: Option<SavedRequest<Q>>,
     pub(super) reply: Reply<ServiceResult<R>>,
@@ -34,7 +33,7 @@ pub(super) struct Decided<Q, R> {
 }
 
 impl Shard {
-    /// Lets the machine decide about a request that is answered with nothing but its success.
+    /// Runs the state machine on a request whose response is empty.
     pub(super) fn order<Q, R>(
         &mut self,
         at: Place<'_>,
@@ -49,7 +48,7 @@ impl Shard {
         self.change_with(at, ask, decide, |()| R::default(), ctx);
     }
 
-    /// Lets the machine decide about a request and answer it.
+    /// Runs the state machine on a request and responds with its result.
     pub(super) fn change<Q, R>(
         &mut self,
         at: Place<'_>,
@@ -64,7 +63,7 @@ impl Shard {
         self.change_with(at, ask, decide, |answer| answer, ctx);
     }
 
-    /// Adds a signal. Its answer has a link to it.
+    /// Adds a signal. The response links to the signal's event.
     pub(super) fn signal(
         &mut self,
         at: Place<'_>,
@@ -84,7 +83,7 @@ impl Shard {
         );
     }
 
-    /// Lets the machine decide about a request and carries the decision out.
+    /// Runs the state machine on a request and applies the decision.
     fn change_with<Q, R, A>(
         &mut self,
         at: Place<'_>,
@@ -107,8 +106,8 @@ impl Shard {
         self.conclude(target, decision, Decided { namespace, saved_request, reply, permit }, answer, ctx);
     }
 
-    /// Commits a decision, if there is anything to commit, and answers. With a decision that makes the run outgrow its
-    /// bounds the run is ended in its place.
+    /// Commits a decision, if it changes anything, and responds. If the decision would make the run exceed its limits,
+    /// the run is terminated instead.
     pub(super) fn conclude<Q, R, A>(
         &mut self,
         target: Target<'_>,
@@ -155,7 +154,7 @@ impl Shard {
         }
     }
 
-    /// A run that would outgrow its bounds is ended; whoever asked for that is `refused`.
+    /// Terminates a run that would exceed its limits. The caller gets the error `refused`.
     pub(super) fn force_end<R: Send + 'static>(
         &mut self,
         target: Target<'_>,

@@ -1,4 +1,4 @@
-//! Links that answers carry: to what the request led to.
+//! Links in responses, which point to the event that a request caused.
 
 use perdure_proto::api::{
     common::{
@@ -17,7 +17,7 @@ pub(in crate::shard) fn to_start(namespace: &str, workflow_id: &str, run_id: &st
     to_event(namespace, workflow_id, run_id, Reference::EventRef(event))
 }
 
-/// The link to the event of a run that a request led to: known by the request, for the event may have no id yet.
+/// The link to the event that a request caused. It uses the request id, because the event may have no id yet.
 pub(in crate::shard) fn to_request(
     namespace: &str,
     workflow_id: &str,

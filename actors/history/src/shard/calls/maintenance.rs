@@ -1,4 +1,4 @@
-//! What the server's own jobs ask of a shard.
+//! Shard calls made by the server's maintenance jobs.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::shard::{
 };
 
 impl Shard {
-    /// Removes a run. A workflow goes as if its retention were over: an open one is ended first.
+    /// Deletes a run. A workflow is deleted as if its retention had expired; an open one is terminated first.
     pub(in crate::shard) fn remove_run(&mut self, at: Place<'_>, ask: Ask<RemoveRun, bool>, ctx: &Ctx<Self>) {
         let Some(target) = at.run() else { return ask.reply.send(Ok(false)) };
         if target.key.archetype != Archetype::WORKFLOW {
@@ -47,7 +47,7 @@ impl Shard {
         self.stage(key, executions, index, tasks, None, after);
     }
 
-    /// The shard as it stands.
+    /// Describes the shard's current state.
     pub(in crate::shard) fn describe(&self, now: Timestamp) -> ShardDescription {
         let (cache_bytes, cache_bytes_max) = self.cache.size();
         let (timers, next_timer, timer_horizon) = self.batcher.timers.describe();

@@ -1,4 +1,4 @@
-//! What is asked of executions. Every kind of call is in the table of [`Shard::handle_call`].
+//! Calls to executions. [`Shard::handle_call`] dispatches every kind of call.
 
 mod activity_tasks;
 mod change;
@@ -29,7 +29,7 @@ pub(super) use self::activity_tasks::outcome_of;
 use super::{Shard, dispatch::Place};
 
 impl Shard {
-    /// Has a call's turn.
+    /// Dispatches a call to its handler.
     pub(super) fn handle_call(&mut self, at: Place<'_>, call: HistoryCall, ctx: &mut Ctx<Self>) {
         use HistoryCall as C;
         match call {
@@ -42,17 +42,17 @@ impl Shard {
             C::AwaitsWorker(ask) => self.tell_whether_awaited(at, &ask.request, ask.reply, ctx),
             C::ReturnTask(ask) => self.task_returned(at, ask),
 
-            // To an execution of another archetype.
+            // To a non-workflow execution.
             C::Act(ask) => self.act(at, ask, None, ctx),
             call if at.key.archetype == Archetype::ACTIVITY => self.ask_activity(at, call, ctx),
 
-            // These find a run or make one.
+            // These find or create a run.
             C::StartWorkflow(ask) => self.start_workflow(at, ask, ctx),
             C::SignalWithStart(ask) => self.signal_with_start(at, ask, ctx),
             C::UpdateWithStart(ask) => self.update_with_start(at, ask, ctx),
             C::StartChild(ask) => self.start_child_run(at, ask, ctx),
 
-            // These are about a run: from clients,
+            // These address an existing run: from clients,
             C::Signal(ask) => self.signal(at, ask, ctx),
             C::RequestCancel(ask) => self.order(at, ask, |run, request, env| cancel::decide(run, *request, env), ctx),
             C::Terminate(ask) => self.order(at, ask, |run, request, env| terminate::decide(run, *request, env), ctx),

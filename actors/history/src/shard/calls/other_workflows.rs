@@ -1,4 +1,4 @@
-//! What parents, children and other workflows ask of a run.
+//! Calls to a run from its parent, its children and other workflows.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ use crate::shard::{
 };
 
 impl Shard {
-    /// Starts a child, unless this request has done so before. Its first workflow task waits for the parent.
+    /// Starts a child, idempotently per request. The child's first workflow task waits for the parent.
     pub(in crate::shard) fn start_child_run(
         &mut self,
         at: Place<'_>,
@@ -66,7 +66,7 @@ impl Shard {
             }
         };
         let run_key = ExecutionKey { business: key.clone(), run_id: env.run_id().into() };
-        // The event of a child carries the timeout also when it is zero.
+        // A child's start event carries the timeout even if it is zero.
         let no_run_timeout = request.workflow_run_timeout.filter(|timeout| timeout.seconds == 0 && timeout.nanos == 0);
         env.now = env.now + begins_ahead(time_skipping.as_ref());
         let mut new_run = NewRun::from_request(run_key.clone(), request, &env);
@@ -85,7 +85,7 @@ impl Shard {
         }));
     }
 
-    /// A child has closed for good. Where a reset has made another run in place of its parent, that one hears of it.
+    /// Records that a child has closed with no successor run. If the parent was reset, the new run gets the call.
     pub(super) fn child_closed(&mut self, at: Place<'_>, ask: Ask<Box<ChildClosed>, ()>, ctx: &Ctx<Self>) {
         match at.found.and_then(|index| successor_by_reset(&at.executions.runs[index].state)) {
             Some(run_id) => {
@@ -97,7 +97,7 @@ impl Shard {
     }
 }
 
-/// The run that a reset made in place of a closed one: it has that one's children.
+/// The run that replaced a closed run through a reset. It inherits the closed run's children.
 fn successor_by_reset(state: &WorkflowState) -> Option<Arc<str>> {
     let run_id = &state.volatile.run.reset_run_id;
     (!state.is_open() && !run_id.is_empty()).then(|| run_id.as_str().into())
@@ -148,7 +148,7 @@ pub(in crate::shard) fn decide_parent_closed(
             calls::cancel::from_workflow(state, request, parent, 0, true, env)
         }
         ParentClosePolicy::Abandon | ParentClosePolicy::Unspecified => {
-            Err(ServiceError::internal("a policy that leaves children alone"))
+            Err(ServiceError::internal("the parent close policy requires no action"))
         }
     }
 }

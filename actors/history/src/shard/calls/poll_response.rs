@@ -1,4 +1,4 @@
-//! What a worker gets with its task.
+//! Builds the poll responses that carry tasks to workers.
 
 use perdure_execution::workflow::{WorkflowState, effective_options};
 use perdure_kernel::{ServiceResult, Timestamp};
@@ -18,24 +18,25 @@ use perdure_runtime::Ctx;
 use super::reads::encode;
 use crate::shard::{Shard, events::EventRange, load::unreadable, memory::run::Run, message::ShardMsg};
 
-/// A workflow task's answer, but for events that have to be read.
+/// A workflow task's poll response, without the events that still have to be read.
 pub(in crate::shard) struct TaskAnswer {
     response: Box<PollWorkflowTaskQueueResponse>,
     events: EventRange,
     tail: Vec<HistoryEvent>,
 }
 
-/// What of the history a worker needs.
+/// How much of the history a worker needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::shard) enum Needs {
-    /// All of it.
+    /// The full history.
     Everything,
-    /// What came since its last task: it has the rest in its cache.
+    /// The events since the worker's last task. It has the rest in its cache.
     News,
 }
 
 impl TaskAnswer {
-    /// The answer to a poll that took the run's started task. `given` tells this worker from others that have the same.
+    /// Builds the poll response for the run's started task. `given` distinguishes this worker from others that have the
+    /// same task.
     pub(in crate::shard) fn of_task(
         run: &Run,
         needs: Needs,
@@ -78,8 +79,8 @@ impl TaskAnswer {
         Some(Self { response: Box::new(response), events, tail })
     }
 
-    /// The answer to a poll that took a direct query. It names no started event: workers wait for the events up to
-    /// that one, and a worker that has the run in its cache gets none.
+    /// Builds the poll response for a direct query. It has no started event id: workers wait for all events up to that
+    /// id, and a worker that has the run cached gets no events.
     pub(in crate::shard) fn of_query(run: &Run, needs: Needs, page_max: usize) -> Self {
         let previous = run.state.record.last_completed_started_event_id;
         let mut response =
@@ -89,7 +90,7 @@ impl TaskAnswer {
         Self { response: Box::new(response), events, tail }
     }
 
-    /// Hands the answer to `send`, at once or when the store has given the events.
+    /// Passes the response to `send`, immediately or after the events have been read from the store.
     pub(in crate::shard) fn send(
         self,
         shard: &Shard,
@@ -154,7 +155,7 @@ fn execution(state: &WorkflowState) -> WorkflowExecution {
     WorkflowExecution { workflow_id: state.workflow_id().to_owned(), run_id: state.run_id().to_owned() }
 }
 
-/// The answer to a poll that took an activity's started attempt.
+/// Builds the poll response for an activity's started attempt.
 pub(in crate::shard) fn activity_answer(
     state: &WorkflowState,
     scheduled_event_id: i64,
@@ -193,7 +194,7 @@ pub(in crate::shard) fn activity_answer(
         schedule_to_close_timeout: options.schedule_to_close_timeout,
         start_to_close_timeout: options.start_to_close_timeout,
         heartbeat_timeout: options.heartbeat_timeout,
-        // Timeouts are those it was scheduled with, whatever holds here, as in Temporal.
+        // As in Temporal, the timeouts are the scheduled ones, even if others are now in effect.
         retry_policy: effective.retry_policy.cloned(),
         priority: state.priority_of(effective.priority),
         ..Default::default()

@@ -1,4 +1,4 @@
-//! Queries: straight to a worker, or with the workflow task that is on its way.
+//! Queries, which go to a worker directly or with the pending workflow task.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ impl Shard {
                 ));
             }
             Ok(QueryPath::WithTask) => {
-                // The end of the workflow task could not be written, and so the query would wait for ever.
+                // The workflow task's completion could not be written, so the query would wait forever.
                 if let Some(refusal) = self.refusal_of_changes() {
                     return ask.refuse(refusal);
                 }
@@ -56,7 +56,7 @@ impl Shard {
         }
     }
 
-    /// Offers a query to workers: to the one that has the workflow in its cache first.
+    /// Offers a query to workers, trying the sticky queue first.
     fn query_directly(&self, run: &Run, asked: Selector, ask: QueryAsk, ctx: &Ctx<Self>) {
         let volatile = &run.state.volatile.run;
         let was_sticky = !volatile.sticky_queue.is_empty() && run.state.is_open();
@@ -83,18 +83,18 @@ impl Shard {
                 myself.tell(ShardMsg::QueryReturned(Box::new(returned)))
                 && let Some((to, call)) = answer_or_ask_again(*returned, true)
             {
-                // The shard is on another node by now.
+                // The shard has moved to another node.
                 history.send(to, call);
             }
         });
         self.parts.matching.send(&queue, MatchingCall::Query(direct));
     }
 
-    /// A worker answered, or none did.
+    /// Handles the result of a direct query.
     pub(in crate::shard) fn query_returned(&mut self, returned: QueryReturned, ctx: &mut Ctx<Self>) {
         let time_left = returned.ask.caller.deadline.is_none_or(|deadline| deadline > ctx.now());
         if let Some((to, call)) = answer_or_ask_again(returned, time_left) {
-            // The worker that had the workflow in its cache is gone: forget it and ask any.
+            // The sticky worker is gone. Clear the sticky queue and retry on the normal one.
             self.forget_sticky(&to.key);
             self.accept(to, Job::Call(call), ctx);
         }
@@ -102,14 +102,14 @@ impl Shard {
 
     fn forget_sticky(&mut self, key: &BusinessKey) {
         let Some(executions) = self.memory.get_mut(key) else { return };
-        // A workflow task that is on its way to the sticky queue is timed out by the run itself.
+        // The run itself times out a workflow task that is pending on the sticky queue.
         for run in executions.runs.iter_mut().filter(|run| run.state.task().is_none()) {
             run.state.volatile.run.sticky_queue.clear();
         }
     }
 
-    /// No workflow task is on its way that queries could go with: they go on their own. Only what is durable
-    /// counts, so this comes after the commit.
+    /// Sends buffered queries directly if no pending workflow task can carry them. Queries must see only durable state,
+    /// so this runs after the commit.
     pub(in crate::shard) fn release_queries(&self, run: &mut Run, ctx: &Ctx<Self>) {
         if run.queries.is_empty() || (run.state.is_open() && run.state.task().is_some()) {
             return;
@@ -130,11 +130,11 @@ impl Shard {
     }
 }
 
-/// Queries that went with a workflow task, and the worker's answers.
+/// Queries that were sent with a workflow task, and the worker's results.
 pub(super) struct Answered(Vec<(BufferedQuery, WorkflowQueryResult)>);
 
 impl Answered {
-    /// Takes them out of the run: they are not to go with its next task too.
+    /// Removes the answered queries from the run, so that its next task does not carry them.
     pub(super) fn take_from(run: &mut Run, mut results: BTreeMap<String, WorkflowQueryResult>) -> Self {
         let mut answered = Vec::new();
         for query in std::mem::take(&mut run.queries) {
@@ -146,21 +146,21 @@ impl Answered {
         Self(answered)
     }
 
-    /// Tells whoever asked.
+    /// Sends the results to the callers.
     pub(super) fn tell(self) {
         for (query, result) in self.0 {
             query.ask.reply.send(answer(result));
         }
     }
 
-    /// Gives them back to the run: what they rest on came to nothing.
+    /// Returns the queries to the run, because the decision that their results depend on was not stored.
     pub(super) fn give_back(self, run: &mut Run) {
         run.queries.extend(self.0.into_iter().map(|(query, _)| query));
     }
 }
 
-/// Passes a worker's answer on. Gives the question back when its sticky worker did not take it and there is time to
-/// ask another.
+/// Forwards a worker's result. Returns the query instead if the sticky worker did not take it and there is time to
+/// retry.
 fn answer_or_ask_again(returned: QueryReturned, time_left: bool) -> Option<(Address, HistoryCall)> {
     let QueryReturned { to, ask, was_sticky, result } = returned;
     let gave_up = |kind: &ErrorKind| matches!(kind, ErrorKind::StickyWorkerUnavailable | ErrorKind::DeadlineExceeded);

@@ -1,4 +1,4 @@
-//! Histories: pages, newest first, and the wait for what comes next.
+//! History reads: pages, reverse pages and long polls.
 
 use bytes::Bytes;
 use perdure_execution::workflow::describe::describe;
@@ -25,22 +25,22 @@ use crate::shard::{
     message::ShardMsg,
 };
 
-/// A question for a page of history.
+/// A request for a page of history.
 pub(in crate::shard) type HistoryAsk = Ask<
     WithToken<Option<tokens::HistoryPage>, ws::GetWorkflowExecutionHistoryRequest>,
     ws::GetWorkflowExecutionHistoryResponse,
 >;
 
-/// A question for a page of history, newest first.
+/// A request for a page of history, newest first.
 pub(in crate::shard) type ReverseAsk = Ask<
     WithToken<Option<tokens::HistoryPage>, ws::GetWorkflowExecutionHistoryReverseRequest>,
     ws::GetWorkflowExecutionHistoryReverseResponse,
 >;
 
-/// Clients that want only what is stored: the events of a running retry are no part of the history yet.
+/// Clients that get only stored events. The transient events of a running retry are not part of the history yet.
 const CLIENTS_WITHOUT_TAIL: [&str; 2] = ["temporal-cli", "temporal-ui"];
 
-/// What is read for one answer.
+/// The events to read for one response.
 struct Page {
     first: i64,
     end: i64,
@@ -49,7 +49,7 @@ struct Page {
 }
 
 impl Shard {
-    /// Tells about a run.
+    /// Describes a run.
     pub(super) fn describe_workflow(
         &self,
         at: Place<'_>,
@@ -100,7 +100,7 @@ impl Shard {
         let run = &target.executions.runs[target.index];
         let token = ask.request.token.clone();
         let end = run.durable_end() - 1;
-        // Whoever made the token up gets the first event.
+        // A forged token yields the first event.
         let last = token.map_or(end, |token| token.next_event_id.max(1)).min(end);
         let size = page_size(ask.request.request.maximum_page_size, &ask.caller.namespace.limits);
         let first = (last - size + 1).max(1);
@@ -129,16 +129,16 @@ impl Shard {
     }
 }
 
-/// Time before the caller's deadline at which a long poll ends, so that its answer still arrives.
+/// How long before the caller's deadline a long poll ends, so that the response arrives in time.
 pub(in crate::shard) const LONG_POLL_TAIL: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// When a long poll that begins `now` ends without news.
+/// When a long poll that starts `now` expires.
 pub(super) fn end_of_wait(caller: &Caller, now: Timestamp) -> Timestamp {
     let until = now + caller.namespace.limits.history_long_poll;
     caller.deadline.map_or(until, |deadline| (deadline - LONG_POLL_TAIL).min(until))
 }
 
-/// Answers a waiting reader if its wait is over, or if it has `expired`; otherwise gives it back.
+/// Responds to a long poll if it has new events or has `expired`. Otherwise returns the request.
 pub(in crate::shard) fn answer_watch(run: &Run, ask: HistoryAsk, expired: bool) -> Option<HistoryAsk> {
     if ask.reply.is_closed() {
         return None;
@@ -147,7 +147,7 @@ pub(in crate::shard) fn answer_watch(run: &Run, ask: HistoryAsk, expired: bool) 
         return Some(ask);
     }
     let page = page_of(run, &ask);
-    // What is new is in memory. If it is not any more, the reader asks again and gets it from the store.
+    // New events are normally in memory. If they were evicted, the caller polls again and reads them from the store.
     let events = run.events(page.first, page.end).ready();
     let answer = match events {
         Some(events) => response(events, page.tail, page.token),
@@ -157,13 +157,13 @@ pub(in crate::shard) fn answer_watch(run: &Run, ask: HistoryAsk, expired: bool) 
     None
 }
 
-/// Ends a reader's wait without news: with a token to ask again.
+/// Ends a long poll with no events and a token for the next poll.
 pub(in crate::shard) fn answer_nothing(run: &Run, ask: HistoryAsk) {
     let token = token_at(run, first_event(&ask), true);
     ask.reply.send(Ok(response(Vec::new(), Vec::new(), Some(token))));
 }
 
-/// Whether there is nothing yet that the reader asked for.
+/// Whether none of the requested events exist yet.
 fn must_wait(run: &Run, ask: &HistoryAsk) -> bool {
     let request = &ask.request.request;
     if !request.wait_new_event || !run.state.is_open() {
@@ -180,20 +180,20 @@ fn first_event(ask: &HistoryAsk) -> i64 {
     ask.request.token.as_ref().map_or(1, |token| token.next_event_id.max(1))
 }
 
-/// Chooses what is read.
+/// Selects the events to read.
 fn page_of(run: &Run, ask: &HistoryAsk) -> Page {
     let request = &ask.request.request;
     let end = run.durable_end();
     let open = run.state.is_open();
     if closes_only(request) {
-        // A reader that only wants the end gets it, or a token to wait on.
+        // A caller that wants only the close event gets it, or a token to poll with.
         let token = (open && request.wait_new_event).then(|| token_at(run, first_event(ask), true));
         let first = if open { end } else { end - 1 };
         return Page { first, end, token, tail: Vec::new() };
     }
     let first = first_event(ask);
-    // A worker that lost its cache reads up to the start of its task, stored or not: it would take a shorter
-    // history for a broken one. Who waits for news gets what is stored.
+    // A worker that lost its cache reads up to the start of its task, stored or not, because it would treat a shorter
+    // history as corrupt. A long poll gets only stored events.
     let end = if request.wait_new_event { end } else { run.state.next_event_id() };
     let first = first.min(end);
     let size = page_size(request.maximum_page_size, &ask.caller.namespace.limits);
@@ -237,7 +237,7 @@ fn response(
     }
 }
 
-/// A token's bytes.
+/// Encodes a token.
 pub(in crate::shard) fn encode(token: impl Message) -> Bytes {
     token.encode_to_vec().into()
 }

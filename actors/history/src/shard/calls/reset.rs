@@ -1,7 +1,7 @@
-//! Resets: a new run from the history of an earlier one.
+//! Reset: creates a new run from the history of an earlier one.
 //!
-//! The history up to the point, and what came after it, are read beside the actor; other work for the workflow id
-//! waits meanwhile, so the runs are as they were when the reading ends.
+//! The events up to the reset point and those after it are read outside the actor. Other work for the workflow id waits
+//! meanwhile, so the runs do not change during the read.
 
 use std::sync::Arc;
 
@@ -31,21 +31,21 @@ use crate::shard::{
     message::{ResetRead, ShardMsg},
 };
 
-/// Events read at a time of those that come after the point.
+/// Events per read after the reset point.
 const PAGE: i64 = 256;
 
-/// Runs of a chain that are looked through for what comes after the point; more are not.
+/// Maximum runs of a chain that are searched for events to reapply. Later runs are ignored.
 const CHAIN_MAX: usize = 10_000;
 
 impl Shard {
-    /// Begins a reset.
+    /// Starts a reset.
     pub(super) fn begin_reset(&mut self, at: Place<'_>, ask: ResetAsk, ctx: &mut Ctx<Self>) {
         if let Some((target, ask)) = at.run_for(ask) {
             self.reset(target, ask, None, ctx);
         }
     }
 
-    /// Goes on with a reset from where it is.
+    /// Continues a reset from `stage`.
     pub(in crate::shard) fn reset(
         &mut self,
         target: Target<'_>,
@@ -80,7 +80,7 @@ impl Shard {
             base: base.state.key.clone(),
             events: base.events(1, point + 1),
             later: (point, base.state.next_event_id() - 1),
-            // Whatever is not stored yet is in memory.
+            // Events that are not stored yet are in memory.
             later_in_memory: base.events(base.durable_end().max(point), base.state.next_event_id()),
             next: next_of(base.state.status(), &base.state.record.new_execution_run_id),
             current: current.map(|current| Arc::clone(&current.key.run_id)),
@@ -98,11 +98,11 @@ impl Shard {
         );
     }
 
-    /// The histories are here, or cannot be read.
+    /// Handles the result of reading the histories.
     pub(in crate::shard) fn reset_read(&mut self, read: ResetRead, ctx: &mut Ctx<Self>) {
         let ResetRead { base, ask, result, .. } = read;
         let Some(executions) = self.memory.get_mut(&base.business) else {
-            // The shard has gone to another node meanwhile.
+            // The shard has moved to another node.
             return self.parts.history.send(base.into(), HistoryCall::Reset(ask));
         };
         executions.loading = false;
@@ -146,14 +146,14 @@ impl Shard {
     }
 }
 
-/// What is to be read.
+/// The reads that a reset needs.
 struct Reading {
     store: SharedStore,
     shard: ShardId,
     base: ExecutionKey,
-    /// Events up to and with the point.
+    /// Events up to and including the reset point.
     events: EventRange,
-    /// First and last of the base run's events from the point on.
+    /// The first and last of the base run's events from the reset point on.
     later: (i64, i64),
     /// The tail of these that may not be stored yet.
     later_in_memory: EventRange,
@@ -191,12 +191,12 @@ impl Reading {
     }
 }
 
-/// The run that continued one as new: those that followed by retry or cron began afresh.
+/// The run that follows by continue-as-new. Retry and cron runs start from scratch and do not count.
 fn next_of(status: WorkflowExecutionStatus, run_id: &str) -> Option<String> {
     (status == WorkflowExecutionStatus::ContinuedAsNew && !run_id.is_empty()).then(|| run_id.to_owned())
 }
 
-/// Reads events `range.0..=range.1` a page at a time and keeps those that a reset does again.
+/// Reads events `range.0..=range.1` page by page and keeps those that a reset reapplies.
 async fn read_reapplied(
     store: &SharedStore,
     shard: ShardId,

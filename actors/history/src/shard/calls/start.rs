@@ -120,7 +120,7 @@ impl Shard {
         }));
     }
 
-    /// Stages a new run, in place of the one at `replaces` if there is one.
+    /// Stages a new run, replacing the one at `replaces` if there is one.
     pub(in crate::shard) fn begin(
         &mut self,
         key: &BusinessKey,
@@ -159,7 +159,7 @@ impl Shard {
         let (start, signal) = split(*request);
         let resolution = match found {
             None => Ok(Resolution::Start),
-            // A request id names the signal here, not the start.
+            // Here the request id identifies the signal, not the start.
             Some(index) => resolve(&executions.runs[index].state, policies, "", &env),
         };
         let request_id = start.request_id.clone();
@@ -205,19 +205,19 @@ impl Shard {
     }
 }
 
-/// Whether the starter may have the run's first task still.
+/// Whether the run's first task can still be returned to the caller for an eager start.
 fn has_first_task(state: &WorkflowState) -> bool {
     const STARTED_FIRST: i64 = 3;
     state.started_task().is_some_and(|task| task.started_event_id == STARTED_FIRST && task.attempt == 1)
 }
 
-/// The first workflow task of a run, for its starter. `given` is in its token.
+/// A run's first workflow task, for an eager start. `given` goes into its token.
 fn eager_task(run: &Run, namespace: &Namespace, given: u64) -> Option<TaskAnswer> {
     let page_max = namespace.limits.history_page_size_max;
     TaskAnswer::of_task(run, Needs::Everything, Vec::new(), page_max, namespace.id.as_str(), given)
 }
 
-/// The answer to a start that has begun this run before, or the earlier one `run_id` of its chain.
+/// The response to a duplicate start that created this run, or the earlier run `run_id` of its chain.
 fn started_before(state: &WorkflowState, run_id: &str, namespace: &Namespace) -> ws::StartWorkflowExecutionResponse {
     ws::StartWorkflowExecutionResponse {
         run_id: run_id.to_owned(),
@@ -229,7 +229,7 @@ fn started_before(state: &WorkflowState, run_id: &str, namespace: &Namespace) ->
     }
 }
 
-/// The answer with its workflow task, if that could be read.
+/// Adds the eager workflow task to the response, if it could be read.
 fn with_task(
     response: ws::StartWorkflowExecutionResponse,
     task: ServiceResult<Box<ws::PollWorkflowTaskQueueResponse>>,
@@ -237,7 +237,7 @@ fn with_task(
     ws::StartWorkflowExecutionResponse { eager_workflow_task: task.ok().map(|task| *task), ..response }
 }
 
-/// What a start leaves with the run that is used instead of a new one.
+/// What a start attaches to the existing run that it reuses.
 fn attachment(request: ws::StartWorkflowExecutionRequest, options: OnConflictOptions) -> Attachment {
     Attachment {
         request_id: if options.attach_request_id { request.request_id } else { String::new() },
@@ -246,7 +246,7 @@ fn attachment(request: ws::StartWorkflowExecutionRequest, options: OnConflictOpt
     }
 }
 
-/// Start and signal of a signal-with-start.
+/// Splits a signal-with-start into its start and its signal.
 fn split(request: ws::SignalWithStartWorkflowExecutionRequest) -> (ws::StartWorkflowExecutionRequest, Signal) {
     let signal = Signal {
         attributes: WorkflowExecutionSignaledEventAttributes {

@@ -1,4 +1,4 @@
-//! The wait for the end of a workflow's fast-forward. It follows the workflow from run to run.
+//! Long polls for the end of a workflow's fast-forward. A poll follows the workflow from run to run.
 
 use perdure_execution::workflow::calls::poll_time_skipping::{Answer, decide, not_yet};
 use perdure_proto::api::{common::TimeSkippingFastForwardInfo, workflowservice as ws};
@@ -17,7 +17,7 @@ use crate::shard::{
 
 type PollAsk = Ask<ws::PollWorkflowExecutionTimeSkippingRequest, ws::PollWorkflowExecutionTimeSkippingResponse>;
 
-/// Somebody who waits for the end of a fast-forward.
+/// A caller that waits for the end of a fast-forward.
 pub(in crate::shard) struct FastForwardWait {
     pub(super) ask: PollAsk,
     /// The fast-forward as it was when the wait began.
@@ -25,7 +25,7 @@ pub(in crate::shard) struct FastForwardWait {
 }
 
 impl FastForwardWait {
-    /// Answers if the wait is over, or if it has `expired`; otherwise gives it back.
+    /// Responds if the fast-forward has ended or the poll has `expired`. Otherwise returns the wait.
     pub(super) fn answer(self: Box<Self>, run: &Run, expired: bool) -> Option<Box<Self>> {
         match decide(&run.state, &self.ask.request.fast_forward_id, Some(&self.awaited)) {
             Answer::Over(answer) => self.ask.reply.send(Ok(*answer)),
@@ -35,7 +35,7 @@ impl FastForwardWait {
         None
     }
 
-    /// Ends the wait without news: the caller asks again.
+    /// Ends the wait with no result. The caller polls again.
     pub(super) fn answer_nothing(self) {
         self.ask.reply.send(Ok(not_yet(self.awaited)));
     }

@@ -1,4 +1,4 @@
-//! What callers ask of an update, and how each kind of caller is answered.
+//! The kinds of update callers, and the response that each kind gets.
 
 use perdure_execution::workflow::{calls::update::id_of, updates::aborted_by_server};
 use perdure_kernel::{ErrorKind, ExecutionKey, ServiceError, ServiceResult};
@@ -20,45 +20,45 @@ pub(in crate::shard) type PollAsk =
     Ask<Box<ws::PollWorkflowExecutionUpdateRequest>, ws::PollWorkflowExecutionUpdateResponse>;
 pub(in crate::shard) type WithStartAsk = Ask<Box<UpdateWithStart>, ws::ExecuteMultiOperationResponse>;
 
-/// How often one request is made anew inside the server.
+/// Maximum internal retries of one request.
 const RENEWALS_MAX: u32 = 10;
 
 /// A caller of an update.
 pub(in crate::shard) enum Asked {
-    /// Asks for it.
+    /// Requests the update.
     Update {
-        /// What is asked.
+        /// The request.
         ask: UpdateAsk,
-        /// The run it was asked of.
+        /// The target run.
         of: Selector,
     },
-    /// Waits for one that was asked for.
+    /// Polls for an update that was requested earlier.
     Poll {
-        /// What is asked.
+        /// The request.
         ask: PollAsk,
-        /// The run it was asked of.
+        /// The target run.
         of: Selector,
     },
-    /// Asks for it and for a start.
+    /// Requests the update together with a start.
     WithStart {
-        /// What is asked.
+        /// The request.
         ask: WithStartAsk,
-        /// What is told of the start.
+        /// The start's response.
         start: Box<ws::StartWorkflowExecutionResponse>,
     },
 }
 
-/// A request to be made anew, and the run it is for.
+/// A request to retry, and its target run.
 pub(in crate::shard) type Again = (Selector, HistoryCall);
 
-/// How far an update is.
+/// An update's lifecycle stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::shard) enum Stage {
-    /// Somebody asked for it.
+    /// The update was requested.
     Admitted,
-    /// The workflow works on it.
+    /// The workflow accepted the update.
     Accepted,
-    /// It is answered or rejected.
+    /// The update was completed or rejected.
     Completed,
 }
 
@@ -81,13 +81,13 @@ impl Stage {
     }
 }
 
-/// What is told of an update.
+/// An update's stage and outcome.
 pub(in crate::shard) struct Status {
     pub(in crate::shard) stage: Stage,
     pub(in crate::shard) outcome: Option<Outcome>,
 }
 
-/// What a caller is told, or why not.
+/// The status or error that a caller gets.
 pub(in crate::shard) type Told = ServiceResult<Status>;
 
 impl Asked {
@@ -107,7 +107,7 @@ impl Asked {
         }
     }
 
-    /// The stage that is waited for.
+    /// The stage that the caller waits for.
     pub(in crate::shard) fn stage(&self) -> Stage {
         Stage::of(match self {
             Self::Update { ask, .. } => ask.request.request.wait_policy.as_ref(),
@@ -125,7 +125,7 @@ impl Asked {
         }
     }
 
-    /// Answers the caller.
+    /// Responds to the caller.
     pub(in crate::shard) fn answer(self, run: &ExecutionKey, told: Told) {
         let status = match told {
             Ok(status) => status,
@@ -158,10 +158,10 @@ impl Asked {
         }
     }
 
-    /// Tells the caller that the update failed; or gives it back, to be tried on another run.
+    /// Fails the caller's request, or returns it to be retried on another run.
     pub(in crate::shard) fn fail(self, error: ServiceError) -> Option<Again> {
         match self {
-            // Unlike an update alone, this one can start a run: once, quietly.
+            // Unlike a plain update, this request can start a run. Retry it once, transparently.
             Self::WithStart { mut ask, start } if !start.started && error.kind == ErrorKind::NotFound => {
                 if !ask.request.aborted_once {
                     ask.request.aborted_once = true;
@@ -174,7 +174,7 @@ impl Asked {
         None
     }
 
-    /// Tells the caller why there is nothing to tell.
+    /// Responds with an error.
     pub(in crate::shard) fn refuse(self, error: ServiceError) {
         match self {
             Self::Update { ask, .. } => ask.refuse(error),
@@ -186,7 +186,7 @@ impl Asked {
         }
     }
 
-    /// The request once more, unless that was done often enough or nobody waits for it.
+    /// Returns the request for a retry, unless the retry limit is reached or the caller is gone.
     pub(in crate::shard) fn again(self) -> Option<Again> {
         if self.is_closed() {
             return None;
@@ -228,8 +228,8 @@ fn update_ref(run: &ExecutionKey, update_id: &str) -> UpdateRef {
     UpdateRef { workflow_execution: Some(workflow_execution), update_id: update_id.to_owned() }
 }
 
-/// The link to the event of acceptance, by the request that was accepted; to the workflow for an update that
-/// failed, which Temporal takes for rejected.
+/// Links to the accepted event, by the id of the accepted request. A failed update links to the workflow instead,
+/// because Temporal treats it as rejected.
 fn link_to(request: &ws::UpdateWorkflowExecutionRequest, run: &ExecutionKey, status: &Status) -> Option<Link> {
     let (workflow_id, run_id) = (run.business.business_id.to_string(), run.run_id.to_string());
     let namespace = request.namespace.clone();

@@ -1,7 +1,7 @@
-//! Updates, and those who wait for them.
+//! Updates and the callers that wait for them.
 //!
-//! Admitting an update is nothing that is stored: its workflow task goes to matching straight from memory, and
-//! what is told to its caller is told when an event of it, or its rejection, is final.
+//! Admitting an update stores nothing: its workflow task goes to matching straight from memory. The caller gets a
+//! response once one of the update's events, or its rejection, is final.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,17 +45,17 @@ struct Waiter {
     asked: Asked,
 }
 
-/// What a caller can be told.
+/// What to do with a waiting caller.
 enum Verdict {
-    /// Nothing yet.
+    /// Keep waiting.
     Wait,
-    /// This stage is reached.
+    /// The update reached this stage.
     Reached(Status),
-    /// The update is answered by this event.
+    /// This event holds the update's outcome.
     Answered(i64),
-    /// It has come to nothing.
+    /// The update failed.
     Failed(ServiceError),
-    /// It must be asked for anew.
+    /// The request must be retried.
     Again,
 }
 
@@ -77,12 +77,12 @@ impl UpdateWaiters {
         Some(waiter)
     }
 
-    /// When the next caller gets an answer in any case.
+    /// The earliest wait deadline.
     pub(in crate::shard) fn next_due(&self) -> Option<Timestamp> {
         self.due.first().map(|(at, _)| *at)
     }
 
-    /// All that is asked, to ask it anew: what the shard had in memory is lost.
+    /// Removes and returns all requests for a retry, after the shard has lost its in-memory state.
     pub(in crate::shard) fn drain(&mut self) -> Vec<(BusinessKey, Asked)> {
         self.due.clear();
         std::mem::take(&mut self.waiting).into_values().map(|waiter| (waiter.run.business, waiter.asked)).collect()
@@ -115,7 +115,7 @@ impl Shard {
         self.await_update(executions, index, Asked::Poll { ask, of }, ctx);
     }
 
-    /// Carries out what admitting an update came to.
+    /// Applies the result of admitting an update.
     pub(in crate::shard) fn admit(
         &mut self,
         key: &BusinessKey,
@@ -133,12 +133,12 @@ impl Shard {
         }
     }
 
-    /// Takes over what is not stored.
+    /// Applies a transition that is not stored.
     pub(in crate::shard) fn change_in_memory(&mut self, run: &mut Run, mut transition: Transition, ctx: &Ctx<Self>) {
         let tasks = std::mem::take(&mut transition.tasks);
         run.take(transition, ctx.now());
         if run.state.task_is_speculative() {
-            // Its start has no row to fall back on.
+            // A speculative task has no row from which to offer it again.
             run.task_row = None;
         }
         self.arm_volatile_wake(run);
@@ -147,7 +147,7 @@ impl Shard {
         }
     }
 
-    /// Answers a caller as soon as there is something to tell.
+    /// Responds to a caller as soon as there is a result.
     pub(in crate::shard) fn await_update(
         &mut self,
         executions: &mut Executions,
@@ -160,7 +160,7 @@ impl Shard {
         let until = now + caller.namespace.limits.history_long_poll;
         let until = caller.deadline.map_or(until, |deadline| deadline.min(until));
         let run = &mut executions.runs[index];
-        // What is being written is told when it is written.
+        // Uncommitted state is not reported until it is durable.
         let verdict = if executions.uncommitted { Verdict::Wait } else { judge(&run.state, &[], &asked, None) };
         match verdict {
             Verdict::Wait => self.update_waiters.add(run, until, asked),
@@ -172,7 +172,7 @@ impl Shard {
         }
     }
 
-    /// Something of this id is final: callers whose wait is over are answered.
+    /// Responds to callers whose wait is over, after a change to this business id became final.
     pub(in crate::shard) fn settle_updates(&mut self, executions: &mut Executions, ctx: &mut Ctx<Self>) {
         let mut again = Vec::new();
         for run in executions.runs.iter_mut().filter(|run| run.has_news_of_updates()) {
@@ -189,11 +189,11 @@ impl Shard {
                 }
             }
         }
-        // Work that has to be done anew comes after what waits already.
+        // Retried work goes behind the work that is already queued.
         executions.waiting.extend(again.into_iter().map(|(selector, call)| (selector, Job::Call(call))));
     }
 
-    /// Tells a caller. Gives back what must be asked anew.
+    /// Responds to a caller. Returns the request if it must be retried.
     fn tell(&self, run: &Run, asked: Asked, verdict: Verdict, ctx: &mut Ctx<Self>) -> Option<Again> {
         match verdict {
             Verdict::Wait => {}
@@ -205,7 +205,7 @@ impl Shard {
         None
     }
 
-    /// Tells the outcome that an event holds: one that is in memory, or an old one from the store.
+    /// Responds with the outcome in an event, which is taken from memory or read from the store.
     fn tell_outcome(&self, run: &Run, asked: Asked, event_id: i64, ctx: &mut Ctx<Self>) {
         let key = run.state.key.clone();
         let outcome = |event: &HistoryEvent| match &event.attributes {
@@ -227,7 +227,7 @@ impl Shard {
         );
     }
 
-    /// Answers callers who have waited long enough with what there is.
+    /// Responds with the current stage to callers whose wait has expired.
     pub(in crate::shard) fn expire_updates(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
         while let Some((_, id)) = self.update_waiters.due.first().copied().filter(|(at, _)| *at <= now) {
             self.update_waiters.due.pop_first();
@@ -239,7 +239,7 @@ impl Shard {
                 }
                 continue;
             };
-            // Where something is being written, the end of that answers.
+            // If a commit is pending, its completion sends the response.
             if !executions.uncommitted {
                 self.settle_updates(&mut executions, ctx);
             }
@@ -248,15 +248,15 @@ impl Shard {
         }
     }
 
-    /// The shard stops: callers are told to try again elsewhere.
+    /// Fails all waiting callers with a retryable error, because the shard is stopping.
     pub(in crate::shard) fn release_updates(&mut self) {
         for (_, asked) in self.update_waiters.drain() {
             asked.refuse(aborted_by_server());
         }
     }
 
-    /// The shard has lost what it had in memory: what callers wait for is asked anew, once it is back. Those
-    /// updates that were accepted are found then.
+    /// Retries the waiting requests after the shard has lost its in-memory state. They run once the shard has reloaded,
+    /// and find the updates that were accepted.
     pub(in crate::shard) fn renew_updates(&mut self, ctx: &mut Ctx<Self>) {
         for (key, asked) in self.update_waiters.drain() {
             let in_time = |(_, call): &Again| call.caller().deadline.is_none_or(|at| at > ctx.now());
@@ -268,13 +268,13 @@ impl Shard {
 }
 
 impl Run {
-    /// Whether somebody waits for an update, or could have.
+    /// Whether the run has update waiters, or ended updates that are not reported yet.
     pub(in crate::shard) fn has_news_of_updates(&self) -> bool {
         !self.update_waiters.is_empty() || !self.ended_updates.is_empty()
     }
 }
 
-/// What a caller can be told. `expired` is the present instant when it has waited long enough.
+/// Decides what to do with a waiting caller. `expired` is the current time if the wait has expired.
 fn judge(state: &WorkflowState, ended: &[UpdateNotice], asked: &Asked, expired: Option<Timestamp>) -> Verdict {
     let completed = |outcome| Verdict::Reached(Status { stage: Stage::Completed, outcome: Some(outcome) });
     let id = asked.update_id();

@@ -1,4 +1,4 @@
-//! Long polls for news of a run: for its events, and for the end of its fast-forward.
+//! Long polls on a run: for its events, and for the end of its fast-forward.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::shard::memory::{Memory, executions::Executions, run::Run};
 
-/// What somebody waits for.
+/// What a long poll waits for.
 #[expect(clippy::large_enum_variant, reason = "nearly all are of the large kind")]
 pub(in crate::shard) enum Watching {
     /// Events.
@@ -21,7 +21,7 @@ pub(in crate::shard) enum Watching {
 }
 
 impl Watching {
-    /// Whether the wait goes on at the run that follows this one.
+    /// Whether the poll moves on to this run's successor.
     fn moves_on(&self, run: &Run) -> bool {
         match self {
             Self::History(_) => false,
@@ -29,7 +29,7 @@ impl Watching {
         }
     }
 
-    /// Answers if the wait is over, or if it has `expired`; otherwise gives it back.
+    /// Responds if the wait is over or has `expired`. Otherwise returns the poll.
     fn answer(self, run: &Run, expired: bool) -> Option<Self> {
         match self {
             Self::History(ask) => answer_watch(run, ask, expired).map(Self::History),
@@ -37,7 +37,7 @@ impl Watching {
         }
     }
 
-    /// Ends the wait without news.
+    /// Ends the poll with an empty response.
     fn answer_nothing(self, run: &Run) {
         match self {
             Self::History(ask) => answer_nothing(run, ask),
@@ -53,7 +53,7 @@ impl Watching {
     }
 }
 
-/// Readers that wait for news.
+/// Pending long polls.
 #[derive(Default)]
 pub(in crate::shard) struct Watchers {
     next: u64,
@@ -68,7 +68,7 @@ struct Watcher {
 }
 
 impl Watchers {
-    /// Lets a reader wait for news of a run in `executions` until `until`.
+    /// Parks a long poll on a run in `executions` until `until`.
     pub(in crate::shard) fn add(
         &mut self,
         key: &BusinessKey,
@@ -83,17 +83,17 @@ impl Watchers {
         self.waiting.insert(self.next, Watcher { key: key.clone(), until, ask });
     }
 
-    /// How many wait.
+    /// The number of pending polls.
     pub(in crate::shard) fn len(&self) -> usize {
         self.waiting.len()
     }
 
-    /// When the next reader gives up.
+    /// The earliest poll deadline.
     pub(in crate::shard) fn next_due(&self) -> Option<Timestamp> {
         self.due.first().map(|(at, _)| *at)
     }
 
-    /// Something of this id became durable: readers whose wait is over are answered.
+    /// Responds to polls whose wait is over, after a change to this business id became durable.
     pub(in crate::shard) fn notify(&mut self, executions: &mut Executions) {
         let mut moved = Vec::new();
         for run in &mut executions.runs {
@@ -109,14 +109,14 @@ impl Watchers {
         if moved.is_empty() {
             return;
         }
-        // The run that follows came into memory with the end of the one before it.
+        // The successor run was put into memory when its predecessor closed.
         let Some(next) = executions.current_position().and_then(|index| executions.runs.get_mut(index)) else { return };
         for (id, watcher) in moved {
             self.look(next, id, watcher);
         }
     }
 
-    /// Answers a reader whose wait is over, and lets others wait on.
+    /// Responds to a poll if its wait is over, and otherwise parks it again.
     fn look(&mut self, run: &mut Run, id: u64, Watcher { key, until, ask }: Watcher) {
         if let Some(ask) = ask.answer(run, false) {
             run.watchers.push(id);
@@ -125,14 +125,14 @@ impl Watchers {
         }
     }
 
-    /// Answers readers that have waited long enough: with nothing new, and a token to ask again.
+    /// Ends expired polls with an empty response and a token for the next poll.
     pub(in crate::shard) fn expire(&mut self, now: Timestamp, memory: &mut Memory) {
         while let Some((_, id)) = self.due.first().copied().filter(|(at, _)| *at <= now) {
             self.give_up(id, memory);
         }
     }
 
-    /// Answers all readers: the shard stops.
+    /// Ends all polls, because the shard is stopping.
     pub(in crate::shard) fn release_all(&mut self, memory: &mut Memory) {
         while let Some((_, id)) = self.due.first().copied() {
             self.give_up(id, memory);
@@ -145,14 +145,14 @@ impl Watchers {
         let Some(run) = executions.runs.iter_mut().find(|run| run.watchers.contains(&id)) else { return };
         run.watchers.retain(|watching| *watching != id);
         if executions.uncommitted {
-            // What memory holds is not durable.
+            // The state in memory is not durable.
             watcher.ask.answer_nothing(run);
         } else {
             watcher.ask.answer(run, true);
         }
     }
 
-    /// Takes back what readers of a run asked.
+    /// Removes and returns a run's pending polls.
     pub(in crate::shard) fn take_all(&mut self, run: &mut Run) -> Vec<HistoryCall> {
         let ids = std::mem::take(&mut run.watchers);
         ids.into_iter().filter_map(|id| self.take(id)).map(|watcher| watcher.ask.into_call()).collect()

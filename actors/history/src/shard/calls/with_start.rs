@@ -1,4 +1,4 @@
-//! Update-with-start: an update for the run that holds the id, or for one that is started with it.
+//! Update-with-start: updates the id's current run, or a run that the same request starts.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Workflow tasks: taken by a poller, answered by its worker.
+//! Workflow tasks: starts for pollers, and completions from workers.
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ type CompletedAsk = Ask<
 >;
 
 impl Shard {
-    /// A worker has made its decisions.
+    /// Completes a workflow task with the worker's commands.
     pub(in crate::shard) fn complete_task(&mut self, at: Place<'_>, ask: CompletedAsk, ctx: &mut Ctx<Self>) {
         let Some((target, Ask { caller, request, reply, permit })) = at.run_for(ask) else { return };
         let namespace = Arc::clone(&caller.namespace);
@@ -79,7 +79,7 @@ impl Shard {
         let page_max = namespace.limits.history_page_size_max;
         let messages = std::mem::take(&mut answer.messages);
         let task = if answer.new_task {
-            // Whoever answers still has the workflow in memory, whether or not it keeps a cache.
+            // The responding worker still has the workflow in memory, whether or not it keeps a cache.
             TaskAnswer::of_task(run, Needs::News, messages, page_max, namespace.id.as_str(), self.random.next_u64())
         } else {
             None
@@ -122,7 +122,7 @@ impl Shard {
         }));
     }
 
-    /// A poller took a workflow task.
+    /// Starts a workflow task for a poller.
     pub(in crate::shard) fn start_task(
         &mut self,
         at: Place<'_>,
@@ -156,7 +156,7 @@ impl Shard {
             let target = Target { key, executions, index, asked };
             return self.force_end(target, reason, task_has_ended(), &namespace, reply, ctx);
         }
-        // Another owner of the shard may have offered it, who forgets it as soon as it is started.
+        // Another shard owner may have offered the task, and that owner forgets it as soon as it starts.
         let offered_elsewhere = self.claim.is_shared() && request.task.offered_before;
         let mut committing = false;
         match decision.transition {
@@ -165,8 +165,9 @@ impl Shard {
             }
             Some(transition) => {
                 let run = &mut executions.runs[index];
-                // A task that matching has taken over may be the only one there is: where nodes share shards, another may have
-                // had this one and deleted the row. Then the start must show that the lease is still here.
+                // A task that matching has accepted may be the only copy: in a cluster, another node may have owned
+                // this shard and deleted the row. The start must then be committed to prove that the lease is still
+                // held.
                 let has_row = |row: &i64| !self.claim.is_shared() || self.batcher.immediate.get(*row).is_some();
                 let row = run.task_row.filter(|row| !offered_elsewhere && has_row(row));
                 run.kept_row = row.filter(|row| self.batcher.immediate.keep(*row));
@@ -174,7 +175,7 @@ impl Shard {
                 if committing {
                     self.commit(key, executions, index, transition, Box::new(|_, _, _| {}), ctx);
                 } else {
-                    // Should the start be lost, the task's row is still there: the task is offered again.
+                    // If the start is lost, the task's row still exists and the task is offered again.
                     run.take(transition, ctx.now());
                     self.cache.remember_lazy(ctx.now(), key);
                     self.arm_volatile_wake(run);
@@ -202,7 +203,7 @@ impl Shard {
         }
     }
 
-    /// A poller took a direct query.
+    /// Starts a direct query for a poller.
     pub(super) fn start_query(
         &self,
         at: Place<'_>,
@@ -217,7 +218,7 @@ impl Shard {
     }
 }
 
-/// What matching hears about a task that nobody needs any more.
+/// The error that matching gets for a stale task.
 fn task_has_ended() -> ServiceError {
     ServiceError::new(ErrorKind::StaleTask, "the workflow task has ended")
 }

@@ -1,7 +1,7 @@
-//! A child that has not begun asks its parent whether it still waits for it.
+//! A child that has not run yet checks whether its parent still waits for it.
 //!
-//! The call that starts a child can come late: from a node that was cut off, when the parent has closed or has given the
-//! child up. Nobody would ever let that child begin.
+//! The call that starts a child can arrive late from a partitioned node, after the parent has closed or given up on the
+//! child. Nothing would ever schedule that child's first workflow task.
 
 use std::time::Duration;
 
@@ -17,14 +17,14 @@ use perdure_runtime::Ctx;
 use super::{SERVER_IDENTITY, TaskContext};
 use crate::shard::{Shard, memory::job::TaskResult};
 
-/// Pause before a parent is asked again that still waits for the child.
+/// Delay before the next check if the parent still waits for the child.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(30);
 
-/// What the child learns.
+/// The termination reason of an orphaned child.
 const UNWANTED: &str = "its parent does not wait for it";
 
 impl Shard {
-    /// Asks the parent, and ends the child if that does not want it.
+    /// Checks with the parent, and terminates the child if the parent does not wait for it.
     pub(in crate::shard) fn ask_parent(
         &mut self,
         at: TaskContext<'_>,
@@ -39,7 +39,7 @@ impl Shard {
         let takes_place = matches!(task_result, Some(TaskResult::Started(Ok(_))));
         let parent_run = match task_result {
             None => parent.run_id,
-            // It was reset: the run that took its place has its children.
+            // The parent was reset. The new run inherits its children.
             Some(TaskResult::Started(Ok(run_id))) => run_id,
             Some(TaskResult::Told(Err(error)) | TaskResult::Started(Err(error)))
                 if error.kind.retry() == Retry::Yes =>
@@ -47,7 +47,7 @@ impl Shard {
                 return self.retry_task(at.id, ctx);
             }
             Some(TaskResult::Told(Err(_)) | TaskResult::Started(Err(_))) => return self.end_unwanted(at, ctx),
-            // In a moment it lets the child begin, or gives it up.
+            // The parent will soon release the child or give up on it.
             Some(TaskResult::Told(Ok(())) | TaskResult::Delivered(_)) => {
                 return self.batcher.immediate.retry_at(at.id, ctx.now() + ASK_AGAIN_AFTER);
             }
@@ -71,17 +71,17 @@ impl Shard {
     }
 }
 
-/// The child that is asked about.
+/// The child being checked.
 struct Asked {
     workflow_id: String,
     run_id: String,
     initiated_event_id: i64,
-    /// Whether the run that is asked took the place of the parent: its events have numbers of their own.
+    /// True if the described run replaced the parent through a reset, so that its event ids differ.
     takes_place: bool,
 }
 
 impl Asked {
-    /// What a parent's description says: that it waits, that it does not, or that another run is to be asked.
+    /// Interprets the parent's description: it waits, it does not wait, or another run must be checked.
     fn answered(self, answer: ServiceResult<DescribeWorkflowExecutionResponse>) -> TaskResult {
         let parent = match answer {
             Ok(parent) => parent,
@@ -89,11 +89,11 @@ impl Asked {
         };
         let info = parent.workflow_execution_info.unwrap_or_default();
         if !self.takes_place && info.history_length < self.initiated_event_id {
-            // A node that lost the parent without hearing of it tells of earlier times.
+            // A node that unknowingly lost the parent's shard returns stale state.
             return TaskResult::Told(Err(ServiceError::unavailable("the parent's latest state is not known")));
         }
         let is_open = matches!(info.status(), Status::Running | Status::Paused);
-        // One whose start was recorded is let go on, or ended, by the task that recorded it.
+        // If the child's start was recorded, the task that recorded it releases or terminates the child.
         let waits = parent.pending_children.iter().any(|child| {
             let starting = is_open
                 && child.run_id.is_empty()

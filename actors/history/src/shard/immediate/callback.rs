@@ -1,7 +1,7 @@
 //! Delivering completion callbacks.
 //!
-//! A callback's task stays outstanding until the outcome of the try is durable: whatever is lost is
-//! delivered again. The call itself runs beside the actor.
+//! A callback's task stays pending until the attempt's outcome is durable, so delivery is at least once. The call
+//! itself runs outside the actor.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -40,17 +40,17 @@ use crate::{
     },
 };
 
-/// How long a destination may take to answer (`callback.request.timeout`).
+/// Request timeout for a destination (`callback.request.timeout`).
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Wait before a call is begun again that found its destination full or its history unreadable.
+/// Delay before a retry if the destination was at its concurrency limit or the history was unreadable.
 const AGAIN_DELAY: Duration = Duration::from_millis(500);
 
-/// What this shard has under way.
+/// This shard's deliveries in flight.
 #[derive(Default)]
 pub(in crate::shard) struct Deliveries {
     destination_queues: BTreeMap<Destination, DestinationQueue>,
-    /// Says that the shard stops: calls under way are given up.
+    /// Signals that the shard is stopping, which cancels calls in flight.
     stopping: StopSignal,
 }
 
@@ -62,7 +62,7 @@ struct DestinationQueue {
     waiting: VecDeque<i64>,
 }
 
-/// Where the report of a callback comes from.
+/// The source of a callback's completion.
 enum Report {
     /// A workflow's closing event, which may have to be read from the store.
     Workflow(Box<WorkflowState>, EventRange),
@@ -79,7 +79,7 @@ impl Report {
             Ok(events) => state.completion(id, namespace, events.first()?),
             Err(error) => {
                 let (workflow_id, run_id) = (state.workflow_id(), state.run_id());
-                let text = "the end of a run cannot be read for its callback; trying again";
+                let text = "a run's close event cannot be read for its callback; retrying";
                 tracing::warn!(%shard, workflow_id, run_id, %error, "{text}");
                 None
             }
@@ -110,17 +110,17 @@ impl TaskContext<'_> {
 }
 
 impl Deliveries {
-    /// Gives up what is under way. The tasks stay in the store.
+    /// Cancels deliveries in flight. Their tasks stay in the store.
     pub(in crate::shard) fn stop(&self) {
         self.stopping.raise();
     }
 
-    /// Turns true when the shard stops.
+    /// Resolves when the shard stops.
     pub(in crate::shard) fn stopping(&self) -> impl Future<Output = ()> + use<> {
         self.stopping.raised()
     }
 
-    /// A call ended. Gives the task that waits for its place.
+    /// Records the end of a call. Returns the next task that waits for its slot.
     fn end(&mut self, destination: &Destination) -> Option<i64> {
         let destination_queue = self.destination_queues.get_mut(destination)?;
         destination_queue.calls = destination_queue.calls.saturating_sub(1);
@@ -133,7 +133,7 @@ impl Deliveries {
 }
 
 impl Shard {
-    /// Begins to deliver a callback, or records how that ended.
+    /// Starts to deliver a callback, or records the delivery's result.
     pub(in crate::shard) fn callback(
         &mut self,
         at: TaskContext<'_>,
@@ -158,12 +158,12 @@ impl Shard {
                 };
                 self.record_task_result(at, decide, |shard, task, _| shard.batcher.immediate.finish(task), ctx);
             }
-            // Answers to tasks of other kinds.
+            // Results of other kinds of tasks.
             Some(TaskResult::Told(_) | TaskResult::Started(_)) => {}
         }
     }
 
-    /// Begins to deliver a callback, unless its task is stale.
+    /// Starts to deliver a callback, unless its task is stale.
     fn deliver(&mut self, at: &TaskContext<'_>, id: CallbackId, attempt: i32, ctx: &mut Ctx<Self>) {
         let (task, key) = (at.id, at.key);
         let wanted = at.callback_to_deliver(&id, attempt).and_then(|callback| callback.variant.clone());
@@ -185,7 +185,7 @@ impl Shard {
             Admission::Full => {
                 match self.deliveries.destination_queues.get_mut(&destination) {
                     Some(destination_queue) => destination_queue.waiting.push_back(task),
-                    // Other shards fill it.
+                    // Other shards use all of the destination's slots.
                     None => self.batcher.immediate.retry_at(task, ctx.now() + AGAIN_DELAY),
                 }
                 return;
@@ -213,16 +213,16 @@ impl Shard {
         });
     }
 
-    /// A try ended: its outcome is recorded, and the next one may begin.
+    /// Records an attempt's outcome and starts the next waiting delivery.
     pub(in crate::shard) fn callback_tried(&mut self, tried: CallbackTried, ctx: &mut Ctx<Self>) {
         let CallbackTried { epoch, task, destination, ticket, outcome } = tried;
         match &outcome {
-            // A refusal for good is an answer: the destination is well.
+            // A non-retryable error is still a response, so the destination is healthy.
             Some(outcome) => ticket.done(!outcome.as_ref().is_err_and(|error| error.retryable), ctx.now()),
             None => drop(ticket),
         }
         if epoch != self.epoch {
-            // A try of an earlier lease: the store gives its task again.
+            // The attempt belongs to an earlier lease. Its task is reloaded from the store.
             return;
         }
         if let Some(next) = self.deliveries.end(&destination) {
@@ -237,7 +237,7 @@ impl Shard {
         self.submit_task(task, Some(TaskResult::Delivered(delivery)), ctx);
     }
 
-    /// Shows which callbacks wait because their destination is left alone.
+    /// Marks the callbacks that an open circuit breaker blocks.
     pub(in crate::shard) fn mark_blocked(
         &self,
         key: &BusinessKey,
@@ -257,7 +257,7 @@ impl Shard {
 }
 
 fn destination_of(key: &BusinessKey, url: &str) -> Destination {
-    // What is no address was never let in; should one be here, it is a place of its own.
+    // Invalid URLs are rejected on input. If one gets here anyway, it is its own destination.
     let place = CallbackUrl::parse(url).map_or_else(|_| url.to_owned(), |url| url.destination());
     (key.namespace_id.clone(), place)
 }

@@ -1,4 +1,4 @@
-//! A workflow asks another to cancel.
+//! A workflow requests the cancellation of another.
 
 use perdure_execution::workflow::calls::external_cancel;
 use perdure_kernel::{ErrorKind, NamespaceId, ServiceResult};
@@ -34,7 +34,7 @@ impl Shard {
         };
         let namespace = caller.namespace.clone();
         let outcome = match task_result {
-            // A workflow does not cancel itself, whichever run is meant.
+            // A workflow cannot cancel itself, whichever run it addresses.
             None if target.key == *at.key => Err(Cause::ExternalWorkflowExecutionNotFound),
             None => {
                 let call = ExternalCancel {
@@ -80,7 +80,7 @@ impl Shard {
     }
 }
 
-/// What the workflow is told of a refusal; nothing of one that may be lifted.
+/// The failure cause to record in the workflow; `None` for a transient error.
 fn failure(kind: &ErrorKind) -> Option<Cause> {
     Some(match kind {
         ErrorKind::NotFound => Cause::ExternalWorkflowExecutionNotFound,

@@ -1,4 +1,4 @@
-//! A closed parent's policy is applied to a child.
+//! Applies a closed parent's close policy to a child.
 
 use perdure_kernel::{NamespaceId, ServiceResult};
 use perdure_proto::{api::common::WorkflowExecution, records::immediate_task::Task};
@@ -8,14 +8,14 @@ use perdure_runtime::Ctx;
 use crate::shard::{Shard, memory::job::TaskResult};
 
 impl Shard {
-    /// Tells the child. One that is gone or closed is left alone.
+    /// Notifies the child. A deleted or closed child is ignored.
     pub(in crate::shard) fn close_child(&mut self, id: i64, ctx: &Ctx<Self>) {
         let Some(task) = self.batcher.immediate.get(id).cloned() else { return };
         let (Some(parent), Some(Task::CloseChild(close))) = (task.execution, task.task) else {
             return self.batcher.immediate.finish(id);
         };
         let namespace = NamespaceId::from(close.namespace_id.as_str());
-        // Whichever run of the chain is the present one.
+        // Address the chain's current run.
         let child = Address::workflow(&namespace, &close.workflow_id, "");
         let Some(caller) = self.internal_caller(&namespace) else { return self.batcher.immediate.finish(id) };
         let call = ParentClosed {

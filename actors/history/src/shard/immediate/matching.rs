@@ -1,4 +1,4 @@
-//! Workflow and activity tasks: handed to matching.
+//! Hands workflow and activity tasks to matching.
 
 use std::time::Duration;
 
@@ -25,8 +25,8 @@ use crate::shard::{
     message::ShardMsg,
 };
 
-/// How long the queue that started a workflow task has it to itself. The new owner of a moved queue finds the tasks in its backlog
-/// that the old one has just started, and cannot tell whether that one is alive.
+/// How long the queue that started a workflow task has exclusive use of it. The new owner of a moved queue finds tasks
+/// in its backlog that the old owner has just started, and cannot tell whether the old owner is alive.
 const TAKE_OVER_AFTER: Duration = Duration::from_secs(1);
 
 impl Shard {
@@ -37,7 +37,7 @@ impl Shard {
         add.task.offered_before = self.batcher.has_inherited(id);
         self.batcher.immediate.start_of(id).clone_into(&mut add.task.start_request_id);
         let Some(caller) = self.internal_caller(&add.queue.namespace_id) else {
-            // A deleted namespace's runs are gone, and their tasks go with them.
+            // A deleted namespace's runs are gone, so their tasks are dropped too.
             return self.submit_task(id, None, ctx);
         };
         let queue = add.queue.clone();
@@ -47,9 +47,9 @@ impl Shard {
         self.parts.matching.send(&queue, MatchingCall::AddTask(ask));
     }
 
-    /// Offers a task that an earlier owner left, or whose namespace was not known here, unless its work is done.
+    /// Offers a task that a previous owner left, or whose namespace was unknown here, unless it is stale.
     pub(super) fn offer_if_awaited(&mut self, at: TaskContext<'_>, task: &NewTask, ctx: &mut Ctx<Self>) {
-        // After a crash a start may have been stored and never answered. After a hand-over its worker has the task.
+        // After a crash, a start may have been stored without a response. After a handover, the worker has the task.
         let is_with_worker = matches!(task, NewTask::Workflow(_))
             && self.claim.was_handed_over()
             && at.executions.runs.get(at.index).is_some_and(|run| run.state.started_task().is_some());
@@ -63,7 +63,7 @@ impl Shard {
         }
     }
 
-    /// Says whether a worker is still to get a task that matching has stored.
+    /// Responds whether a task in matching's backlog still has to be delivered to a worker.
     pub(in crate::shard) fn tell_whether_awaited(
         &mut self,
         at: Place<'_>,
@@ -92,7 +92,7 @@ impl Shard {
         if awaited {
             return reply.send(Ok(true));
         }
-        // The task will be forgotten.
+        // Matching will drop the task, so check the lease first.
         self.when_sure(Box::new(move |_, result, _| reply.send(result.map(|()| false))), ctx);
     }
 
@@ -104,12 +104,12 @@ impl Shard {
         }
     }
 
-    /// Matching answered.
+    /// Handles matching's response to an offer.
     pub(in crate::shard) fn offered(&mut self, id: i64, result: ServiceResult<()>, ctx: &mut Ctx<Self>) {
         let Err(error) = result else { return self.batcher.immediate.finish(id) };
         self.keep_start(id);
         if error.kind == ErrorKind::StickyWorkerUnavailable {
-            // The worker that had the workflow in its cache is gone: any worker will do.
+            // The sticky worker is gone. Fall back to the normal queue.
             if let Some(Task::WorkflowTask(task)) =
                 self.batcher.immediate.get_mut(id).and_then(|task| task.task.as_mut())
             {
@@ -128,11 +128,11 @@ impl Shard {
     }
 }
 
-/// Starts that got lost.
+/// Recovery of lost task starts.
 impl Shard {
-    /// The id under which a task is started that another start has taken already, through a queue that has gone away since.
-    /// Its successor goes on with the start that there is, where that does no harm: two workers may have a workflow task,
-    /// since the first to be done counts. An activity must certainly have reached none.
+    /// The request id under which to start a task that was already started through a queue that has since gone away.
+    /// The queue's successor reuses the existing start where that is safe. Two workers may have the same workflow task,
+    /// because the first completion wins. An activity must be certain to have reached no worker.
     pub(in crate::shard) fn start_id<'a>(
         &self,
         state: &'a WorkflowState,
@@ -173,8 +173,8 @@ impl Shard {
         Ok(id)
     }
 
-    /// Lets a task that matching gave back keep the start that it has. Otherwise the queue that takes it next could only go
-    /// on with that start for as long as the task is on offer, and would take it for done once it has stored it.
+    /// Makes a task that matching returned keep its start request id. Otherwise the next queue could reuse that start
+    /// only while the task is on offer, and would treat the task as done after storing it.
     fn keep_start(&mut self, id: i64) {
         let Some(records::ImmediateTask { execution: Some(execution), task: Some(task), .. }) =
             self.batcher.immediate.get(id)
@@ -189,8 +189,8 @@ impl Shard {
         }
     }
 
-    /// Offers a task again that was started and has reached no worker, with the start that it has, and answers that it was
-    /// taken. As long as it is on offer by this owner of the shard the queue's refusal does that, and the answer is no.
+    /// Offers a started task that reached no worker again, with its existing start, and responds true. If this shard
+    /// owner still has the task on offer, responds false: the queue's rejection of that offer causes the retry.
     pub(in crate::shard) fn task_returned(&self, at: Place<'_>, ask: Ask<Box<ReturnTask>, bool>) {
         let Some((target, Ask { caller, request, reply, .. })) = at.run_for(ask) else { return };
         let Target { key, executions, index, .. } = target;
@@ -201,7 +201,7 @@ impl Shard {
         let ReturnTask { task, is_workflow_task, task_queue } = *request;
         let task = task.unwrap_or_default();
         let (task_type, name) = if is_workflow_task {
-            // Its sticky queue may have lost its worker too; any will do.
+            // The sticky queue may have lost its worker too, so use the normal queue.
             (TaskType::Workflow, state.task_queue())
         } else {
             (TaskType::Activity, &*task_queue)
@@ -211,7 +211,7 @@ impl Shard {
         }
         reply.send(Ok(true));
         if begun(state, task_type, task.scheduled_event_id) != Some(&*task.start_request_id) {
-            // It has come to its end meanwhile.
+            // The task has ended in the meantime.
             return;
         }
         let queue = QueueName::normal(&key.namespace_id, name, task_type);
@@ -224,14 +224,14 @@ impl Shard {
         self.parts.matching.send(&queue, MatchingCall::AddTask(ask));
     }
 
-    /// Whether a task is certainly with no worker: see `Immediate::is_on_offer`.
+    /// Whether a task is certain to be with no worker: see `Immediate::is_on_offer`.
     fn is_on_offer(&self, state: &WorkflowState, task_type: TaskType, scheduled_event_id: i64) -> bool {
         let asked = Some((task_type, scheduled_event_id));
         self.batcher.immediate.is_on_offer(state.run_id(), |task| for_worker(task) == asked)
     }
 }
 
-/// What a worker gets of a task; `None` for tasks that are the shard's own.
+/// The type and scheduled event id of a worker task; `None` for internal tasks.
 fn for_worker(task: &Task) -> Option<(TaskType, i64)> {
     match task {
         Task::WorkflowTask(task) => Some((TaskType::Workflow, task.scheduled_event_id)),
@@ -240,7 +240,7 @@ fn for_worker(task: &Task) -> Option<(TaskType, i64)> {
     }
 }
 
-/// The id of the start that a task has, if it is started.
+/// A task's start request id, if it is started.
 fn begun(state: &WorkflowState, task_type: TaskType, scheduled_event_id: i64) -> Option<&str> {
     match task_type {
         TaskType::Workflow => state.started_task().map(|task| &*task.request_id),
@@ -251,19 +251,19 @@ fn begun(state: &WorkflowState, task_type: TaskType, scheduled_event_id: i64) ->
     }
 }
 
-/// The incarnation of the queue that named a start.
+/// The queue incarnation that generated a start request id.
 fn queue_of(start_id: &str) -> &str {
     start_id.rsplit_once(':').map_or("", |(queue, _)| queue)
 }
 
-/// Workflow tasks that are in memory only. Should one get lost, the run's own timeout brings it back.
+/// Speculative workflow tasks, which are in memory only. If one is lost, the run's own timeout recovers it.
 impl Shard {
     /// Offers a task that has no row.
     pub(in crate::shard) fn offer_from_memory(&self, key: &ExecutionKey, task: NewTask, ctx: &Ctx<Self>) {
         self.offer_once(stored_task(0, key, task), ctx);
     }
 
-    /// The worker that had the workflow in its cache is gone: any worker will do.
+    /// Offers a task on the normal queue, because its sticky worker is gone.
     pub(in crate::shard) fn offer_to_any(&self, mut task: records::ImmediateTask, ctx: &Ctx<Self>) {
         if let Some(Task::WorkflowTask(task)) = task.task.as_mut() {
             task.sticky = false;
@@ -280,7 +280,7 @@ impl Shard {
         let ask = Ask::with_callback(caller, add, move |result: ServiceResult<()>| match result {
             Ok(()) => {}
             Err(error) if error.kind == ErrorKind::StickyWorkerUnavailable => {
-                // A shard that is gone has forgotten the task.
+                // A stopped shard has forgotten the task.
                 let _ = myself.tell(ShardMsg::StickyWorkerGone(Box::new(task)));
             }
             Err(error) => tracing::debug!(%error, "a speculative workflow task did not reach matching"),
@@ -289,7 +289,7 @@ impl Shard {
     }
 }
 
-/// The task as matching wants it.
+/// Converts a task to a request for matching.
 fn add_task(task: &records::ImmediateTask, now: Timestamp) -> Option<AddTask> {
     let execution = task.execution.as_ref()?;
     let namespace = NamespaceId::from(execution.namespace_id.as_str());

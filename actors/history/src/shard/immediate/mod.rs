@@ -1,9 +1,8 @@
-//! Immediate tasks: what is to be done outside a run as soon as its commit is durable. One file for each kind.
+//! Immediate tasks: side effects outside a run that start as soon as its commit is durable. Each kind has its own file.
 //!
-//! Some tasks only tell somebody something: they call, and end with the answer. Others are about a run of this
-//! shard: they find out from it what to say, call, and bring the answer back to it as a decision. Either may
-//! begin again at any time (after a crash, when the other side did not answer), so what they say must be
-//! recognised when it is said twice.
+//! Notification tasks make a call and finish with its response. Other tasks belong to a run of this shard: they build
+//! their request from the run, make the call, and apply the response to the run as a decision. Any task may restart at
+//! any time (after a crash, or when it got no response), so its calls must be idempotent.
 //!
 //! A new kind of task needs a message in `records.proto`, a variant of `NewTask`, a file here, and its lines in
 //! `begin_task`, `on_task_result` and, when it is about a run, `work_task`.
@@ -47,19 +46,19 @@ use super::{
 
 pub(super) use self::{batch::BatchTasks, callback::Deliveries};
 
-/// Wait before a task of a namespace that is not known here is tried.
+/// Delay before a task is retried if its namespace is unknown on this node.
 const UNKNOWN_NAMESPACE_DELAY: Duration = Duration::from_secs(1);
 
-/// Who acts on the server's own behalf.
+/// The identity under which the server itself acts.
 const SERVER_IDENTITY: &str = "history-service";
 
-/// A task at work on its run.
+/// A running task and its run.
 pub(in crate::shard) struct TaskContext<'h> {
     /// The task.
     pub(in crate::shard) id: i64,
     pub(in crate::shard) key: &'h BusinessKey,
     pub(in crate::shard) executions: &'h mut Executions,
-    /// Where the run is.
+    /// The run's index.
     pub(in crate::shard) index: usize,
 }
 
@@ -70,31 +69,31 @@ impl TaskContext<'_> {
 }
 
 impl Shard {
-    /// Begins the tasks that an earlier owner left.
+    /// Starts the tasks that a previous owner left.
     pub(in crate::shard) fn begin_resumed(&mut self, ctx: &mut Ctx<Self>) {
         for id in self.batcher.immediate.take_resumed() {
             match self.batcher.immediate.get(id).and_then(|task| task.task.as_ref()) {
-                // What workers were to do may be done: the run knows.
+                // A worker task may be stale, so check it against the run.
                 Some(Task::WorkflowTask(_) | Task::ActivityTask(_)) => self.submit_task(id, None, ctx),
                 Some(_) | None => self.begin_task(id, ctx),
             }
         }
     }
 
-    /// Begins again what failed.
+    /// Starts the retries that are due.
     pub(in crate::shard) fn retry_tasks(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
         while let Some(id) = self.batcher.immediate.pop_retry(now) {
             self.begin_task(id, ctx);
         }
     }
 
-    /// Lets a task that failed be tried again later.
+    /// Schedules a retry of a failed task.
     pub(in crate::shard) fn retry_task(&mut self, id: i64, ctx: &Ctx<Self>) {
         self.batcher.visibility.no_answer(id);
         self.batcher.immediate.retry(id, ctx.now(), &mut self.random);
     }
 
-    /// Begins a task whose commit is durable.
+    /// Starts a task whose commit is durable.
     pub(in crate::shard) fn begin_task(&mut self, id: i64, ctx: &mut Ctx<Self>) {
         if self.ownership == Ownership::Moving {
             // The new owner finds it in the store.
@@ -102,7 +101,7 @@ impl Shard {
         }
         match self.batcher.immediate.get(id).map(|task| task.task.as_ref()) {
             None => {}
-            // A kind that this version does not know: a newer one wrote it, and it stays for that.
+            // A newer version wrote this unknown kind of task. Keep its row for that version.
             Some(None) => tracing::error!(shard = %self.parts.id, id, "immediate task of an unknown kind"),
             Some(Some(Task::WorkflowTask(_) | Task::ActivityTask(_))) => self.offer(id, ctx),
             Some(Some(
@@ -120,9 +119,9 @@ impl Shard {
         }
     }
 
-    /// Whom a task called has answered.
+    /// Handles the response to a task's call.
     pub(in crate::shard) fn on_task_result(&mut self, id: i64, task_result: TaskResult, ctx: &mut Ctx<Self>) {
-        // Without an entry it is a task of an earlier lease, or one that was finished by another answer.
+        // A task without an entry belongs to an earlier lease, or another response has finished it.
         let Some(Some(task)) = self.batcher.immediate.get(id).map(|task| task.task.as_ref()) else { return };
         match (task, task_result) {
             (Task::WorkflowTask(_) | Task::ActivityTask(_), TaskResult::Told(result)) => self.offered(id, result, ctx),
@@ -130,14 +129,14 @@ impl Shard {
                 self.told(id, result, ctx);
             }
             (Task::StartChild(_) | Task::SignalExternal(_) | Task::CancelExternal(_) | Task::Schedule(_) | Task::AskParent(_), task_result)
-            // The end of a run was told to a schedule.
+            // A schedule was notified that a run closed.
             | (Task::Callback(_), task_result @ TaskResult::Delivered(_)) => self.submit_task(id, Some(task_result), ctx),
             (_, TaskResult::Started(_) | TaskResult::Delivered(_))
             | (Task::Callback(_) | Task::Visibility(_), TaskResult::Told(_)) => {}
         }
     }
 
-    /// Works on a task that is about a run.
+    /// Processes a task that belongs to a run.
     pub(in crate::shard) fn work_task(
         &mut self,
         id: i64,
@@ -163,7 +162,7 @@ impl Shard {
         }
     }
 
-    /// A task's run is gone: there is nothing to say and nobody to tell, but its row goes.
+    /// Finishes a task whose run is gone. A visibility task deletes the run's record.
     pub(in crate::shard) fn drop_task(&mut self, id: i64, key: ExecutionKey) {
         match self.batcher.immediate.get(id).map(|task| task.task.as_ref()) {
             Some(Some(Task::Visibility(_))) => self.batcher.visibility.answer(id, VisibilityChange::Remove { key }),
@@ -177,20 +176,20 @@ impl Shard {
         self.submit(key.clone().into(), Job::Task { key, id, task_result }, ctx);
     }
 
-    /// A task that only tells somebody something has an answer: whoever is not there any more need not know.
+    /// Handles the response to a notification task. A recipient that no longer exists needs no notification.
     fn told(&mut self, id: i64, result: ServiceResult<()>, ctx: &Ctx<Self>) {
         match result {
             Err(error) if error.kind.retry() == Retry::Yes => self.retry_task(id, ctx),
             Err(error) => {
-                tracing::debug!(shard = %self.parts.id, id, %error, "task refused");
+                tracing::debug!(shard = %self.parts.id, id, %error, "task rejected");
                 self.batcher.immediate.finish(id);
             }
             Ok(()) => self.batcher.immediate.finish(id),
         }
     }
 
-    /// Tells the shard what a task hears, as long as the lease is the one under which it asked. After that, as in a shard
-    /// that is gone, the task is read from the store and begins anew.
+    /// Returns a callback that passes a task's result to the shard. The result is ignored if the lease has changed or
+    /// the shard has stopped; the task is then reloaded from the store and restarts.
     fn result_callback(&self, id: i64, ctx: &Ctx<Self>) -> impl FnOnce(TaskResult) + Send + use<> {
         let (myself, epoch) = (ctx.incarnation(), self.epoch);
         move |task_result| {
@@ -198,7 +197,7 @@ impl Shard {
         }
     }
 
-    /// Calls another execution for a task; its answer comes back as [`TaskResult`].
+    /// Calls another execution for a task. The response comes back as a [`TaskResult`].
     fn call<Q: 'static, R: Send + 'static>(
         &self,
         id: i64,
@@ -215,8 +214,7 @@ impl Shard {
         self.parts.history.send(to, ask.into());
     }
 
-    /// Records what a task heard in its run. The task is finished once that is durable, or when the run does
-    /// not want to know.
+    /// Records a task's result in its run. The task finishes once that is durable, or if the run ignores the result.
     fn record_task_result(
         &mut self,
         at: TaskContext<'_>,
@@ -240,7 +238,7 @@ impl Shard {
         self.commit(key, executions, index, transition, after, ctx);
     }
 
-    /// Like [`Self::record_task_result`], for a run of another archetype whose machine has decided.
+    /// Like [`Self::record_task_result`], for a non-workflow run whose state machine has already decided.
     fn record_in_archetype_run(&mut self, at: TaskContext<'_>, transition: Option<Transition<AnyState>>) {
         let TaskContext { id, key, executions, index } = at;
         let Some(transition) = transition else { return self.batcher.immediate.finish(id) };
@@ -252,7 +250,8 @@ impl Shard {
         self.change_archetype_run(key, executions, index, transition, after);
     }
 
-    /// A caller on behalf of a namespace. When that is not known here, the task is tried again later.
+    /// Returns an internal caller for a namespace. If the namespace is unknown on this node, schedules a retry of the
+    /// task.
     fn task_caller(&mut self, id: i64, namespace: &NamespaceId, ctx: &Ctx<Self>) -> Option<Caller> {
         let caller = self.internal_caller(namespace);
         if caller.is_none() {
@@ -261,7 +260,7 @@ impl Shard {
         caller
     }
 
-    /// The shard as a caller: on behalf of a namespace, without a deadline. `None` when the namespace is gone.
+    /// Returns an internal caller for a namespace, without a deadline; `None` if the namespace is gone.
     pub(in crate::shard) fn internal_caller(&self, namespace: &NamespaceId) -> Option<Caller> {
         let namespace: Arc<Namespace> = self.parts.namespaces.by_id(namespace)?;
         Some(Caller { trace: self.batcher.trace.clone(), ..Caller::server(namespace) })

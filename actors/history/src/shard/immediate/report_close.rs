@@ -1,4 +1,4 @@
-//! A child tells its parent that it has closed for good.
+//! A child notifies its parent that it has closed with no successor run.
 
 use perdure_kernel::ServiceResult;
 use perdure_proto::{api::common::WorkflowExecution, records::immediate_task::Task};
@@ -8,7 +8,7 @@ use perdure_runtime::Ctx;
 use crate::shard::{Shard, batcher::immediate::execution_key, memory::job::TaskResult};
 
 impl Shard {
-    /// Tells the parent. A parent that is gone, or does not wait for this child any more, need not know.
+    /// Notifies the parent. A parent that is gone, or no longer waits for this child, needs no notification.
     pub(in crate::shard) fn report_close(&mut self, id: i64, ctx: &Ctx<Self>) {
         let Some(task) = self.batcher.immediate.get(id).cloned() else { return };
         let (Some(child), Some(Task::ReportClose(report))) = (task.execution, task.task) else {
@@ -18,7 +18,7 @@ impl Shard {
             return self.batcher.immediate.finish(id);
         };
         let parent = execution_key(&parent);
-        // Namespaces of the cluster are all known: this one is gone, and the parent with it.
+        // All of the cluster's namespaces are known, so this one was deleted, and the parent with it.
         let Some(caller) = self.internal_caller(&parent.business.namespace_id) else {
             return self.batcher.immediate.finish(id);
         };

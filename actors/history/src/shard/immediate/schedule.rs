@@ -1,4 +1,4 @@
-//! Schedules and the workflows that they start: errands there, and the news of their end back.
+//! A schedule's actions on the workflows that it starts, and their close notifications back to the schedule.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,11 +24,11 @@ use prost::Message;
 use super::TaskContext;
 use crate::shard::{Shard, batcher::immediate::execution_key, memory::job::TaskResult, message::ShardMsg};
 
-/// How long after the end of a run its news may be on their way to its schedule.
+/// How long after a run closes its notification may still be in flight to the schedule.
 const NEWS_TIME: Duration = Duration::from_secs(60);
 
 impl Shard {
-    /// Has something done for a schedule, or takes in what came of it.
+    /// Starts a schedule's action, or records its result.
     pub(in crate::shard) fn run_schedule_task(
         &mut self,
         at: TaskContext<'_>,
@@ -53,7 +53,7 @@ impl Shard {
             },
             Some(TaskResult::Told(Err(error))) if error.kind.retry() == Retry::Yes => return self.retry_task(id, ctx),
             Some(TaskResult::Told(Err(_))) if task.kind() == records::ScheduleTaskKind::Check => Some(Outcome::Gone),
-            // Who had ended already says so himself.
+            // A workflow that has already closed sends its own notification.
             Some(TaskResult::Told(_) | TaskResult::Delivered(_)) => None,
         };
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
@@ -100,7 +100,7 @@ impl Shard {
         }
     }
 
-    /// Tells a schedule that a workflow of its own has closed. The answer comes back as that to any callback.
+    /// Notifies a schedule that one of its workflows has closed. The response is handled like that of any callback.
     pub(in crate::shard) fn tell_schedule(&mut self, at: &TaskContext<'_>, watch: Bytes, ctx: &mut Ctx<Self>) {
         let id = at.id;
         let (Ok(watch), Some(run)) = (records::ScheduleWatch::decode(watch), at.executions.runs.get(at.index)) else {
@@ -137,13 +137,13 @@ impl Shard {
 fn delivery(result: ServiceResult<()>) -> Delivery {
     match result {
         Err(error) if error.kind.retry() == Retry::Yes => Delivery::Retry(error.message.into_owned()),
-        // A schedule that is gone need not know.
+        // A deleted schedule needs no notification.
         Ok(()) | Err(_) => Delivery::Succeeded,
     }
 }
 
-/// Whether the chain of runs that began with `first_run_id` goes on; not found otherwise. Of one that has just ended
-/// nothing is said: that is left to the news of its end.
+/// Succeeds if the chain of runs that began with `first_run_id` is still running, and returns `NotFound` otherwise. A
+/// chain that has just closed also succeeds, because its close notification may still be in flight.
 fn still_runs(
     result: ServiceResult<ws::DescribeWorkflowExecutionResponse>,
     first_run_id: &str,

@@ -34,7 +34,7 @@ impl Shard {
         };
         let namespace = caller.namespace.clone();
         let outcome = match task_result {
-            // A workflow does not signal itself, whichever run is meant.
+            // A workflow cannot signal itself, whichever run it addresses.
             None if target.key == *at.key => Err(Cause::ExternalWorkflowExecutionNotFound),
             None => {
                 let call = ExternalSignal {
@@ -81,7 +81,7 @@ impl Shard {
     }
 }
 
-/// What the workflow is told of a refusal; nothing of one that may be lifted.
+/// The failure cause to record in the workflow; `None` for a transient error.
 fn failure(kind: &ErrorKind) -> Option<Cause> {
     Some(match kind {
         ErrorKind::NotFound => Cause::ExternalWorkflowExecutionNotFound,

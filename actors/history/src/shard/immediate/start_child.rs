@@ -1,5 +1,5 @@
-//! A parent starts a child, in steps that can each be repeated: the child is started without its first workflow
-//! task, the parent records that, the child may begin.
+//! A parent starts a child in three idempotent steps: it creates the child without a first workflow task, records the
+//! start, and has the child schedule that task.
 
 use perdure_execution::workflow::calls::child_start::{self, Outcome};
 use perdure_kernel::{ErrorKind, NamespaceId, ServiceResult, error::Retry};
@@ -34,7 +34,7 @@ impl Shard {
         match task_result {
             Some(TaskResult::Started(Ok(run_id))) if open && !started => {
                 let outcome = Outcome::Started(run_id);
-                // Once more, to let the child begin.
+                // Run the task again to schedule the child's first workflow task.
                 let again = |shard: &mut Self, id, ctx: &mut Ctx<Self>| shard.begin_task(id, ctx);
                 return self.record_task_result(
                     at,
@@ -56,22 +56,22 @@ impl Shard {
             Some(TaskResult::Started(Ok(_))) | None => {}
         }
         let namespace = NamespaceId::from(child.namespace_id.as_str());
-        // Its started run; before that, whichever one the id has.
+        // The child's started run, or the id's current run if the start is not recorded yet.
         let target = Address::workflow(&namespace, &child.workflow_id, &child.started_run_id);
         let Some(caller) = self.internal_caller(&namespace) else {
             return self.record_failure(at, event_id, Cause::NamespaceNotFound, ctx);
         };
         let told = |result: ServiceResult<()>| TaskResult::Told(result);
-        // A reset leaves the children alone, and the run that comes of it may never hear of this one.
+        // A reset does not close the children, and the new run may never learn of this one.
         let lives_on = child.parent_close_policy() == ParentClosePolicy::Abandon || state.leaves_children_to_reset();
         match (open, started, lives_on) {
             (true, false, _) => self.ask_start(&at, &child, caller, target, ctx),
             (true, true, _) | (false, true, true) => {
                 self.call(at.id, caller, target, FirstTask, told, ctx);
             }
-            // The parent's policy is applied by a task of its own.
+            // A separate task applies the parent close policy.
             (false, true, false) => self.batcher.immediate.finish(at.id),
-            // The parent closed first. Should the child have been started meanwhile, it is ended: it never began.
+            // The parent closed first. If the child was created meanwhile, terminate it: it has never run.
             (false, false, _) => {
                 let call = ParentClosed {
                     first_run_id: String::new(),
@@ -139,7 +139,7 @@ impl Shard {
     }
 }
 
-/// What the parent is told of a refusal; nothing of one that may be lifted.
+/// The failure cause to record in the parent; `None` for a transient error.
 fn failure(kind: &ErrorKind) -> Option<Cause> {
     match kind {
         ErrorKind::WorkflowExecutionAlreadyStarted { .. } => Some(Cause::WorkflowAlreadyExists),

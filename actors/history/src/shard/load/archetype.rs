@@ -1,4 +1,4 @@
-//! A run of another archetype than workflow as the store has it.
+//! Decodes a stored non-workflow run.
 
 use perdure_execution::archetype::Registry;
 use perdure_kernel::{ExecutionKey, Timestamp};
@@ -24,8 +24,8 @@ pub(super) fn place(
     let mut run = ArchetypeRun::new(key, state);
     run.state_bytes = machine.bytes(&run.state);
     run.version = stored.version;
-    // A row that is not there or whose time has come may still be the one that asks for the run now: its id is kept, so
-    // that it counts, and its time is not, so that the next commit writes a row of its own.
+    // A timer row that is missing or due may be the one that triggered this load. Keep its id, so that the wake-up is
+    // accepted. Drop its time, so that the next commit writes a new row.
     let wake = (Timestamp::from_nanos(record.wake_at), record.wake_id);
     run.wake = if will_wake(wake) { wake } else { (Timestamp::EPOCH, record.wake_id) };
     executions.archetype_runs.push(run);

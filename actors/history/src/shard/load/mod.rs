@@ -1,4 +1,4 @@
-//! Reading an execution from the store.
+//! Loads executions from the store.
 
 mod archetype;
 
@@ -23,11 +23,11 @@ use super::{
     message::{Loaded, LoadedRun, ShardMsg},
 };
 
-/// Wait before a wake-up is tried again whose run could not be read.
+/// Delay before a wake-up is retried if its run could not be loaded.
 const WAKE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl Shard {
-    /// Asks the store for a run. Work for its id waits meanwhile.
+    /// Starts to load a run. Jobs for its business id wait meanwhile.
     pub(super) fn load(&self, key: &BusinessKey, executions: &mut Executions, selector: Selector, ctx: &mut Ctx<Self>) {
         executions.loading = true;
         let asked = match (&selector, &executions.current) {
@@ -45,7 +45,7 @@ impl Shard {
         );
     }
 
-    /// The store answered: the work that waited goes on.
+    /// Handles the result of a load and resumes the waiting jobs.
     pub(super) fn loaded(&mut self, loaded: Loaded, ctx: &mut Ctx<Self>) {
         let Some(executions) = self.memory.get_mut(&loaded.key) else { return };
         if !executions.loading {
@@ -99,7 +99,7 @@ fn place(
         return Ok(());
     };
     if executions.position(&run_id).is_some() {
-        // It was read by its id, and now as the current one.
+        // The run was loaded by its id earlier, and now again as the current run.
         return Ok(());
     }
     let key = ExecutionKey { business: key.clone(), run_id };
@@ -110,15 +110,15 @@ fn place(
     let mut state = items::decode(key, &stored.record, items).map_err(|damage| damage.to_string())?;
     let run = &mut state.volatile.run;
     if !will_wake((Timestamp::from_nanos(run.wake_at), run.wake_id)) {
-        // What the run waits for next needs a row of its own.
+        // The run's next deadline needs a new timer row.
         run.wake_at = 0;
     }
     executions.add(Run::new(state, stored.version));
     Ok(())
 }
 
-/// The work that caused the read is answered; what waits behind it asks for itself. A wake-up is tried again,
-/// and so is a task, which is named.
+/// Fails the job that caused the load; the jobs behind it start their own loads. A wake-up is rescheduled. For a task,
+/// the id is returned so that it can be retried.
 fn refuse_first(
     executions: &mut Executions,
     timers: &mut TimerQueue,
@@ -136,7 +136,7 @@ fn refuse_first(
     None
 }
 
-/// What a client hears when the store cannot be read.
+/// The error that a client gets when the store cannot be read.
 pub(super) fn unreadable(error: &StoreError) -> ServiceError {
     match error.kind {
         StoreErrorKind::Corrupt => ServiceError::new(ErrorKind::DataLoss, error.message.clone()),
@@ -159,8 +159,8 @@ async fn read(
     asked: Option<Arc<str>>,
     known: Current,
 ) -> Result<LoadedRun, StoreError> {
-    // Also when a run is asked for by its id: should another run follow it, or should it be removed, the
-    // pointer to the current one moves, and that write says where it points now.
+    // Read the current-run pointer even if a specific run is requested. If that run gets a successor or is deleted, the
+    // pointer moves, and that write is conditional on the pointer's present value.
     let current = match known {
         Current::Unknown => store.current_run(shard, key).await?.map_or(Current::Absent, |id| Current::Run(id.into())),
         known @ (Current::Absent | Current::Run(_)) => known,
@@ -175,7 +175,8 @@ async fn read(
     Ok(LoadedRun { current, run: Some((run_id, stored)) })
 }
 
-/// The same when a history cannot be read. One with gaps, or damaged, is nothing that passes: it is reported.
+/// The error for an unreadable history. Gaps and corruption are not transient, so they are reported as invariant
+/// violations.
 pub(super) fn unreadable_history(system: &ActorSystem, key: &ExecutionKey, error: &StoreError) -> ServiceError {
     if error.kind == StoreErrorKind::Corrupt {
         system.report_violation(InvariantViolation {

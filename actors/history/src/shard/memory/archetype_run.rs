@@ -1,4 +1,4 @@
-//! One run of another archetype than workflow in memory.
+//! A non-workflow run in memory.
 
 use std::sync::Arc;
 
@@ -7,29 +7,29 @@ use perdure_kernel::{ExecutionKey, Timestamp};
 
 use super::job::ActAsk;
 
-/// Bytes a run is taken to need beside its state.
+/// Estimated bytes of a run, excluding its state.
 const RUN_BYTES: usize = 256;
 
-/// A run in memory: its state, and who waits for it to change.
+/// A run in memory: its state, and the requests that wait for it to change.
 pub(in crate::shard) struct ArchetypeRun {
     pub(in crate::shard) run_id: Arc<str>,
     pub(in crate::shard) key: ExecutionKey,
     pub(in crate::shard) state: AnyState,
     /// Record version in the store; 0 when the run is not stored yet.
     pub(in crate::shard) version: i64,
-    /// Time and id of the wake-up row in the store; unset without one.
+    /// Time and id of the stored timer row; unset if there is none.
     pub(in crate::shard) wake: (Timestamp, i64),
-    /// Bytes of the state, as the machine last said.
+    /// Size of the state in bytes, as last reported by the state machine.
     pub(in crate::shard) state_bytes: usize,
     pub(in crate::shard) waiting: Vec<Waiting>,
 }
 
-/// An ask that has no answer yet.
+/// A request that waits for the run to change.
 pub(in crate::shard) struct Waiting {
     pub(in crate::shard) id: u64,
     pub(in crate::shard) until: Timestamp,
     pub(in crate::shard) ask: ActAsk,
-    /// The answer when nothing came in time.
+    /// The response to send if the wait expires.
     pub(in crate::shard) otherwise: AnyValue,
 }
 
@@ -46,12 +46,12 @@ impl ArchetypeRun {
         }
     }
 
-    /// Whether nobody waits for this run. The store always has all of it.
+    /// Whether no request waits for this run. Such a run never has unsaved state.
     pub(in crate::shard) fn is_quiet(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// Approximate memory.
+    /// Approximate size in bytes.
     pub(in crate::shard) fn bytes(&self) -> usize {
         RUN_BYTES + self.state_bytes
     }

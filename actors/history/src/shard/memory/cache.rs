@@ -1,4 +1,4 @@
-//! How much of the shard's executions stays in memory.
+//! LRU order and memory accounting for the shard's cached executions.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -11,14 +11,14 @@ use perdure_kernel::{BusinessKey, Timestamp};
 use super::executions::Executions;
 use crate::budget::Budget;
 
-/// Order of use and bytes used. Bounded by what the node's shards may take together.
+/// LRU order and bytes used. Bounded by the node's memory budget.
 pub(in crate::shard) struct Cache {
     budget: Arc<Budget>,
     bytes: usize,
     ticks: u64,
     /// Business ids by their tick of last use.
     order: BTreeMap<u64, BusinessKey>,
-    /// Runs with a workflow task's start that is in memory only, by the time it was decided.
+    /// Runs whose workflow task start is in memory only, ordered by the time of the start.
     lazy: VecDeque<(Timestamp, BusinessKey)>,
     lazy_flush: Duration,
 }
@@ -29,7 +29,7 @@ impl Cache {
         Self { budget, bytes: 0, ticks: 0, order: BTreeMap::new(), lazy: VecDeque::new(), lazy_flush }
     }
 
-    /// An empty cache in place of this one.
+    /// Returns an empty cache with the same configuration.
     pub(in crate::shard) fn emptied(&self) -> Self {
         Self::new(Arc::clone(&self.budget), self.lazy_flush)
     }
@@ -44,7 +44,7 @@ impl Cache {
         self.bytes = bytes;
     }
 
-    /// Notes that an id was used, and what it takes now. One of the quarter that was used last keeps its place.
+    /// Records a use of a business id and its current size. An id in the most recently used quarter keeps its position.
     pub(in crate::shard) fn touch(&mut self, key: &BusinessKey, executions: &mut Executions) {
         self.ticks += 1;
         let recent = u64::try_from(self.order.len() / 4).unwrap_or(0);
@@ -58,20 +58,19 @@ impl Cache {
         executions.bytes = bytes;
     }
 
-    /// The id that was not used for longest, when the node's executions take more than they may and this shard's
-    /// more than its share.
+    /// Pops the least recently used id if the node exceeds its budget and this shard exceeds its share.
     pub(in crate::shard) fn pop_exceeding(&mut self) -> Option<BusinessKey> {
         let exceeds = self.budget.is_exceeded_by(self.bytes);
         if exceeds { self.order.pop_first().map(|(_, key)| key) } else { None }
     }
 
-    /// An id is forgotten: what it took is free.
+    /// Removes an id and releases its bytes.
     pub(in crate::shard) fn forget(&mut self, executions: &Executions) {
         self.order.remove(&executions.used);
         self.set_bytes(self.bytes - executions.bytes);
     }
 
-    /// Remembers a start that must be written when nothing else writes it.
+    /// Schedules a flush for a start, in case no other commit writes it.
     pub(in crate::shard) fn remember_lazy(&mut self, now: Timestamp, key: &BusinessKey) {
         self.lazy.push_back((now, key.clone()));
     }
@@ -81,7 +80,7 @@ impl Cache {
         self.lazy.front().map(|(since, _)| *since + self.lazy_flush)
     }
 
-    /// An id whose start is due.
+    /// Pops an id whose start is due to be flushed.
     pub(in crate::shard) fn pop_lazy(&mut self, now: Timestamp) -> Option<BusinessKey> {
         let due = self.flush_due().is_some_and(|due| due <= now);
         if due { self.lazy.pop_front().map(|(_, key)| key) } else { None }

@@ -1,4 +1,4 @@
-//! All that a shard has in memory about one business id.
+//! A shard's in-memory state for one business id.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -14,29 +14,28 @@ use super::{
     run::Run,
 };
 
-/// Runs kept per id: the current one, the one before it while both are being written, and those that
-/// readers asked for.
+/// Maximum cached runs per id: the current run, its predecessor while both are being written, and runs loaded for
+/// reads.
 const RUNS_MAX: usize = 8;
 
-/// Work for one business id is done one piece at a time, in order: a piece waits until the piece before
-/// it is durable.
+/// The runs and jobs of one business id. Jobs run in order, and each waits until the previous one is durable.
 #[derive(Default)]
 pub(in crate::shard) struct Executions {
-    /// The run the id points to now.
+    /// The id's current run.
     pub(in crate::shard) current: Current,
     /// Runs of a workflow id.
     pub(in crate::shard) runs: Vec<Run>,
-    /// Runs of an id of another archetype. An id has runs of one kind only.
+    /// Runs of a non-workflow id. An id has runs of one kind only.
     pub(in crate::shard) archetype_runs: Vec<ArchetypeRun>,
-    /// A decision is in the open batch or on its way to the store.
+    /// True if a decision is in the open batch or in flight.
     pub(in crate::shard) uncommitted: bool,
-    /// A run that the store was just asked for and does not have.
+    /// A run that the last load did not find.
     pub(in crate::shard) missing: Option<Arc<str>>,
-    /// The store is being asked.
+    /// True if a load is in flight.
     pub(in crate::shard) loading: bool,
-    /// Work that waits, each piece with the run it is about.
+    /// Queued jobs, each with its target run.
     pub(in crate::shard) waiting: VecDeque<(Selector, Job)>,
-    /// Place in the order of last use.
+    /// Position in the LRU order.
     pub(in crate::shard) used: u64,
     /// Bytes that the cache accounts for.
     pub(in crate::shard) bytes: usize,
@@ -45,17 +44,17 @@ pub(in crate::shard) struct Executions {
 /// What is known of an id's current run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::shard) enum Current {
-    /// Nothing yet.
+    /// Not loaded yet.
     #[default]
     Unknown,
     /// There is none.
     Absent,
-    /// This one.
+    /// The current run's id.
     Run(Arc<str>),
 }
 
 impl Current {
-    /// The run's id as the store has it.
+    /// The run id in its stored form.
     pub(in crate::shard) fn run_id(&self) -> Option<String> {
         match self {
             Self::Unknown | Self::Absent => None,
@@ -65,7 +64,7 @@ impl Current {
 }
 
 impl Executions {
-    /// Whether the next piece of work must wait.
+    /// Whether the next job must wait.
     pub(in crate::shard) fn is_busy(&self) -> bool {
         self.uncommitted || self.loading
     }
@@ -84,7 +83,7 @@ impl Executions {
         }
     }
 
-    /// What is wrong with a new run of this id: another one that is open.
+    /// Checks, before a new run is added, that the id has no other open run.
     pub(in crate::shard) fn second_open_run(&self, key: &BusinessKey) -> Option<InvariantViolation> {
         let open = self.runs.iter().find(|run| run.state.is_open())?;
         Some(InvariantViolation {
@@ -94,21 +93,21 @@ impl Executions {
         })
     }
 
-    /// Adds a run. The positions of the others stay.
+    /// Adds a run. The other runs keep their positions.
     pub(in crate::shard) fn add(&mut self, run: Run) -> usize {
         self.runs.push(run);
         self.runs.len() - 1
     }
 
-    /// A run is removed: where the id points to it, it points to none from now on, and so must the store.
+    /// Clears the current-run pointer if it points to a deleted run. Returns the write that clears it in the store.
     pub(in crate::shard) fn forget_current(&mut self, run_id: &str) -> Option<CurrentRunWrite> {
         let expected = self.current.run_id().filter(|current| current == run_id)?;
         self.current = Current::Absent;
         Some(CurrentRunWrite { expected: Some(expected), run_id: None })
     }
 
-    /// Forgets runs that nobody needs while there are too many. Not in the middle of a piece of work, which
-    /// knows its run by its position.
+    /// Evicts unused runs while there are too many. Must not be called during a job, which refers to its run by
+    /// position.
     pub(in crate::shard) fn trim(&mut self) {
         while self.runs.len() > RUNS_MAX {
             let current = |run: &Run| matches!(&self.current, Current::Run(run_id) if *run_id == run.run_id);
@@ -122,14 +121,14 @@ impl Executions {
         }
     }
 
-    /// Approximate memory.
+    /// Approximate size in bytes.
     pub(in crate::shard) fn measure(&self) -> usize {
         const HOLDER_BYTES: usize = 512;
         let runs = self.runs.iter().map(Run::bytes).chain(self.archetype_runs.iter().map(ArchetypeRun::bytes));
         HOLDER_BYTES + runs.sum::<usize>()
     }
 
-    /// Whether nothing would be lost by forgetting this id.
+    /// Whether this id can be evicted without losing anything.
     pub(in crate::shard) fn is_forgettable(&self) -> bool {
         let quiet = self.runs.iter().all(Run::is_quiet) && self.archetype_runs.iter().all(ArchetypeRun::is_quiet);
         !self.is_busy() && self.waiting.is_empty() && quiet

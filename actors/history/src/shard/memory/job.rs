@@ -1,4 +1,4 @@
-//! Work for the executions of a business id.
+//! Jobs for the executions of a business id.
 
 use std::sync::Arc;
 
@@ -10,75 +10,75 @@ use perdure_rpc::{
     history::{Act, Acted},
 };
 
-/// Something asked of an execution of another archetype than workflow.
+/// A request to a non-workflow execution.
 pub(in crate::shard) type ActAsk = Ask<Box<Act>, Acted>;
 
 /// A request for a reset.
 pub(in crate::shard) type ResetAsk = Ask<Box<ws::ResetWorkflowExecutionRequest>, ws::ResetWorkflowExecutionResponse>;
 
-/// A piece of work for one business id.
+/// A unit of work for one business id.
 pub(in crate::shard) enum Job {
     /// A request.
     Call(HistoryCall),
-    /// What was asked before and had no answer then.
+    /// A request that waited for a change and is now retried.
     Again {
-        /// The ask.
+        /// The request.
         ask: ActAsk,
-        /// When it stops waiting.
+        /// The wait deadline.
         until: Timestamp,
     },
-    /// A reset under way.
+    /// A reset in progress.
     Reset {
-        /// The ask.
+        /// The request.
         ask: ResetAsk,
-        /// How far it has come.
+        /// The reset's progress.
         stage: ResetStage,
     },
-    /// A run's time has come.
+    /// A run's timer fired.
     Wake {
-        /// Which run.
+        /// The run.
         key: ExecutionKey,
         /// The entry in the timer queue.
         entry: (Timestamp, i64),
-        /// Whether the run is archived, if that is why it fired and has been tried.
+        /// Whether archival succeeded, if the timer fired for archival and an attempt has ended.
         archived: Option<bool>,
     },
-    /// An immediate task is about a run.
+    /// An immediate task that belongs to a run.
     Task {
-        /// Which run.
+        /// The run.
         key: ExecutionKey,
         /// The task.
         id: i64,
-        /// What it heard; `None` when it begins.
+        /// The result of the task's call; `None` when the task starts.
         task_result: Option<TaskResult>,
     },
 }
 
-/// How far a reset has come.
+/// A reset's progress.
 pub(in crate::shard) enum ResetStage {
-    /// The current run was looked for.
+    /// The current run was looked up.
     CurrentLookedFor,
     /// The histories were read.
     Read(Box<Fork>),
 }
 
-/// What an immediate task heard from whom it called.
+/// The result of an immediate task's call.
 #[derive(Debug)]
 pub(crate) enum TaskResult {
-    /// Somebody was told something.
+    /// The result of a call that returns no value.
     Told(ServiceResult<()>),
-    /// A child was started, under this run id.
+    /// The result of a child's start, with its run id.
     Started(ServiceResult<String>),
-    /// A try to deliver a completion callback ended so.
+    /// The outcome of an attempt to deliver a completion callback.
     Delivered(Delivery),
 }
 
-/// Which run a piece of work is about.
+/// A job's target run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::shard) enum Selector {
-    /// The one the id points to now.
+    /// The id's current run.
     Current,
-    /// This one.
+    /// A specific run.
     Run(Arc<str>),
 }
 
@@ -91,12 +91,12 @@ impl Selector {
         }
     }
 
-    /// The run of an address.
+    /// Converts an address's run id to a selector.
     pub(in crate::shard) fn of(run_id: Arc<str>) -> Self {
         if run_id.is_empty() { Self::Current } else { Self::Run(run_id) }
     }
 
-    /// The run as addresses name it.
+    /// Converts the selector to an address's run id.
     pub(in crate::shard) fn into_run_id(self) -> Arc<str> {
         match self {
             Self::Current => Arc::default(),
@@ -106,7 +106,7 @@ impl Selector {
 }
 
 impl Job {
-    /// When whoever asked stops waiting, if that is known.
+    /// The caller's deadline, if known.
     pub(in crate::shard) fn deadline(&self) -> Option<Timestamp> {
         match self {
             Self::Call(call) => call.caller().deadline,
@@ -116,8 +116,8 @@ impl Job {
         }
     }
 
-    /// The request as it came. `None` for what the shard does by itself: its row is in the store, and comes again with the
-    /// next lease.
+    /// Returns the original request. Internal jobs return `None`: their rows are stored and are reloaded with the next
+    /// lease.
     pub(in crate::shard) fn into_call(self) -> Option<HistoryCall> {
         match self {
             Self::Call(call) => Some(call),
@@ -127,7 +127,7 @@ impl Job {
         }
     }
 
-    /// Answers a request that will not be worked on. Nothing happened.
+    /// Rejects a request that was not processed and had no effect.
     pub(in crate::shard) fn refuse(self, error: ServiceError) {
         if let Some(call) = self.into_call() {
             call.refuse(error);

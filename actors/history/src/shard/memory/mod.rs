@@ -1,4 +1,4 @@
-//! What a shard has in memory of its executions. Knows neither the actor nor the store.
+//! A shard's in-memory execution state. Depends on neither the actor nor the store.
 
 pub(super) mod archetype_run;
 pub(super) mod cache;
@@ -17,7 +17,8 @@ use self::executions::Executions;
 /// Executions in memory, by business id.
 pub(super) type Memory = HashMap<BusinessKey, Box<Executions>, RandomState>;
 
-/// Hashes by a seed that clients do not know. Equal seeds give maps of equal order, so that a simulation repeats itself.
+/// A hasher with a seed that clients do not know. Equal seeds give equal iteration order, which keeps simulations
+/// deterministic.
 pub(super) fn seeded(seed: u64) -> RandomState {
     let mut keys = SplitMix::new(seed);
     RandomState::with_seeds(keys.next_u64(), keys.next_u64(), keys.next_u64(), keys.next_u64())

@@ -1,4 +1,4 @@
-//! One run in memory.
+//! A workflow run in memory.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -16,21 +16,21 @@ use prost::Message;
 
 use super::job::Selector;
 
-/// A question to a workflow.
+/// A query request.
 pub(in crate::shard) type QueryAsk = Ask<Box<ws::QueryWorkflowRequest>, ws::QueryWorkflowResponse>;
 
-/// A query that goes out with a workflow task.
+/// A query that is sent with a workflow task.
 pub(in crate::shard) struct BufferedQuery {
     pub(in crate::shard) id: String,
-    /// The run that was asked for.
+    /// The run as the request specified it.
     pub(in crate::shard) asked: Selector,
     pub(in crate::shard) ask: QueryAsk,
 }
 
-/// Bytes a run is taken to need beside its events.
+/// Estimated bytes of a run, excluding its events.
 const RUN_BYTES: usize = 4096;
 
-/// A run in memory: its state, what of it the store does not have yet, and who waits for it.
+/// A run in memory: its state, its unsaved changes and its waiting requests.
 pub(in crate::shard) struct Run {
     pub(in crate::shard) run_id: Arc<str>,
     pub(in crate::shard) state: WorkflowState,
@@ -39,13 +39,13 @@ pub(in crate::shard) struct Run {
     pub(in crate::shard) unsaved: Unsaved,
     pub(in crate::shard) tail: EventTail,
     pub(in crate::shard) queries: Vec<BufferedQuery>,
-    /// Long polls for its events, by their number.
+    /// Ids of the long polls for its events.
     pub(in crate::shard) watchers: Vec<u64>,
-    /// Those who wait for its updates, by their number.
+    /// Ids of the callers that wait for its updates.
     pub(in crate::shard) update_waiters: Vec<u64>,
-    /// Updates that ended without a trace, in what is not told yet.
+    /// Updates that ended without an event and are not reported yet.
     pub(in crate::shard) ended_updates: Vec<UpdateNotice>,
-    /// The wake-up in the timer queue that is not stored: a workflow task's timeout.
+    /// The in-memory timer for a workflow task's timeout.
     pub(in crate::shard) volatile_wake: Option<(Timestamp, i64)>,
     /// Id of the immediate task that handed the pending workflow task to matching, if that was done since
     /// the run came into memory.
@@ -56,19 +56,19 @@ pub(in crate::shard) struct Run {
     pub(in crate::shard) offered_twice: Option<i64>,
 }
 
-/// What the store does not have yet.
+/// Changes that are not stored yet.
 #[derive(Default)]
 pub(in crate::shard) struct Unsaved {
     pub(in crate::shard) items: BTreeSet<WorkflowItem>,
     pub(in crate::shard) events: Vec<Arc<HistoryEvent>>,
-    /// Whether lists show the run otherwise, and then whether its search attributes changed.
+    /// `Some` if the visibility record changed; the value is true if the search attributes changed too.
     pub(in crate::shard) shown: Option<bool>,
-    /// When the oldest of it was decided.
+    /// The time of the oldest unsaved change.
     pub(in crate::shard) since: Option<Timestamp>,
 }
 
 impl Run {
-    /// A run that is not stored yet, or one fresh from the store.
+    /// Wraps a new run, or one that was just loaded.
     pub(in crate::shard) fn new(state: WorkflowState, version: i64) -> Self {
         Self {
             run_id: Arc::clone(&state.key.run_id),
@@ -87,7 +87,7 @@ impl Run {
         }
     }
 
-    /// Takes over what a transition decided.
+    /// Applies a transition.
     pub(in crate::shard) fn take(&mut self, mut transition: Transition, now: Timestamp) {
         self.ended_updates.append(&mut transition.notices);
         if transition.durability == Durability::InMemory {
@@ -106,20 +106,20 @@ impl Run {
         self.state = transition.state;
     }
 
-    /// Id of the first event that the store does not have.
+    /// Id of the first event that is not stored.
     pub(in crate::shard) fn durable_end(&self) -> i64 {
         self.unsaved.events.first().map_or(self.state.next_event_id(), |event| event.event_id)
     }
 
-    /// Whether nobody waits for this run and the store has all of it. Updates that nobody waits for any more may
-    /// be lost: who still wants one asks again.
+    /// Whether the run is fully stored and no request waits for it. Updates without a waiting caller may be lost; a
+    /// client that still wants one retries.
     pub(in crate::shard) fn is_quiet(&self) -> bool {
         let nobody_asks = self.queries.iter().all(|query| query.ask.reply.is_closed());
         let stored = self.unsaved.since.is_none() && !self.state.task_is_speculative();
         self.watchers.is_empty() && self.update_waiters.is_empty() && nobody_asks && stored
     }
 
-    /// Approximate memory.
+    /// Approximate size in bytes.
     pub(in crate::shard) fn bytes(&self) -> usize {
         RUN_BYTES + self.tail.bytes + self.state.pending_updates_size()
     }
@@ -135,7 +135,7 @@ pub(in crate::shard) struct EventTail {
 /// Bytes of events kept per run; older ones are read from the store.
 const TAIL_BYTES_MAX: usize = 256 * 1024;
 
-/// Bytes an event is taken to need beside its encoded size: one value holds the largest kind there is.
+/// Estimated bytes of an event in addition to its encoded size. Every event value is as large as the largest variant.
 const EVENT_BYTES: usize = size_of::<HistoryEvent>();
 
 impl EventTail {
@@ -154,12 +154,12 @@ impl EventTail {
         }
     }
 
-    /// Id of the first event that is here.
+    /// Id of the first cached event.
     pub(in crate::shard) fn first_id(&self) -> i64 {
         self.first_id
     }
 
-    /// Events `first..end`, or `None` when some of them are no longer here.
+    /// Events `first..end`, or `None` if some of them are no longer cached.
     pub(in crate::shard) fn range(&self, first: i64, end: i64) -> Option<Vec<Arc<HistoryEvent>>> {
         if first >= end {
             return Some(Vec::new());

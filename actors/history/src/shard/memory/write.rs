@@ -1,4 +1,4 @@
-//! What the store is told of a run.
+//! Builds the store write for a run.
 
 use std::sync::Arc;
 
@@ -18,12 +18,12 @@ use prost::{Message, length_delimiter_len};
 use super::run::Run;
 use crate::shard::listed::listed;
 
-/// Events of a history batch: readers decode whole batches.
+/// Maximum events in a history batch. Readers decode whole batches.
 const BATCH_EVENTS_MAX: usize = 256;
 
 impl Run {
-    /// The run's next wake-up, when the store does not have one that comes early enough. A closed run gets one
-    /// of its own: the ones before it are void.
+    /// The run's next wake-up, unless a stored timer fires early enough. A closed run always gets a new timer, which
+    /// supersedes the earlier ones.
     pub(in crate::shard) fn next_wake(&self) -> Option<Timestamp> {
         let (at, _) = self.state.next_deadline()?;
         let stored = Timestamp::from_nanos(self.state.volatile.run.wake_at);
@@ -33,7 +33,7 @@ impl Run {
         (stored != at).then_some(at)
     }
 
-    /// The write that brings the store up to date with the run, and its id's pointer with it.
+    /// Builds the write that stores the run's unsaved changes and its id's current-run pointer.
     pub(in crate::shard) fn write(
         &mut self,
         current: Option<CurrentRunWrite>,
@@ -82,8 +82,8 @@ fn stored_key(item: &WorkflowItem) -> ItemKey {
     ItemKey { kind, name }
 }
 
-/// `temporal.api.history.v1.History` without first gathering the events into one. Into a `Vec`: numbers are written byte by
-/// byte, which costs `BytesMut` twice as much.
+/// Encodes a `temporal.api.history.v1.History` without collecting the events first. Uses a `Vec`, because varints are
+/// written byte by byte, which costs twice as much with `BytesMut`.
 fn encode_events(events: &[Arc<HistoryEvent>]) -> Bytes {
     const EVENTS_FIELD: u32 = 1;
     let size = |event: &Arc<HistoryEvent>| {

@@ -1,4 +1,4 @@
-//! The next targets of a batch, by its query.
+//! Lists the next targets of a batch operation with its visibility query.
 //!
 //! A workflow that continues as new before its page is read escapes the listing: its old run is closed, and its new one sorts
 //! before the pages that are left. So a batch that ends workflows, and needs more than one page, goes on through the runs that
@@ -26,16 +26,16 @@ use tokio::time::timeout;
 
 use super::Work;
 
-/// Targets that are read at a time, and in memory.
+/// Targets per page, and the most that are in memory.
 const PAGE_SIZE: usize = 1000;
 
-/// Workflows that are described at a time.
+/// Maximum concurrent describe calls.
 const DESCRIBES_MAX: usize = 16;
 
-/// How long a page may take.
+/// Timeout for reading a page.
 const LIST_TIME: Duration = Duration::from_secs(30);
 
-/// How long counting may take: the count is only shown.
+/// Timeout for the count, which is only informational.
 const COUNT_TIME: Duration = Duration::from_secs(10);
 
 impl Work {
@@ -94,19 +94,19 @@ impl Work {
         let page = self.lists.list_visibility(&self.caller.namespace.id, query, after, PAGE_SIZE);
         match timeout(LIST_TIME, page).await {
             Ok(page) => page.map_err(|error| error.to_string()),
-            Err(_elapsed) => Err("the list took too long".to_owned()),
+            Err(_elapsed) => Err("the visibility query timed out".to_owned()),
         }
     }
 
-    /// How many there are; 0 when that is not known in time.
+    /// Counts the targets. Returns 0 if the count is not available in time.
     async fn count(&self, query: &Query) -> i64 {
         let count = timeout(COUNT_TIME, self.lists.count_visibility(&self.caller.namespace.id, query)).await;
         count.ok().and_then(Result::ok).and_then(|count| i64::try_from(count).ok()).unwrap_or_default()
     }
 
-    /// The batch's query, narrowed to what its operation can be done to.
+    /// The batch's query, narrowed to the executions that its operation applies to.
     fn query(&self) -> Result<Query, String> {
-        let kind = self.batch.kind().ok_or("the operation is not known here")?;
+        let kind = self.batch.kind().ok_or("the batch operation is unknown to this server")?;
         let archetype = kind.is_of_activities().then_some(&ArchetypeNames::ACTIVITY);
         let names = Names { custom: &self.caller.namespace.search_attributes, archetype };
         let query = Query::parse(&self.batch.request.visibility_query, &names).map_err(|error| error.to_string())?;
@@ -121,7 +121,7 @@ impl Work {
         Ok(Query { filter: (!all.is_empty()).then_some(Filter::All(all)), group_by: None })
     }
 
-    /// Workflows without a paused activity of the type have nothing to go on with.
+    /// For an unpause by activity type, a filter for workflows that have a paused activity of that type.
     fn paused(&self) -> Option<Filter> {
         let Some(Operation::UnpauseActivitiesOperation(operation)) = &self.batch.request.operation else { return None };
         let Some(Activity::Type(name)) = &operation.activity else { return None };
@@ -130,8 +130,8 @@ impl Work {
         Some(Filter::Holds { field: Field::Attribute(attribute), negated: false, keywords })
     }
 
-    /// Where the next page begins. Where only open executions are asked for nobody needs to know who has closed since: most
-    /// of them have, by this batch.
+    /// Encodes the next page's position. A query for open executions drops the snapshot: it need not track executions
+    /// that closed since, and this batch closed most of them.
     fn written(&self, next: Position) -> Bytes {
         let snapshot = next.snapshot.filter(|_| !self.batch.kind().is_some_and(|kind| kind.is_for_open()));
         VisibilityPage::from(Position { snapshot, ..next }).encode_to_vec().into()

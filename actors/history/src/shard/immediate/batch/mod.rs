@@ -1,7 +1,7 @@
-//! What batch operations have done: reading their targets, and a call to each.
+//! Runs the steps of batch operations: lists their targets and calls each one.
 //!
-//! An errand runs beside the actor for a second or so, tells its batch what it has done, and the batch asks for the next one.
-//! An errand that gets lost with its shard is done again.
+//! A step runs outside the actor for about a second and reports its progress to the batch, which then requests the next
+//! step. A step that is lost with its shard is run again.
 
 mod list;
 mod pace;
@@ -25,10 +25,10 @@ use self::pace::Pace;
 use super::TaskContext;
 use crate::shard::{Shard, memory::job::TaskResult, message::ShardMsg};
 
-/// The errands of a shard, by the run of their batch: the task, and what ends it when it is dropped.
+/// A shard's running steps, by the batch's run id: the task id, and a handle that cancels the step when dropped.
 pub(in crate::shard) type BatchTasks = BTreeMap<Arc<str>, (i64, oneshot::Sender<()>)>;
 
-/// An errand at work.
+/// A running step.
 struct Work {
     batch: BatchState,
     caller: Caller,
@@ -38,7 +38,7 @@ struct Work {
 }
 
 impl Shard {
-    /// Begins what a batch wants done.
+    /// Starts a batch's next step.
     pub(in crate::shard) fn run_batch(&mut self, at: TaskContext<'_>, task: &records::BatchTask, ctx: &mut Ctx<Self>) {
         let TaskContext { id, key, executions, index } = at;
         let run = executions.archetype_runs.get(index).and_then(|run| run.state.downcast_ref::<BatchState>());
@@ -62,7 +62,7 @@ impl Shard {
         let errand = async move {
             let outcome = tokio::select! {
                 biased;
-                // Nobody wants to know any more.
+                // The step was cancelled.
                 _ = halted => return,
                 // The next owner of the shard finds the task in the store.
                 () = stopping => return,
@@ -75,7 +75,7 @@ impl Shard {
         ctx.spawn_io(Box::pin(errand), |()| ShardMsg::Answered);
     }
 
-    /// A batch has changed: what it did is counted, and one that is over has nothing more done.
+    /// Records a batch's progress in metrics, and cancels its step if the batch has ended.
     pub(in crate::shard) fn follow_batch(&mut self, key: &BusinessKey, before: &AnyState, after: &AnyState) {
         let (Some(before), Some(after)) = (before.downcast_ref::<BatchState>(), after.downcast_ref::<BatchState>())
         else {

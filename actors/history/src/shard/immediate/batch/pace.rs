@@ -1,4 +1,4 @@
-//! So many targets a second, from errand to errand.
+//! Rate limiting of a batch's targets across steps.
 
 use std::{cell::Cell, time::Duration};
 
@@ -6,19 +6,19 @@ use perdure_execution::batch::BatchState;
 use perdure_kernel::{Limits, Timestamp};
 use tokio::time::{Instant, sleep_until};
 
-/// How long an errand begins with new targets. Then it tells how far it has come.
+/// How long a step keeps starting new targets before it reports its progress.
 const STEP_TIME: Duration = Duration::from_secs(1);
 
 /// Longest time between two targets, whatever rate was asked for.
 const GAP_MAX: Duration = Duration::from_secs(3600);
 
-/// What may be made up for: timers are coarser than the time between two targets may be.
+/// Maximum lag to catch up on. Timers may be coarser than the interval between two targets.
 const LAG_MAX: Duration = Duration::from_millis(50);
 
-/// Says when the next target has its turn.
+/// Schedules the start of the next target.
 pub(super) struct Pace {
     began: Instant,
-    /// The same instant by the clock.
+    /// `began` as a timestamp.
     began_at: Timestamp,
     gap: Duration,
     next: Cell<Instant>,
@@ -28,12 +28,12 @@ impl Pace {
     pub(super) fn new(batch: &BatchState, limits: &Limits, now: Timestamp) -> Self {
         let gap = Duration::try_from_secs_f64(1.0 / batch.rate(limits)).unwrap_or(GAP_MAX).min(GAP_MAX);
         let began = Instant::now();
-        // The clock of another node may have said when.
+        // The stored time may come from another node's clock.
         let wait = Timestamp::from_nanos(batch.record.next_turn).since(now).min(gap);
         Self { began, began_at: now, gap, next: Cell::new(began + wait) }
     }
 
-    /// Waits for the next turn. False when this errand has none any more; it always has the first.
+    /// Waits for the next slot. Returns false if this step has no more slots; it always gets the first.
     pub(super) async fn turn(&self, is_first: bool) -> bool {
         let (turn, now) = (self.next.get(), Instant::now());
         if !is_first && turn.max(now) >= self.began + STEP_TIME {
@@ -44,7 +44,7 @@ impl Pace {
         true
     }
 
-    /// The next turn by the clock.
+    /// The next slot as a timestamp.
     pub(super) fn next_turn(&self) -> Timestamp {
         self.began_at + self.next.get().saturating_duration_since(self.began)
     }
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_rate_holds_from_errand_to_errand() {
+    async fn the_rate_holds_across_steps() {
         let (mut now, began) = (Timestamp::from_nanos(1_000_000_000_000), Instant::now());
         let mut next = Timestamp::EPOCH;
         let mut done = 0;
@@ -98,7 +98,7 @@ mod tests {
         for rate in [f32::MIN_POSITIVE, f32::NAN, -1.0, f32::INFINITY] {
             assert!(pace(rate, now, now).turn(true).await, "{rate}");
         }
-        // The clock of the last owner was an hour ahead.
+        // The previous owner's clock was an hour ahead.
         let began = Instant::now();
         assert!(pace(10.0, now + Duration::from_secs(3600), now).turn(true).await);
         assert_eq!(began.elapsed(), Duration::from_millis(100));

@@ -1,4 +1,4 @@
-//! A batch resets a workflow: the event to go back to is looked for first.
+//! Batch reset of one workflow: finds the reset point, then resets.
 
 use bytes::Bytes;
 use perdure_execution::batch::{Reset, ResetPoint};
@@ -19,7 +19,7 @@ use prost::Message;
 
 use super::Work;
 
-/// Pages of a history that are looked through for a workflow task.
+/// Maximum history pages searched for a workflow task.
 const PAGES_MAX: usize = 1000;
 
 /// An end of a history.
@@ -35,7 +35,8 @@ impl Work {
         let current = self.describe(&BatchTarget { run_id: String::new(), ..target.clone() }).await?;
         let current_run_id = current.execution.as_ref().map(|execution| execution.run_id.clone()).unwrap_or_default();
         if !target.run_id.is_empty() && target.run_id != current_run_id {
-            // A list has every run of an id. To reset an older one would end what has just begun with a newer one.
+            // The listing includes every run of an id. Resetting an older run would terminate the run that a newer
+            // run's reset has just started.
             let began = current.start_time.as_ref().map(Timestamp::from_proto).unwrap_or_default();
             if began.as_nanos() >= self.batch.record.started_at {
                 return Ok(());
@@ -64,7 +65,8 @@ impl Work {
         Ok(described.workflow_execution_info.unwrap_or_default())
     }
 
-    /// The end of the first or the last workflow task, or else its beginning.
+    /// Finds the first or last workflow task completion. If there is none, returns the id after a task's scheduled
+    /// event.
     async fn task(&self, run: &BatchTarget, end: End) -> ServiceResult<i64> {
         let (mut token, mut seen) = (None, None);
         for _ in 0..PAGES_MAX {
@@ -82,7 +84,7 @@ impl Work {
         seen.map(|id| id + 1).ok_or_else(no_task)
     }
 
-    /// Events from one end of a history on, and where the next page begins.
+    /// Reads a page from one end of a history. Also returns the next page token.
     async fn page_of_history(
         &self,
         run: &BatchTarget,
@@ -118,7 +120,7 @@ impl Work {
         }
     }
 
-    /// The run and the end of the first workflow task that a build has completed.
+    /// Finds the run and completion event of the first workflow task that a build completed.
     async fn task_of_build(
         &self,
         run: &BatchTarget,
@@ -131,7 +133,9 @@ impl Work {
             point.resettable && point.build_id == build_id && (!current_run_only || point.run_id == run.run_id)
         });
         let point = point.ok_or_else(|| {
-            ServiceError::failed_precondition(format!("no workflow task of build {build_id:?} can be gone back to"))
+            ServiceError::failed_precondition(format!(
+                "no workflow task of build {build_id:?} is available as a reset point"
+            ))
         })?;
         Ok((point.run_id, point.first_workflow_task_completed_id))
     }
@@ -154,5 +158,5 @@ fn next(token: Bytes) -> Option<HistoryPage> {
 }
 
 fn no_task() -> ServiceError {
-    ServiceError::failed_precondition("the workflow has no workflow task that it can go back to")
+    ServiceError::failed_precondition("the workflow has no workflow task to reset to")
 }

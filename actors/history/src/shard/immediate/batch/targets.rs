@@ -1,4 +1,4 @@
-//! A batch's operation is done to the targets of its page.
+//! Applies a batch's operation to the targets of its current page.
 
 use std::{rc::Rc, time::Duration};
 
@@ -15,20 +15,20 @@ use tokio::time::{sleep, timeout};
 
 use super::{Work, reset::execution};
 
-/// Tries at a target. With their waits they take some twenty seconds; then it counts as a failure.
+/// Maximum attempts per target. With backoff they take about twenty seconds; then the target counts as failed.
 const TRIES_MAX: i32 = 10;
 
-/// Wait after the first of them; it doubles with every one.
+/// Backoff after the first attempt. It doubles with every attempt.
 const RETRY_INITIAL: Duration = Duration::from_millis(100);
 
-/// Longest such wait.
+/// Maximum backoff.
 const RETRY_MAX: Duration = Duration::from_secs(5);
 
-/// How long a try may take.
+/// Timeout of one attempt.
 const TRY_TIME: Duration = Duration::from_secs(30);
 
 impl Work {
-    /// Deals with targets, several at a time, for as long as the errand lasts. What is reported is done without a gap.
+    /// Processes targets concurrently until the step ends. The reported progress has no gaps.
     pub(super) async fn deal_with_targets(self: Rc<Self>) -> Outcome {
         let concurrency = self.caller.namespace.limits.batch_concurrency;
         let begun = stream::unfold((Rc::clone(&self), 0), |(work, index)| async move {
@@ -45,13 +45,13 @@ impl Work {
         Outcome::Worked(BatchWorked { next_turn: self.pace.next_turn().as_nanos(), ..worked })
     }
 
-    /// Tries a target until its outcome is certain or it has had its tries. Says whether it is done.
+    /// Retries a target until its outcome is final or its attempts are exhausted. Returns true on success.
     async fn deal_with(&self, target: &BatchTarget) -> bool {
         for attempt in 1..=TRIES_MAX {
             let result = timeout(TRY_TIME, Box::pin(self.ask(target))).await;
             let error = match result {
                 Ok(Ok(())) => return true,
-                // There is nothing to be done, or somebody has done it: perhaps an errand that got lost.
+                // There is nothing to do, or it was already done, perhaps by a lost step.
                 Ok(Err(error)) if error.kind == ErrorKind::NotFound => return true,
                 Ok(Err(error)) => error,
                 Err(_elapsed) => ServiceError::new(ErrorKind::DeadlineExceeded, "it did not answer in time"),
@@ -68,7 +68,7 @@ impl Work {
 
     async fn ask(&self, target: &BatchTarget) -> ServiceResult<()> {
         let Some(call) = self.batch.call(target, &self.caller.namespace.name) else {
-            return Err(ServiceError::internal("the operation is not known here"));
+            return Err(ServiceError::internal("the batch operation is unknown to this server"));
         };
         match call {
             Call::Terminate(mut request) => {
@@ -81,7 +81,7 @@ impl Work {
                 self.tell::<_, ws::TerminateWorkflowExecutionResponse>(&current, request).await.map(drop)
             }
             Call::Cancel(mut request) => {
-                // A run that has closed takes the request without a word.
+                // A closed run accepts the request and ignores it.
                 self.tell::<_, ws::RequestCancelWorkflowExecutionResponse>(target, request.clone()).await?;
                 let Some((current, first_run_id)) = self.successor(target).await? else { return Ok(()) };
                 (request.workflow_execution, request.first_execution_run_id) = (execution(&current), first_run_id);
@@ -114,8 +114,8 @@ impl Work {
         }
     }
 
-    /// If a run has continued as new since the batch began: whichever run of its id is current, and the first run of its chain,
-    /// which keeps a request from a later workflow of the same id.
+    /// If a run has continued as new since the batch began, returns a target for the id's current run and the chain's
+    /// first run id. The latter keeps the request from reaching a later workflow with the same id.
     async fn successor(&self, target: &BatchTarget) -> ServiceResult<Option<(BatchTarget, String)>> {
         let run = self.describe(target).await?;
         let closed_at = run.close_time.as_ref().map_or(Timestamp::EPOCH, Timestamp::from_proto);
@@ -124,7 +124,7 @@ impl Work {
         Ok(has_continued.then(|| (BatchTarget { run_id: String::new(), ..target.clone() }, run.first_run_id)))
     }
 
-    /// Asks a workflow something.
+    /// Calls a workflow.
     pub(super) async fn tell<Q, R>(&self, target: &BatchTarget, request: Q) -> ServiceResult<R>
     where
         R: Send + 'static,
