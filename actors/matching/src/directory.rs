@@ -22,33 +22,34 @@ use crate::{
     workers::Workers,
 };
 
-/// Locks over which the queues are spread.
+/// The number of lock segments that the queues are spread over.
 const SEGMENTS: usize = 16;
 
-/// Counters by which tasks are dealt out to partitions; fairness keys of all queues share them by their hash.
+/// The number of round-robin counters that distribute tasks to partitions. The fairness keys of all queues share them
+/// by hash.
 const DEALS: usize = 4096;
 
-/// What matching needs from its surroundings.
+/// The matching service's dependencies.
 pub struct MatchingParts {
-    /// Where the actors live.
+    /// The actor system.
     pub system: ActorSystem,
-    /// Records starts.
+    /// Records task starts.
     pub history: HistoryClient,
-    /// Reaches the queues of other nodes; `None` where there are none.
+    /// The client for queues on other nodes; `None` on a single node.
     pub peer_client: Option<PeerClient>,
-    /// Keeps leases and backlogs.
+    /// Stores leases and backlogs.
     pub store: Arc<dyn TaskQueueStore>,
     /// Settings of queues.
     pub settings: Arc<dyn SettingsSource>,
-    /// Task queue partitions in memory at most; requests for more are refused.
+    /// Maximum task queue partitions in memory. Requests for more are rejected.
     pub queues_max: usize,
-    /// The actors' place in the order of stopping; above that of the history shards.
+    /// The actors' shutdown stage. It must be higher than that of the history shards.
     pub stage: u32,
-    /// Seeds the ids that tell incarnations of actors apart: must differ between processes.
+    /// Seeds the ids that distinguish actor incarnations. It must differ between processes.
     pub seed: u64,
 }
 
-/// What the actors of all queues share.
+/// State shared by all queue actors.
 pub(crate) struct Shared {
     pub(crate) history: HistoryClient,
     pub(crate) matching: MatchingClient,
@@ -65,7 +66,7 @@ impl Shared {
     }
 }
 
-/// Every task queue of this node. Cheap to clone; clones name the same queues.
+/// All task queues of this node. Clones are cheap and share the same queues.
 #[derive(Clone)]
 pub struct Matching(Arc<Inner>);
 
@@ -75,16 +76,16 @@ struct Inner {
     shared: Arc<Shared>,
     segments: Vec<Mutex<Registry<QueueName, Msg>>>,
     calls: AtomicU64,
-    /// How often others had taken this node for dead, by the last view.
+    /// How often other nodes have declared this node dead, as of the last view.
     deaths: AtomicU64,
-    /// Tasks dealt out, by queue and fairness key.
+    /// Round-robin counters, by queue and fairness key.
     deals: Vec<AtomicU32>,
     workers: ActorRef<WorkersCall>,
     peer_client: Option<PeerClient>,
 }
 
 impl Matching {
-    /// Matching without any queue in memory yet.
+    /// Creates the service with no queue loaded.
     pub fn new(parts: MatchingParts) -> Self {
         let per_segment = parts.queues_max.div_ceil(SEGMENTS).max(1);
         let settings = Arc::clone(&parts.settings);
@@ -97,7 +98,7 @@ impl Matching {
             stage: parts.stage,
             shared: Arc::new(Shared {
                 history: parts.history,
-                // The actors hold this: a strong pointer would keep everything alive for ever.
+                // The actors hold this, so a strong pointer would create a reference cycle.
                 matching: MatchingClient::new(Arc::new(Directory(inner.clone()))),
                 store: parts.store,
                 settings: parts.settings,
@@ -125,7 +126,7 @@ impl Matching {
         MatchingClient::new(Arc::new(self.clone()))
     }
 
-    /// Partitions in memory; some may just have left it.
+    /// The number of loaded partitions. Some may have just been unloaded.
     pub fn queue_count(&self) -> usize {
         self.0.segments.iter().map(|segment| lock(segment).iter().filter(|(_, queue)| !queue.has_ended()).count()).sum()
     }
@@ -157,11 +158,10 @@ impl MatchingDirectory for Matching {
 }
 
 impl Inner {
-    /// Ends what belongs to other nodes now: polls are answered empty, so that workers come back to the new owners;
-    /// tasks are in the backlog, or are offered again by their shards.
+    /// Stops the partitions that now belong to other nodes. Polls get empty responses, so workers poll the new owners.
+    /// Tasks are in the backlog, or their shards offer them again.
     ///
-    /// All of them end after this node was taken for dead: others have written to their backlogs, of which those here
-    /// know nothing.
+    /// All partitions stop if this node was declared dead, because other nodes may have written to their backlogs.
     fn release(&self, view: &View) {
         let was_dead = self.deaths.swap(view.deaths(), Ordering::Relaxed) != view.deaths();
         for segment in &self.segments {
@@ -169,14 +169,14 @@ impl Inner {
                 if was_dead || routes::queue_place(view, queue) != Place::Here {
                     actor.drain();
                 } else if queue.partition == 0 && queue.kind == QueueKind::Normal {
-                    // One that has just left memory has no polls that wait for its children.
+                    // A root that was just unloaded has no polls that wait for its children.
                     let _ = actor.tell(Msg::ClusterChanged);
                 }
             }
         }
     }
 
-    /// Where something belongs; here, when this node is all there is.
+    /// Resolves an owner from the view. On a single node the owner is always this node.
     fn place(&self, place: impl FnOnce(&View) -> Place) -> Place {
         self.peer_client.as_ref().map_or(Place::Here, |peer_client| place(&peer_client.views().current()))
     }
@@ -213,7 +213,7 @@ impl Inner {
         (read, write)
     }
 
-    /// A partition at random: neighbouring calls of one queue must not fall into step with each other.
+    /// Picks a random partition, so that consecutive calls to one queue do not fall into lockstep.
     fn partition_for(&self, queue: &QueueName, call: &MatchingCall) -> u32 {
         let (read, write) = self.partitions(&call.caller().namespace.name, queue);
         let count = match call {
@@ -233,13 +233,13 @@ impl Inner {
         if count <= 1 {
             return 0;
         }
-        // Tasks of one fairness key are dealt out in turn: a share of each partition is a share of the queue.
+        // Tasks of one fairness key go round-robin, so that a key's share of each partition is its share of the queue.
         if let MatchingCall::AddTask(ask) = call {
             let lane = hash_of(queue) ^ fairness::key_number(ask.request.task.priority.as_ref());
             let lane = &self.deals[usize::try_from(lane % DEALS as u64).unwrap_or(0)];
             let dealt = lane.fetch_add(1, Ordering::Relaxed) % count;
-            // Where a worker waits on this node, neither the task nor its start has to leave it. Nobody waits while there
-            // is a backlog, so the shares hold.
+            // Prefer a local partition with a waiting poller: neither the task nor its start then leaves this node. No
+            // poller waits while there is a backlog, so fairness is preserved.
             let near = self.peer_client.as_ref().and_then(|_| self.shared.lines.take(queue, count, dealt));
             return near.unwrap_or(dealt);
         }
@@ -248,7 +248,7 @@ impl Inner {
     }
 }
 
-/// The directory as the actors hold it.
+/// The actors' weak reference to the directory.
 struct Directory(Weak<Inner>);
 
 impl MatchingDirectory for Directory {

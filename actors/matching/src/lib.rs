@@ -1,8 +1,8 @@
-//! Matching: the task-queue actors.
+//! The matching service: the task queue actors.
 //!
-//! [`Matching`] finds or starts the actor of a task queue partition; `queue` is that actor, a thin shell
-//! around [`perdure_task_queue::QueueMachine`]: it turns requests into inputs and outputs into store calls,
-//! questions to history, and answers. `workers` is the actor that knows which workers there are.
+//! [`Matching`] finds or starts the actor of a task queue partition. `queue` is that actor, a thin shell around
+//! [`perdure_task_queue::QueueMachine`]. It turns requests into inputs, and outputs into store calls, history calls and
+//! responses. `workers` is the actor that tracks workers.
 
 pub mod settings;
 

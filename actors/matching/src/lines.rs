@@ -1,4 +1,4 @@
-//! Where on this node workers wait for tasks.
+//! Counts of waiting pollers in this node's partitions.
 
 use std::{
     collections::HashMap,
@@ -10,11 +10,11 @@ use std::{
 
 use perdure_rpc::QueueName;
 
-/// How many polls wait in each partition on this node, as of a moment ago.
+/// The number of waiting polls in each local partition. The counts may be slightly stale.
 #[derive(Debug, Default)]
 pub(crate) struct Lines(RwLock<HashMap<QueueName, Arc<AtomicUsize>>>);
 
-/// The line of a partition, while that is in memory.
+/// A loaded partition's count of waiting polls.
 #[derive(Debug)]
 pub(crate) struct Line {
     lines: Arc<Lines>,
@@ -23,7 +23,7 @@ pub(crate) struct Line {
 }
 
 impl Lines {
-    /// A line in which nobody waits yet.
+    /// Registers a partition with no waiting polls.
     pub(crate) fn open(self: &Arc<Self>, queue: &QueueName) -> Line {
         let polls = Arc::<AtomicUsize>::default();
         let mut lines = self.0.write().unwrap_or_else(PoisonError::into_inner);
@@ -31,7 +31,7 @@ impl Lines {
         Line { lines: Arc::clone(self), queue: queue.clone(), polls }
     }
 
-    /// A partition of a queue in which a poll waits, looked for from `first` on. The poll counts as taken.
+    /// Finds a partition of a queue with a waiting poll, searching from `first`, and decrements its count.
     pub(crate) fn take(&self, queue: &QueueName, partitions: u32, first: u32) -> Option<u32> {
         let lines = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let takes = |polls: &Arc<AtomicUsize>| {
@@ -42,7 +42,7 @@ impl Lines {
 }
 
 impl Line {
-    /// So many polls wait now.
+    /// Sets the number of waiting polls.
     pub(crate) fn set(&self, polls: usize) {
         self.polls.store(polls, Ordering::Relaxed);
     }
@@ -75,7 +75,7 @@ mod tests {
         let taken: Vec<_> = (0..4).map(|_| lines.take(&queue, 4, 1)).collect();
         assert_eq!(taken, [Some(2), Some(2), Some(0), None]);
 
-        // The next incarnation of a partition may begin before the last one is gone.
+        // A partition's next incarnation may start before the previous one is gone.
         let next = lines.open(&queue);
         drop(first);
         next.set(1);

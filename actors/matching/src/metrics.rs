@@ -1,11 +1,11 @@
-//! What a partition counts, under Temporal's names.
+//! Partition metrics, under Temporal's names.
 
 use metrics::{Counter, Histogram};
 use perdure_rpc::{QueueKind, QueueName, TaskType};
 
-/// Handles made once for a partition, so that counting is one addition.
+/// A partition's cached metric handles, so that counting is one addition.
 pub(crate) struct QueueMetrics {
-    /// Tasks that history asked the partition to take.
+    /// Requests from history to add a task.
     pub(crate) requests: Counter,
     pub(crate) tasks_added: Counter,
     pub(crate) tasks_dropped: Counter,
@@ -26,7 +26,7 @@ pub(crate) struct QueueMetrics {
 
 impl QueueMetrics {
     pub(crate) fn new(namespace: &str, queue: &QueueName) -> Self {
-        // Sticky queues are as many as worker processes: one label value for all of them.
+        // There is a sticky queue for each worker process, so they all share one label value.
         let (name, partition) = match queue.kind {
             QueueKind::Sticky => ("__sticky__", "__sticky__".to_owned()),
             QueueKind::Normal => (&*queue.name, queue.partition.to_string()),

@@ -1,18 +1,18 @@
-//! Settings of task queues, as matching asks for them.
+//! Task queue settings for matching.
 
 pub use perdure_kernel::settings::{Partitions, QueueSettings};
 use perdure_rpc::QueueName;
 use perdure_task_queue::workers::RegistrySettings;
 
-/// Where settings come from. Asked again and again, so that changes act.
+/// The source of settings. It is read repeatedly, so that changes take effect.
 pub trait SettingsSource: Send + Sync + 'static {
     /// Settings of a queue in the namespace of that name.
     fn queue(&self, namespace: &str, queue: &QueueName) -> QueueSettings;
 
-    /// Its partitions; asked for every call.
+    /// A queue's partition counts. Read on every call.
     fn partitions(&self, namespace: &str, queue: &QueueName) -> Partitions;
 
-    /// Bounds of the worker registry.
+    /// Limits of the worker registry.
     fn workers(&self) -> RegistrySettings {
         RegistrySettings::default()
     }
@@ -21,9 +21,9 @@ pub trait SettingsSource: Send + Sync + 'static {
 /// The same settings for every queue.
 #[derive(Clone, Debug, Default)]
 pub struct FixedSettings {
-    /// What partitions go by.
+    /// The settings of each partition.
     pub queue: QueueSettings,
-    /// How many there are.
+    /// The partition counts.
     pub partitions: Partitions,
 }
 

@@ -1,6 +1,5 @@
-//! The actor that knows the workers of every namespace: a shell around
-//! [`perdure_task_queue::workers::WorkerRegistry`]. It stores nothing: after a restart workers are known again
-//! as soon as they send their next heartbeat.
+//! The actor that tracks the workers of all namespaces: a shell around [`perdure_task_queue::workers::WorkerRegistry`].
+//! It stores nothing. After a restart, each worker reappears with its next heartbeat.
 
 use std::sync::Arc;
 
@@ -15,7 +14,7 @@ use perdure_task_queue::workers::{Filter, WorkerRegistry};
 
 use crate::settings::SettingsSource;
 
-/// What a page token holds before and after the key of the last worker shown: Temporal's tokens are JSON.
+/// The page token's field for the key of the last worker returned. Temporal's tokens are JSON.
 const TOKEN_KEY: &str = "l";
 
 pub(crate) struct Workers {

@@ -1,4 +1,4 @@
-//! Answers and refusals.
+//! Responses and errors.
 
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
 use perdure_proto::{
@@ -63,7 +63,7 @@ impl TaskQueue {
         }));
     }
 
-    /// Gives a task back to its run. Whoever waits for it hears that it was refused, unless the run sees to it.
+    /// Returns a task to its run. A waiting add request gets an error, unless the run offers the task again itself.
     pub(super) fn give_back(&mut self, task: &QueuedTask, ask: Option<AskId>) {
         let reply = ask.and_then(|ask| self.adds.remove(&ask)).unwrap_or_else(Reply::ignored);
         let (Some(caller), Some(run)) = (self.caller.clone(), self.address_of(task)) else {

@@ -1,4 +1,4 @@
-//! Requests as they come in.
+//! Handlers for incoming requests.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,10 +16,10 @@ use perdure_task_queue::{AskId, Input, PollId, PollerNote, QueryId};
 
 use super::{Msg, TaskQueue};
 
-/// A poll is answered this long before its client would give up.
+/// How long before the client's deadline a poll gets its response.
 const POLL_MARGIN: Duration = Duration::from_secs(1);
 
-/// How long a query waits whose caller named no deadline.
+/// How long a query without a deadline waits.
 pub(super) const QUERY_WAIT_DEFAULT: Duration = Duration::from_secs(10);
 
 /// A poll of either kind.
@@ -28,10 +28,10 @@ pub(super) enum PollAsk {
     Activity(Ask<Poll<ws::PollActivityTaskQueueRequest>, Box<ws::PollActivityTaskQueueResponse>>),
 }
 
-/// A poll under way.
+/// A pending poll.
 pub(super) struct Waiting {
     pub(super) ask: PollAsk,
-    /// When it came.
+    /// When the poll arrived.
     pub(super) since: Timestamp,
 }
 
@@ -64,7 +64,7 @@ impl PollAsk {
         }
     }
 
-    /// The key that tells this worker from others.
+    /// The key that identifies this worker.
     pub(super) fn worker_instance_key(&self) -> &str {
         match self {
             Self::Workflow(ask) => &ask.request.request.worker_instance_key,
@@ -72,7 +72,7 @@ impl PollAsk {
         }
     }
 
-    // The old version capabilities are deprecated in the API, but what older workers send.
+    // The version capabilities are deprecated in the API, but older workers still send them.
     #[allow(deprecated)]
     fn note(&self) -> PollerNote<'_> {
         match self {
@@ -109,7 +109,7 @@ impl TaskQueue {
         let note = ask.note();
         let rate = note.rate;
         self.machine.note_poller(now, note);
-        // The last poll decides, also when it names none.
+        // The latest poll sets the rate, even if it specifies none.
         if rate != self.limits.worker {
             self.limits.worker = rate;
             self.share_rate();
@@ -120,11 +120,11 @@ impl TaskQueue {
         self.watch_poll(poll, ctx);
     }
 
-    /// Has the machine told when the client of a waiting poll leaves, or would rather be answered now.
+    /// Notifies the state machine when a waiting poll's client disconnects or wants an immediate response.
     pub(super) fn watch_poll(&self, poll: PollId, ctx: &Ctx<Self>) {
         let myself = ctx.incarnation();
         let told = move || {
-            // An actor that is gone has dropped the poll.
+            // A stopped actor has dropped the poll.
             let _ = myself.tell(Msg::PollGone(poll));
         };
         match self.polls.get(&poll).map(|waiting| &waiting.ask) {
@@ -137,7 +137,7 @@ impl TaskQueue {
     pub(super) fn poll_gone(&mut self, poll: PollId, ctx: &mut Ctx<Self>) {
         self.forwarded.remove(&poll);
         if let Some(waiting) = self.polls.remove(&poll) {
-            // Its client may still be there, and only in a hurry.
+            // The client may still be connected and only want an early response.
             waiting.ask.answer_empty();
             self.feed(Input::PollGone { poll }, ctx);
         }
@@ -197,7 +197,7 @@ impl TaskQueue {
     }
 }
 
-/// What the query's caller hears.
+/// Converts a worker's query result to the caller's response.
 fn query_result(request: ws::RespondQueryTaskCompletedRequest) -> ServiceResult<ws::QueryWorkflowResponse> {
     match QueryResultType::try_from(request.completed_type) {
         Ok(QueryResultType::Answered) => {

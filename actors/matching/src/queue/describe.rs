@@ -1,4 +1,4 @@
-//! What a queue tells about itself: its own partition's share, and the sum over partitions.
+//! Describes a task queue: one partition, or the sum over all partitions.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -19,14 +19,14 @@ type DescribeAsk = Ask<DescribeQueue, Box<ws::DescribeTaskQueueResponse>>;
 
 impl TaskQueue {
     pub(super) fn describe(&mut self, ask: DescribeAsk, ctx: &mut Ctx<Self>) {
-        // Before the backlog's first page is read it would look empty. A store that gives no lease is not waited for.
+        // The backlog looks empty until its first page is read. Do not wait for that if the store refuses the lease.
         let waits = !self.knows_its_backlog() && self.limits.refusal.is_none();
         if !waits || self.describes.len() >= DESCRIBES_WAITING_MAX {
             self.answer_describe(ask, ctx);
         } else {
             self.describes.push(ask);
         }
-        // A caller may have brought new settings with it.
+        // The request may have brought new settings.
         self.feed(perdure_task_queue::Input::Tick, ctx);
     }
 
@@ -40,7 +40,7 @@ impl TaskQueue {
         let DescribeAsk { caller, request: DescribeQueue { request, .. }, reply, permit } = ask;
         let client = self.shared.matching.clone();
         let name = self.name.clone();
-        // Not a part of the actor: the answer comes also when the queue leaves meanwhile.
+        // Runs outside the actor, so that the response is sent even if the queue is unloaded meanwhile.
         let (system, placement, task) = (ctx.system(), ctx.placement(), format!("description of {name}"));
         if request.api_mode == DescribeTaskQueueMode::Enhanced as i32 {
             system.spawn_task(placement, task, move || async move {
@@ -61,7 +61,7 @@ impl TaskQueue {
         });
     }
 
-    // The status is deprecated in the API, but what older clients ask for.
+    // The status is deprecated in the API, but older clients still request it.
     #[allow(deprecated)]
     fn own_description(
         &self,
@@ -92,7 +92,7 @@ impl TaskQueue {
     }
 }
 
-/// What Temporal tells of a queue without versions.
+/// The versioning info that Temporal reports for an unversioned queue.
 #[allow(deprecated)]
 fn unversioned() -> TaskQueueVersioningInfo {
     TaskQueueVersioningInfo {
@@ -117,7 +117,7 @@ async fn describe_partitions(
         let ask = DescribeQueue { queue: queue.clone(), request: request.clone() };
         client.ask_partition(&queue, caller.clone(), ask)
     };
-    // All are asked before the first is waited for.
+    // Send all requests before awaiting the first.
     let parts: Vec<_> = (1..partitions).map(ask).collect();
     let mut sum = own;
     for part in parts {
@@ -127,12 +127,12 @@ async fn describe_partitions(
     Ok(sum)
 }
 
-/// The types that Temporal tells of in the enhanced mode, where no Nexus queues are.
+/// The task types that Temporal reports in enhanced mode, excluding Nexus queues.
 const TYPES: [TaskType; 2] = [TaskType::Workflow, TaskType::Activity];
 
-/// The enhanced mode: every asked type of every asked version. Only the unversioned queue has pollers and tasks; no
-/// version is active beside it, and `all_active` does not mean it.
-// Deprecated in the API, but what older clients ask for.
+/// Enhanced mode: describes every requested type of every requested version. Only the unversioned queue has pollers and
+/// tasks. No other version is active, and `all_active` does not select the unversioned queue.
+// Deprecated in the API, but older clients still request it.
 #[allow(deprecated)]
 async fn describe_types(
     client: &MatchingClient,
@@ -192,7 +192,7 @@ fn merge(sum: &mut ws::DescribeTaskQueueResponse, part: ws::DescribeTaskQueueRes
         merge_stats(sum.stats_by_priority_key.entry(key).or_default(), &stats);
     }
     if let Some(status) = part.task_queue_status {
-        // Levels and ids are a partition's own: those of the root are shown.
+        // Levels and ids are per partition, so report those of the root.
         let total: &mut TaskQueueStatus = sum.task_queue_status.get_or_insert_default();
         total.backlog_count_hint += status.backlog_count_hint;
     }
@@ -201,7 +201,7 @@ fn merge(sum: &mut ws::DescribeTaskQueueResponse, part: ws::DescribeTaskQueueRes
     }
 }
 
-/// A worker that polls several partitions is shown once, as last seen.
+/// Merges poller lists. A worker that polls several partitions appears once, with its latest access.
 fn merge_pollers(sum: &mut Vec<PollerInfo>, part: Vec<PollerInfo>) {
     let mut latest: BTreeMap<String, PollerInfo> = BTreeMap::new();
     let age = |poller: &PollerInfo| poller.last_access_time.map(|at| (at.seconds, at.nanos));

@@ -1,4 +1,4 @@
-//! What a child partition hands to its parent, and gets back.
+//! Forwarding from a child partition to its parent.
 
 use std::sync::Arc;
 
@@ -18,14 +18,14 @@ use super::{
     kinds::{ActivityPoll, AskOf, PollKind, WorkflowPoll},
 };
 
-/// The parent's answer to a poll, and its care that it reaches the worker.
+/// The parent's response to a forwarded poll, with the handle that reports its delivery to the worker.
 pub(crate) struct Forwarded<R> {
     answer: ServiceResult<Box<R>>,
     delivery: Delivery,
 }
 
-/// Waits for an answer until the other end of `called_back` is dropped; dropping the answer tells the
-/// parent that its poller left.
+/// Waits for a response until the sender of `called_back` is dropped. Dropping the response tells the parent that its
+/// poller left.
 async fn until_called_back<R>(
     answer: WithDelivery<ServiceResult<Box<R>>>,
     called_back: oneshot::Receiver<()>,
@@ -90,7 +90,7 @@ impl TaskQueue {
             Err(_) => Outcome::Failed,
             Ok(response) if K::is_empty(&response) => Outcome::Empty,
             Ok(response) => {
-                // Without a poll the delivery is dropped here, and the parent gives the task to another.
+                // If the poll is gone, the delivery is dropped here and the parent gives the task to another poller.
                 if let Some(ask) = self.polls.remove(&poll).and_then(|waiting| K::ask(waiting.ask).ok()) {
                     ask.reply.deliver(Ok(response), delivery);
                 }
@@ -102,7 +102,7 @@ impl TaskQueue {
 
     pub(super) fn forward_task(&mut self, forward: ForwardId, task: &QueuedTask, until: Timestamp, ctx: &Ctx<Self>) {
         let (Some(parent), Some(caller)) = (self.name.parent(), &self.caller) else {
-            // Nobody has called yet: whoever does brings the namespace along.
+            // No request has arrived yet, and the namespace comes with the first request.
             return self.inputs.push_back(Input::TaskForwarded { forward, outcome: Outcome::Failed });
         };
         self.count(|metrics| &metrics.forwarded);

@@ -1,7 +1,7 @@
-//! Tasks that an earlier owner of the queue has stored.
+//! Tasks that a previous owner of the queue stored.
 //!
-//! Finished tasks are deleted many at a time, so an owner that died leaves some. They stand first, and without a worker
-//! they would be counted for ever: their runs are asked about them.
+//! Finished tasks are deleted in batches, so a crashed owner leaves some behind. They are at the head of the backlog,
+//! and without a worker they would be counted forever. The queue therefore checks them against their runs.
 
 use std::time::Duration;
 
@@ -13,13 +13,13 @@ use tokio::time::timeout;
 
 use super::{Msg, TaskQueue};
 
-/// Tasks that are asked about at a time. Where none of them was done, those behind them were not either.
+/// Tasks checked per round. If none of them is finished, the tasks behind them are not either.
 const ASKED_AT_A_TIME: usize = 50;
 
-/// How long a run is waited for.
+/// Timeout for a run's response.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// A question about a task, and where that stands.
+/// A task's backlog position, its run, and the request that checks it.
 type Question = (Position, Address, AwaitsWorker);
 
 async fn find_done(history: HistoryClient, caller: Caller, questions: Vec<Question>) -> Vec<Position> {
@@ -31,7 +31,7 @@ async fn find_done(history: HistoryClient, caller: Caller, questions: Vec<Questi
             match timeout(PATIENCE, history.ask(run, caller.clone(), question, None)).await {
                 Ok(Ok(false)) => done.push(place),
                 Ok(Ok(true)) => {}
-                // Whoever polls finds out.
+                // The next poll finds out whether the task is stale.
                 Ok(Err(_)) | Err(_) => return done,
             }
         }
@@ -43,16 +43,16 @@ async fn find_done(history: HistoryClient, caller: Caller, questions: Vec<Questi
 }
 
 impl TaskQueue {
-    /// Whether it is known what waits for a worker.
+    /// Whether the backlog is loaded and its inherited tasks are checked.
     pub(super) fn knows_its_backlog(&self) -> bool {
         self.machine.is_loaded() && self.inherited.is_empty()
     }
 
-    /// Has the runs of a level's first page asked.
+    /// Checks the tasks in a level's first page against their runs.
     pub(super) fn ask_about(&mut self, level: usize, tasks: &[StoredTask], ctx: &mut Ctx<Self>) {
         let questions: Vec<Question> = tasks
             .iter()
-            // A start that has not reached its worker is taken over by the next one.
+            // The next start takes over a start that has not reached its worker.
             .filter(|stored| stored.task.start_request_id.is_empty())
             .filter_map(|stored| {
                 let is_workflow_task = self.name.task_type == TaskType::Workflow;

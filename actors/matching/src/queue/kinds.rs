@@ -1,4 +1,4 @@
-//! What polls for workflow tasks and for activity tasks have in common.
+//! The interface shared by workflow task polls and activity task polls.
 
 use std::sync::Arc;
 
@@ -16,10 +16,10 @@ use perdure_task_queue::{PollId, StartId};
 
 use super::{Msg, asks::PollAsk, forward::Forwarded};
 
-/// A poll's request, and where its answer goes.
+/// A poll's request and reply channel.
 pub(super) type AskOf<K> = Ask<Poll<<K as PollKind>::Request>, Box<<K as PollKind>::Response>>;
 
-/// What history answers to a start.
+/// History's response to a task start.
 pub(super) type AnswerOf<K> = ServiceResult<Box<<K as PollKind>::Response>>;
 
 /// A kind of poll.
@@ -30,24 +30,24 @@ where
 {
     type Request: Send + Sync + 'static;
     type Response: Send + 'static;
-    /// What history is asked to record.
+    /// The start request that is sent to history.
     type Start: Send + 'static;
 
-    /// The ask, when it is of this kind.
+    /// Returns the request if it is of this kind.
     fn ask(poll: PollAsk) -> Result<AskOf<Self>, Box<PollAsk>>;
 
-    /// Whether the answer brings nothing.
+    /// Whether the response has no task.
     fn is_empty(response: &Self::Response) -> bool;
 
-    /// Adds what the queue knows to history's answer.
+    /// Adds the queue's backlog count and scaling advice to history's response.
     fn complete(response: &mut Self::Response, backlog: i64, advice: Option<PollerScalingDecision>);
 
     fn start(poll: Arc<Self::Request>, task: QueuedTask, request_id: String, queue: QueueName) -> Self::Start;
 
-    /// The message that brings history's answer.
+    /// Wraps history's response in an actor message.
     fn started(start: StartId, answer: AnswerOf<Self>) -> Msg;
 
-    /// The message that brings the parent's answer; `None` when the poll was called back.
+    /// Wraps the parent's response in an actor message. `answer` is `None` if the forwarded poll was cancelled.
     fn forwarded(poll: PollId, answer: Option<Forwarded<Self::Response>>) -> Msg;
 }
 

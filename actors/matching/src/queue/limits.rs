@@ -1,7 +1,7 @@
-//! What limits a queue's dispatches, and what an operator has set for it.
+//! A queue's dispatch rate limits and its operator configuration.
 //!
-//! The root keeps the configuration in its record. It tells the children of every change; a child asks for it
-//! when it starts.
+//! The root stores the configuration in its record and notifies the children of every change. A child fetches the
+//! configuration when it starts.
 
 use std::collections::VecDeque;
 
@@ -25,40 +25,40 @@ use prost::Message;
 
 use super::{Msg, TaskQueue};
 
-/// Changes of a queue's configuration, and questions for it, that wait.
+/// Maximum waiting requests to change or fetch a queue's configuration.
 const CONFIG_ASKS_MAX: usize = 1_000;
 
-/// Precision of the time of an update: that of Temporal's clock.
+/// Precision of an update's timestamp in nanoseconds, matching Temporal's clock.
 const UPDATE_TIME_STEP: i64 = 1_000_000;
 
 type ConfigureAsk = Ask<Box<Configure>, Box<TaskQueueConfig>>;
 
-/// Where the rate comes from.
+/// The sources of the queue's rate limit.
 #[derive(Default)]
 pub(super) struct Limits {
-    /// What the last worker asked for.
+    /// The rate that the latest poll requested.
     pub(super) worker: Option<f64>,
-    /// What is set for the queue.
+    /// The queue's configuration.
     settings: TaskQueueSettings,
     /// The lease under which a change is written.
     pub(super) range_id: Option<i64>,
-    /// The last lease that another node is known to have had.
+    /// The latest range id that another node is known to have held.
     pub(super) last_range_id: i64,
     changes: VecDeque<ConfigureAsk>,
     /// The change being written.
     writing: Option<(ConfigureAsk, TaskQueueSettings)>,
     fetches: Vec<Ask<FetchConfig, Box<TaskQueueSettings>>>,
-    /// Why the last try to take the lease failed.
+    /// Why the last attempt to acquire the lease failed.
     pub(super) refusal: Option<ServiceError>,
 }
 
 impl Limits {
-    /// Whether a change is on its way to the store: its outcome is still to be told.
+    /// Whether a configuration write is in flight, so that its caller still needs a response.
     pub(super) fn is_writing(&self) -> bool {
         self.writing.is_some()
     }
 
-    /// Takes back whatever waits for the lease.
+    /// Removes and returns the requests that wait for the lease.
     pub(super) fn take_asks(&mut self) -> Vec<MatchingCall> {
         let changes = std::mem::take(&mut self.changes).into_iter().map(MatchingCall::from);
         changes.chain(std::mem::take(&mut self.fetches).into_iter().map(MatchingCall::from)).collect()
@@ -78,7 +78,7 @@ impl TaskQueue {
         f64::from(self.partitions.read.max(1))
     }
 
-    /// The whole queue's rate, and who set it.
+    /// The whole queue's rate limit and its source.
     fn rate(&self) -> (f64, RateLimitSource) {
         let system = self.settings.rate_max() * self.partition_count();
         let api = rate_of(self.config().and_then(|config| config.queue_rate_limit.as_ref()));
@@ -95,12 +95,12 @@ impl TaskQueue {
         EffectiveRateLimit { requests_per_second: rate as f32, rate_limit_source: source.into() }
     }
 
-    /// What is set for the queue, as a client sees it.
+    /// The queue's configuration as clients see it.
     pub(super) fn shown_config(&self) -> Option<TaskQueueConfig> {
         self.config().cloned()
     }
 
-    /// Tells the machine its share of the queue's limits.
+    /// Gives the state machine this partition's share of the queue's limits.
     pub(super) fn share_rate(&mut self) {
         let partitions = self.partition_count();
         let rate = self.rate().0;
@@ -113,7 +113,7 @@ impl TaskQueue {
         }
     }
 
-    /// Takes a configuration on, unless it is older than the present one.
+    /// Applies a configuration, unless it is older than the current one.
     pub(super) fn adopt(&mut self, settings: TaskQueueSettings) {
         if settings.version >= self.limits.settings.version {
             self.limits.settings = settings;
@@ -133,7 +133,7 @@ impl TaskQueue {
         self.configure_next(ctx);
     }
 
-    /// Writes the next change down; one at a time.
+    /// Writes the next configuration change. Only one write is in flight at a time.
     pub(super) fn configure_next(&mut self, ctx: &mut Ctx<Self>) {
         let Some(range_id) = self.limits.range_id else { return };
         while self.limits.writing.is_none() {
@@ -168,13 +168,13 @@ impl TaskQueue {
                 }
                 ask.reply.send(Ok(Box::new(settings.config.unwrap_or_default())));
             }
-            // Another node has the queue by now, and is asked.
+            // Another node now owns the queue. The request is forwarded to it.
             Err(error) if error.kind == StoreErrorKind::LeaseLost => {
                 self.limits.changes.push_front(ask);
                 self.stopping = true;
                 return self.feed(Input::Drain, ctx);
             }
-            // The write may have been applied: the record is read again.
+            // The write may have been applied, so reload the record.
             Err(error) => {
                 tracing::warn!(queue = %self.name, %error, "the configuration of a task queue was not written");
                 let refusal = match error.kind {
@@ -210,14 +210,14 @@ impl TaskQueue {
         }
     }
 
-    /// Refuses whoever waits for the lease, and until there is one whoever comes with a change.
+    /// Rejects the requests that wait for the lease, and further changes until the lease is acquired.
     pub(super) fn refuse_config_asks(&mut self, refusal: ServiceError) {
         self.limits.take_asks().into_iter().for_each(|call| call.refuse(refusal.clone()));
         self.limits.refusal = Some(refusal);
     }
 
     pub(super) fn take_config(&mut self, ask: Ask<TakeConfig, ()>, ctx: &mut Ctx<Self>) {
-        // Before the lease is held the root is asked anyhow.
+        // Until the lease is held, the configuration is fetched from the root anyway.
         if self.limits.range_id.is_some() {
             self.adopt(ask.request.settings);
         }

@@ -48,28 +48,28 @@ use shutdown::ShutDown;
 use starts::Started;
 use store::Taken;
 
-/// How long settings are used before they are asked for again.
+/// How long settings are cached.
 const SETTINGS_AGE_MAX: Duration = Duration::from_secs(1);
 
-/// What spans call a task queue.
+/// The span attribute for the task queue name.
 const QUEUE: &str = "temporalTaskQueue";
 
-/// Describes that wait for the backlog's first page.
+/// Maximum describe requests that wait for the backlog's first page.
 const DESCRIBES_WAITING_MAX: usize = 100;
 
-/// What a task queue partition is told.
+/// A message to a task queue partition.
 pub(crate) enum Msg {
     Call(MatchingCall),
-    /// Another view of the cluster, in which this queue stays where it is.
+    /// The membership view changed, and this queue stays on this node.
     ClusterChanged,
     PollGone(PollId),
     WorkflowTaskStarted(StartId, ServiceResult<Box<ws::PollWorkflowTaskQueueResponse>>),
     ActivityTaskStarted(StartId, ServiceResult<Box<ws::PollActivityTaskQueueResponse>>),
     QueryTaskStarted(StartId, ServiceResult<Box<ws::PollWorkflowTaskQueueResponse>>),
     Leased(ServiceResult<Taken>),
-    /// What the store says of the lease with this range id.
+    /// The result of checking the lease with this range id.
     LeaseVerified(i64, StoreResult<()>),
-    /// What became of a task that a worker was given.
+    /// The delivery outcome of a task that was sent to a worker.
     Delivered(StartId, String, DeliveryOutcome),
     QueryUndelivered(QueryId),
     Surveyed(StoreResult<BacklogSummary>),
@@ -77,10 +77,10 @@ pub(crate) enum Msg {
     Appended(StoreResult<()>),
     /// A page of a level, and how many tasks it could hold.
     PageRead(StoreResult<Vec<BacklogTask>>, usize, usize),
-    /// Tasks of a level that were done under an earlier owner.
+    /// Tasks of a level that finished under a previous owner.
     FoundDone(usize, Vec<Position>),
     Acked(StoreResult<()>),
-    /// `None`: the poll was called back.
+    /// `None` if the forwarded poll was cancelled.
     WorkflowPollForwarded(PollId, Option<Forwarded<ws::PollWorkflowTaskQueueResponse>>),
     ActivityPollForwarded(PollId, Option<Forwarded<ws::PollActivityTaskQueueResponse>>),
     TaskForwarded(ForwardId, ServiceResult<()>),
@@ -93,14 +93,14 @@ impl From<MatchingCall> for Msg {
     }
 }
 
-/// The actor: the machine, and the asks whose numbers the machine knows.
+/// The actor: the state machine, and the pending requests that it refers to by id.
 pub(crate) struct TaskQueue {
     name: QueueName,
     key: QueueKey,
     line: Line,
     shared: Arc<Shared>,
     machine: QueueMachine,
-    /// Tells this incarnation's ids from those of others.
+    /// Distinguishes this incarnation's ids from those of others.
     incarnation: String,
     numbers: u64,
     inputs: VecDeque<Input>,
@@ -109,12 +109,12 @@ pub(crate) struct TaskQueue {
     adds: BTreeMap<AskId, Reply<ServiceResult<()>>>,
     queries: BTreeMap<QueryId, Ask<Box<DirectQuery>, ws::QueryWorkflowResponse>>,
     starts: BTreeMap<StartId, Started>,
-    /// Dropping one calls the poll back from the parent.
+    /// Dropping a sender cancels the poll that was forwarded to the parent.
     forwarded: BTreeMap<PollId, oneshot::Sender<()>>,
-    /// Levels with tasks of earlier owners of which it is not known yet whether they are done.
+    /// Levels whose inherited tasks have not been checked yet.
     inherited: BTreeSet<usize>,
     describes: Vec<Ask<DescribeQueue, Box<ws::DescribeTaskQueueResponse>>>,
-    /// The last caller seen: stands for the namespace in questions of the queue's own.
+    /// The latest caller. It supplies the namespace for the queue's own requests.
     caller: Option<Caller>,
     settings: QueueSettings,
     partitions: Partitions,
@@ -122,9 +122,9 @@ pub(crate) struct TaskQueue {
     limits: Limits,
     metrics: Option<QueueMetrics>,
     shut_down: ShutDown,
-    /// When the next roll call is due; only a root has any.
+    /// When the next roll call is due. Only a root has roll calls.
     roll_call_at: Option<Timestamp>,
-    /// The actor ends when nothing is under way any more.
+    /// True if the actor stops once nothing is in flight.
     stopping: bool,
 }
 
@@ -175,7 +175,7 @@ impl TaskQueue {
         self.numbers
     }
 
-    /// Tells the machine, does what it wants, and sets the timer.
+    /// Feeds an input to the state machine, runs its outputs and sets the timer.
     fn feed(&mut self, input: Input, ctx: &mut Ctx<Self>) {
         let now = ctx.now();
         self.inputs.push_back(input);
@@ -200,7 +200,7 @@ impl TaskQueue {
         }
     }
 
-    /// Whatever is still asked when the queue leaves is asked anew of whoever has it next.
+    /// Forwards the requests that are still pending when the queue stops to its next owner.
     fn pass_on(&mut self) {
         let describes = std::mem::take(&mut self.describes).into_iter().map(MatchingCall::from);
         for call in describes.chain(self.limits.take_asks()) {
@@ -229,7 +229,7 @@ impl TaskQueue {
             Output::TaskExpired => self.count(|metrics| &metrics.tasks_dropped),
             Output::GoIdle => {
                 if ctx.try_passivate() {
-                    tracing::debug!(queue = %self.name, "an idle task queue leaves memory");
+                    tracing::debug!(queue = %self.name, "unloading an idle task queue");
                 }
             }
         }
@@ -241,7 +241,7 @@ impl TaskQueue {
         }
     }
 
-    /// Learns from whoever calls: the namespace, and with it settings and metric labels.
+    /// Takes the namespace from a caller, and with it the settings and metric labels.
     fn observe(&mut self, caller: &Caller, now: Timestamp) {
         let known = self.caller.as_ref().is_some_and(|known| Arc::ptr_eq(&known.namespace, &caller.namespace));
         if !known {
@@ -275,7 +275,7 @@ impl TaskQueue {
             MatchingCall::AnswerQuery(ask) => self.answer_query(*ask.request, ask.reply, ctx),
             MatchingCall::WorkerGone(ask) => {
                 ask.reply.send(Ok(()));
-                // Whoever asks next finds a fresh queue that nobody polls.
+                // The next request gets a fresh queue with no pollers.
                 ctx.myself().drain();
             }
             MatchingCall::CancelPolls(ask) => self.cancel_polls(ask, ctx),
@@ -297,7 +297,7 @@ impl Actor for TaskQueue {
     const KIND: &'static str = "task_queue";
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
-        // A child asks its root how it is configured, on behalf of whoever calls first.
+        // A child opens on its first request, because it needs a caller to fetch the root's configuration.
         if self.name.partition == 0 {
             self.feed(Input::Opened, ctx);
         }

@@ -1,4 +1,4 @@
-//! Workers that shut down: their polls end at once, so that no task goes to a worker that is not there.
+//! Worker shutdown: a worker's polls end immediately, so that no task goes to a stopped worker.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -9,13 +9,13 @@ use perdure_task_queue::Input;
 
 use super::TaskQueue;
 
-/// How long polls of a worker that shut down are answered at once: some were under way when it did.
+/// How long polls from a stopped worker get an immediate response. Some were in flight when it stopped.
 const REMEMBERED_FOR: Duration = Duration::from_secs(30);
 
-/// Workers remembered at a time; beyond, those of longer ago are forgotten first.
+/// Maximum tracked workers. Beyond it, the oldest are dropped first.
 const REMEMBERED_MAX: usize = 10_000;
 
-/// Workers that shut down of late, by instance key.
+/// Workers that shut down recently, by instance key.
 #[derive(Debug, Default)]
 pub(super) struct ShutDown(HashMap<String, Timestamp>);
 

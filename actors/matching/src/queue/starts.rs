@@ -1,4 +1,4 @@
-//! Pairs: asking history to record a start, and what its answer means.
+//! Matches of tasks with polls: asks history to record the start, and handles its response.
 
 use perdure_kernel::{Archetype, BusinessKey, ErrorKind, ServiceError, ServiceResult, Timestamp};
 use perdure_proto::{
@@ -18,7 +18,7 @@ use super::{
     kinds::{ActivityPoll, AnswerOf, AskOf, PollKind, WorkflowPoll},
 };
 
-/// A pair that waits for history.
+/// A match that waits for history's response.
 pub(super) struct Started {
     poll: PollId,
     waiting: Waiting,
@@ -26,22 +26,22 @@ pub(super) struct Started {
     query: Option<QueryId>,
 }
 
-/// A task on its way to a poller.
+/// A task in flight to a poller.
 pub(super) struct Given {
-    /// Whose it is.
+    /// The task's run.
     run: Address,
-    /// Names its start.
+    /// The request id of the task's start.
     request_id: String,
     source: TaskSource,
     waited: Duration,
 }
 
 impl Given {
-    /// Tells the queue what becomes of the task.
+    /// Returns a handle that reports the task's delivery outcome to the queue.
     fn delivery(self, start: StartId, ctx: &Ctx<TaskQueue>) -> Delivery {
         let (myself, request_id) = (ctx.incarnation(), self.request_id);
         Delivery::telling(move |delivery_outcome| {
-            // Without the queue whoever added the task offers it to the next one.
+            // If the queue is gone, the shard that added the task offers it to the next queue.
             let _ = myself.tell(Msg::Delivered(start, request_id, delivery_outcome));
         })
     }
@@ -135,7 +135,7 @@ impl TaskQueue {
                 let source = task.as_ref().map_or(TaskSource::Memory, |given| given.source);
                 K::complete(&mut response, self.machine.backlog_count(), self.advice(since, source, ctx));
                 self.count_success(task.as_ref());
-                // First, since the answer may arrive at once.
+                // Update the state machine first, because the delivery outcome may arrive immediately.
                 self.feed(Input::Started { start, outcome: StartOutcome::Delivered }, ctx);
                 ask.reply
                     .deliver(Ok(response), task.map_or_else(Delivery::careless, |given| given.delivery(start, ctx)));
@@ -147,7 +147,7 @@ impl TaskQueue {
         }
     }
 
-    /// Whether the worker should keep more polls waiting, or fewer.
+    /// Advises the worker whether to keep more polls open, or fewer.
     fn advice(&mut self, since: Timestamp, source: TaskSource, ctx: &Ctx<Self>) -> Option<PollerScalingDecision> {
         let delta = self.machine.scaling(ctx.now(), since, source)?;
         Some(PollerScalingDecision { poll_request_delta_suggestion: delta })
@@ -179,7 +179,7 @@ impl TaskQueue {
                 self.count(|metrics| &metrics.poll_success);
                 let myself = ctx.incarnation();
                 let lost = move || {
-                    // An actor that is gone has refused the query.
+                    // A stopped actor has already rejected the query.
                     let _ = myself.tell(Msg::QueryUndelivered(query));
                 };
                 ask.reply.deliver(Ok(response), Delivery::new(lost));
@@ -195,7 +195,7 @@ impl TaskQueue {
         }
     }
 
-    /// A task has reached its worker, or not.
+    /// Handles a task's delivery outcome.
     pub(super) fn delivered(
         &mut self,
         start: StartId,
@@ -212,7 +212,7 @@ impl TaskQueue {
         self.feed(Input::Lost { start, request_id, ask }, ctx);
     }
 
-    /// A worker left with a query on its way to it: it goes to another.
+    /// Requeues a query whose worker disconnected before delivery.
     pub(super) fn take_query_back(&mut self, query: QueryId, ctx: &mut Ctx<Self>) {
         let Some(ask) = self.queries.get(&query) else { return };
         let deadline = ask.caller.deadline.unwrap_or(ctx.now() + QUERY_WAIT_DEFAULT);
@@ -220,7 +220,7 @@ impl TaskQueue {
         self.feed(Input::QueryAdded { query, deadline }, ctx);
     }
 
-    /// The poll waits on.
+    /// Handles a failed start. The poll keeps waiting.
     fn not_started(&mut self, start: StartId, started: Started, outcome: StartOutcome, ctx: &mut Ctx<Self>) {
         let Started { poll, waiting, .. } = started;
         self.polls.insert(poll, waiting);
@@ -240,12 +240,12 @@ impl TaskQueue {
         }
     }
 
-    /// What becomes of a task whose start history refused.
+    /// Decides what happens to a task whose start history rejected.
     fn outcome_of(&self, error: &ServiceError, task: Option<&Given>) -> StartOutcome {
         match error.kind {
-            // The ordinary ends of a task that is no longer wanted.
+            // The normal errors for a stale task.
             ErrorKind::StaleTask | ErrorKind::NotFound | ErrorKind::NamespaceNotFound { .. } => {
-                tracing::debug!(queue = %self.name, %error, "a task is not wanted any more");
+                tracing::debug!(queue = %self.name, %error, "dropping a stale task");
                 StartOutcome::Dropped
             }
             ErrorKind::Unavailable
@@ -256,7 +256,7 @@ impl TaskQueue {
                 self.count(|metrics| &metrics.tasks_retried);
                 StartOutcome::Later
             }
-            // Trying again would fail for ever, and the run's own timers see to it.
+            // A retry would always fail. The run's own timeouts handle the task.
             ErrorKind::InvalidArgument
             | ErrorKind::NamespaceAlreadyExists
             | ErrorKind::NamespaceInvalidState { .. }

@@ -19,20 +19,21 @@ use super::{Msg, TaskQueue, survey::survey};
 
 type Store = Arc<dyn TaskQueueStore>;
 
-/// A lease, and how the queue is configured.
+/// An acquired lease and the queue's configuration.
 pub(crate) struct Taken {
     range_id: i64,
     settings: TaskQueueSettings,
 }
 
-/// Where a child asks for its configuration.
+/// The root from which a child fetches its configuration.
 struct Root {
     matching: MatchingClient,
     queue: QueueName,
     caller: Caller,
 }
 
-/// A child takes nothing up before it knows what the root knows: a queue that was put to rest must not serve.
+/// Acquires the lease. A child fetches the root's configuration first, because a queue that is configured to stop
+/// dispatching must not serve tasks.
 async fn acquire(store: Store, key: QueueKey, root: Option<Root>) -> ServiceResult<Taken> {
     let settings = match root {
         None => None,
@@ -44,7 +45,7 @@ async fn acquire(store: Store, key: QueueKey, root: Option<Root>) -> ServiceResu
     };
     let failed = |error: &dyn std::fmt::Display| ServiceError::unavailable(error.to_string());
     let lease = store.acquire_queue(&key).await.map_err(|error| {
-        // The shards tell of a database that is away, once for all.
+        // The shards already log a database outage, once per node.
         if !error.kind.may_pass() {
             tracing::warn!(queue = %key.name, %error, "the task queue's lease could not be taken");
         }
@@ -103,7 +104,7 @@ impl TaskQueue {
     pub(super) fn leased(&mut self, result: ServiceResult<Taken>, ctx: &mut Ctx<Self>) {
         match result {
             Ok(Taken { range_id, settings }) => {
-                tracing::debug!(queue = %self.name, of = ?self.name.task_type, range_id, "the task queue has a lease");
+                tracing::debug!(queue = %self.name, of = ?self.name.task_type, range_id, "the task queue acquired its lease");
                 self.limits.range_id = Some(range_id);
                 self.adopt(settings);
                 self.feed(Input::LeaseAcquired { range_id }, ctx);
@@ -239,7 +240,7 @@ impl TaskQueue {
                 self.stopping = true;
                 self.feed(Input::Drain, ctx);
             }
-            // The shards tell of it, once for all.
+            // The shards already log this, once per node.
             StoreErrorKind::Unavailable | StoreErrorKind::ReadOnly => {
                 tracing::debug!(queue = %self.name, %error, "a store call of the task queue failed");
             }

@@ -1,7 +1,7 @@
-//! What a new owner learns of a backlog before it serves it.
+//! Summarizes a backlog before a new owner serves it.
 //!
-//! Counting takes the store as long as the backlog is, and fails beyond some million tasks. So a count that does not come at
-//! once is replaced by an estimate from both ends of each level, which takes a bounded number of index lookups.
+//! Counting takes time proportional to the backlog, and fails beyond a few million tasks. A slow count is therefore
+//! replaced by an estimate from both ends of each level, which takes a bounded number of index lookups.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,13 +13,13 @@ use perdure_persistence::{
 };
 use perdure_task_queue::{fairness::KEYS_MAX, settings::LEVELS_MAX};
 
-/// How long a count may take before an estimate is begun.
+/// How long a count may take before the estimate starts.
 const COUNT_WAIT: Duration = Duration::from_secs(1);
 
-/// Tasks that are read at each end of a level.
+/// Tasks sampled at each end of a level.
 const SAMPLE: usize = 200;
 
-/// Spans of creation time that the tasks between the ends are spread over.
+/// The number of creation time buckets that the unsampled tasks are spread over.
 const SPANS: u32 = 100;
 
 pub(super) async fn survey(store: Arc<dyn TaskQueueStore>, key: QueueKey) -> StoreResult<BacklogSummary> {
@@ -44,7 +44,7 @@ struct Level<'a> {
 }
 
 impl Level<'_> {
-    /// `None` without tasks; exact for fewer than a sample.
+    /// Estimates a level. Returns `None` if it is empty. The result is exact if the level is smaller than one sample.
     async fn estimate(self) -> StoreResult<Option<LevelSummary>> {
         let mut seen = self.read(TaskPosition::start_of(self.level), SAMPLE).await?;
         let (Some(&first), Some(&sampled)) = (seen.first(), seen.last()) else { return Ok(None) };
@@ -53,7 +53,7 @@ impl Level<'_> {
             return Ok(Some(head));
         }
         let last = self.last(sampled).await?;
-        // New tasks line up behind the last of their fairness key, and most keys have one near the end.
+        // New tasks are queued behind the last task of their fairness key, and most keys have a task near the end.
         let sample_passes = sampled.pass.saturating_sub(first.pass).max(1);
         seen.extend(self.read(self.behind(last.pass.saturating_sub(sample_passes)), SAMPLE).await?);
         seen.push(last);
@@ -64,7 +64,8 @@ impl Level<'_> {
         Ok(Some(LevelSummary { ages, last_passes, ..head }))
     }
 
-    /// A task of the last pass, by bisection: stores read forwards only. Each step halves a range of at most 2^64.
+    /// Finds a task of the last pass by bisection, because stores only read forwards. Each step halves a range of at
+    /// most 2^64.
     async fn last(&self, mut last: BacklogNote) -> StoreResult<BacklogNote> {
         let mut pass_max = i64::MAX;
         while last.pass < pass_max {
@@ -89,7 +90,7 @@ impl Level<'_> {
     }
 }
 
-/// So many tasks, created evenly between two times.
+/// Spreads `count` tasks evenly between two creation times.
 fn spread(count: u64, from: Timestamp, until: Timestamp) -> impl Iterator<Item = (Timestamp, u64)> {
     let (each, rest) = (count / u64::from(SPANS), count % u64::from(SPANS));
     let step = until.since(from) / SPANS;

@@ -1,4 +1,4 @@
-//! Tasks that nobody waited for.
+//! The backlog: tasks for which no poller was waiting.
 
 use std::{sync::Arc, time::Duration};
 
@@ -42,7 +42,7 @@ async fn the_backlog_survives_a_restart_in_order() {
         for run in &runs {
             assert_eq!(&*node.poll(&queue, "worker", LONG).await.unwrap().task_token, run.as_bytes());
         }
-        // Deletes come in batches; the last one by time.
+        // Deletes are batched, and a timer flushes the last batch.
         assert!(node.stored(&queue).await < 100);
         tokio::time::sleep(Duration::from_secs(31)).await;
         assert_eq!(node.stored(&queue).await, 0);
@@ -50,9 +50,9 @@ async fn the_backlog_survives_a_restart_in_order() {
     .await;
 }
 
-/// An owner that dies leaves tasks that were done. They do not count, though no worker comes to find out.
+/// A crashed owner leaves finished tasks behind. They do not count as backlog, even if no worker polls.
 #[tokio::test(start_paused = true)]
-async fn what_was_done_under_an_earlier_owner_is_no_backlog() {
+async fn tasks_finished_under_a_previous_owner_are_not_backlog() {
     local(async {
         let store: Arc<MemoryStore> = MemoryStore::new().into();
         let queue = queue(TaskType::Workflow);
@@ -80,7 +80,7 @@ async fn what_was_done_under_an_earlier_owner_is_no_backlog() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queue_that_lost_its_lease_starts_anew() {
+async fn a_queue_that_lost_its_lease_reloads() {
     local(async {
         let (node, queue) = (Node::start(settings(1), MemoryStore::new().into()), queue(TaskType::Workflow));
         node.add(&queue, "run-1").await.unwrap();
@@ -101,7 +101,7 @@ async fn a_queue_that_lost_its_lease_starts_anew() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_queue_leaves_memory_and_comes_back() {
+async fn an_idle_queue_is_unloaded_and_reloaded() {
     local(async {
         let (node, queue) = (Node::start(settings(1), MemoryStore::new().into()), queue(TaskType::Workflow));
         node.add(&queue, "run-1").await.unwrap();
@@ -114,7 +114,7 @@ async fn an_idle_queue_leaves_memory_and_comes_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stopping_ends_polls_and_refuses_tasks() {
+async fn stopping_ends_polls_and_rejects_tasks() {
     local(async {
         let (node, queue) = (Node::start(settings(1), MemoryStore::new().into()), queue(TaskType::Workflow));
         let poll = spawn(node.poll(&queue, "worker", LONG));

@@ -1,4 +1,4 @@
-//! What queues tell about themselves.
+//! Describing task queues.
 
 use std::{sync::Arc, time::Duration};
 
@@ -28,7 +28,7 @@ async fn pollers_and_stats_are_summed_over_partitions() {
         assert_eq!(described.stats_by_priority_key[&3].approximate_backlog_count, 20);
         assert!(node.system.shutdown(Duration::from_secs(5)).await.complete);
 
-        // An earlier owner's backlog counts before anybody polls.
+        // A previous owner's backlog counts before any worker polls.
         let node = Node::start(settings(4), store);
         let described = node.describe(&queue, request.clone()).await;
         assert_eq!(described.stats.unwrap().approximate_backlog_count, 20);
@@ -48,10 +48,10 @@ async fn pollers_and_stats_are_summed_over_partitions() {
     .await;
 }
 
-// The status and the enhanced mode are deprecated in the API, but what older clients ask for.
+// The status and the enhanced mode are deprecated in the API, but older clients still request them.
 #[allow(deprecated)]
 #[tokio::test(start_paused = true)]
-async fn the_older_forms_tell_the_truth_too() {
+async fn the_deprecated_modes_are_accurate_too() {
     local(async {
         let (node, queue) = (Node::start(settings(2), MemoryStore::new().into()), queue(TaskType::Workflow));
         node.add(&queue, "run-1").await.unwrap();

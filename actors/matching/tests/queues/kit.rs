@@ -1,4 +1,4 @@
-//! The surroundings of matching.
+//! The test harness for matching.
 
 // Tests drive actors from tasks of their own.
 #![allow(clippy::disallowed_methods)]
@@ -34,7 +34,7 @@ use tokio::task::LocalSet;
 /// The answer to a poll.
 pub(crate) type Answer<R> = perdure_runtime::Answer<ServiceResult<Box<R>>>;
 
-/// What history saw.
+/// A start request that history received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Start {
     pub(crate) run_id: String,
@@ -42,7 +42,7 @@ pub(crate) struct Start {
     pub(crate) identity: String,
 }
 
-/// A history that starts whatever it is asked to start, unless a refusal is planned.
+/// A fake history service that accepts every start unless a rejection is scripted.
 #[derive(Clone)]
 pub(crate) struct History {
     shard: Recipient<Addressed>,
@@ -76,7 +76,7 @@ impl History {
         history
     }
 
-    /// The next start is refused.
+    /// Rejects the next start.
     pub(crate) fn refuse_next(&self, kind: ErrorKind) {
         self.refusals.lock().unwrap().push_back(kind);
     }
@@ -152,7 +152,7 @@ impl Node {
         Self::start_with(settings, store, |_system| None)
     }
 
-    /// A node of a cluster, whose calls to others the courier carries.
+    /// A cluster node that calls other nodes through a peer client.
     pub(crate) fn start_with(
         settings: FixedSettings,
         store: Arc<dyn TaskQueueStore>,
@@ -214,12 +214,12 @@ impl Node {
         async move { client.ask(&queue, caller, Poll { queue: queue.clone(), request }, None).await }
     }
 
-    /// A poll whose answer is not taken yet.
+    /// Sends a poll without awaiting its response.
     pub(crate) fn ask_for_activity(&self, queue: &QueueName) -> Answer<ws::PollActivityTaskQueueResponse> {
         self.ask_for_task(queue, ws::PollActivityTaskQueueRequest::default())
     }
 
-    /// A poll whose answer is not taken yet.
+    /// Sends a poll without awaiting its response.
     pub(crate) fn ask_for_workflow_task(&self, queue: &QueueName) -> Answer<ws::PollWorkflowTaskQueueResponse> {
         self.ask_for_task(queue, ws::PollWorkflowTaskQueueRequest::default())
     }
@@ -292,7 +292,7 @@ pub(crate) async fn local<F: Future>(test: F) -> F::Output {
     LocalSet::new().run_until(test).await
 }
 
-/// Starts a future now and lets it run beside the test.
+/// Spawns a future that runs concurrently with the test.
 pub(crate) fn spawn<F: Future + 'static>(future: F) -> tokio::task::JoinHandle<F::Output> {
     tokio::task::spawn_local(future)
 }

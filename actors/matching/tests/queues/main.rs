@@ -1,4 +1,4 @@
-//! The real actors on one thread under paused time, with the memory store and a history that does as told.
+//! The real actors on one thread under paused time, with the in-memory store and a scripted history service.
 
 #![allow(clippy::unwrap_used)]
 

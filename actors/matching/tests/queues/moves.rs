@@ -1,4 +1,4 @@
-//! Queues that go to another node.
+//! Queues that move to another node.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -24,7 +24,7 @@ use perdure_rpc::{
 
 use crate::kit::{Node, local, queue, quiesce, settings, task};
 
-/// A store that takes its time: a queue can move before a call has reached it, and before its answer is back.
+/// A slow store. A queue can move before a call reaches the store, or before the response returns.
 #[derive(Clone)]
 struct Slow;
 
@@ -34,7 +34,7 @@ impl Interceptor for Slow {
         operation: Operation,
         call: impl Future<Output = StoreResult<T>> + Send,
     ) -> StoreResult<T> {
-        // So long that the next owner takes the lease before what the last one writes is there.
+        // Long enough that the next owner acquires the lease before the previous owner's write lands.
         pause(if operation == Operation::PutQueueRecord { 100 } else { 10 }).await;
         let result = call.await;
         pause(10).await;
@@ -48,7 +48,7 @@ async fn pause(steps: usize) {
     }
 }
 
-/// The one namespace there is.
+/// The only namespace.
 struct OneNamespace(Arc<Namespace>);
 
 impl NamespaceSnapshots for OneNamespace {
@@ -73,7 +73,7 @@ fn all_with(me: &str, owner: &str) -> View {
     seen(me, &[owner])
 }
 
-/// What the node at `me` sees when these are there.
+/// The view of the node at `me` with these members.
 fn seen(me: &str, members: &[&str]) -> View {
     let member = |address: &&str| {
         Arc::new(Member { address: (*address).into(), generation: 1, services: Services::all(), public: "".into() })
@@ -104,7 +104,7 @@ fn start(network: &Network, me: &str, store: &Arc<dyn TaskQueueStore>) -> (Node,
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_asks_about_a_queue_does_not_notice_that_it_moves() {
+async fn callers_do_not_notice_that_a_queue_moves() {
     local(async {
         let network = Network::default();
         let store: Arc<dyn TaskQueueStore> = Arc::new(Decorated::with(Arc::new(MemoryStore::new()), Slow));
@@ -115,7 +115,7 @@ async fn who_asks_about_a_queue_does_not_notice_that_it_moves() {
         for number in 0..8 {
             first.add(&queue, &format!("run-{number}")).await.unwrap();
         }
-        // The queue leaves after as many steps of the runtime as it takes to meet every stage of an answer.
+        // Vary the number of runtime steps before the queue moves, to hit every stage of a response.
         for steps in 0..200 {
             for owner in ["second", "first"] {
                 let configure = Configure {
@@ -128,7 +128,7 @@ async fn who_asks_about_a_queue_does_not_notice_that_it_moves() {
                     pause(steps).await;
                     first_sees.send(all_with("first", owner));
                     second_sees.send(all_with("second", owner));
-                    // Brings the new owner to take the lease.
+                    // Makes the new owner acquire the lease.
                     second.describe(&queue, request.clone()).await
                 };
                 let (described, configured, _) = tokio::join!(
@@ -145,10 +145,10 @@ async fn who_asks_about_a_queue_does_not_notice_that_it_moves() {
     .await;
 }
 
-/// Nodes learn one after the other that one is back. Meanwhile that one may take a queue, store a task, and leave the queue
-/// again to its owner, who had no reason to look.
+/// Nodes learn at different times that a node is back. Meanwhile that node may take a queue, store a task, and release
+/// the queue to its owner, which has no reason to read the backlog.
 #[tokio::test(start_paused = true)]
-async fn what_another_node_has_stored_meanwhile_is_found() {
+async fn a_task_stored_by_a_stale_owner_is_found() {
     local(async {
         let network = Network::default();
         let store: Arc<dyn TaskQueueStore> = Arc::new(MemoryStore::new());
@@ -169,7 +169,7 @@ async fn what_another_node_has_stored_meanwhile_is_found() {
     .await;
 }
 
-/// What waits at a partition, and whoever waits at the root, as when all is quiet: nobody else asks for anything.
+/// An idle queue with a task in a child partition and a poller at the root. No other requests arrive.
 struct Quiet {
     root: QueueName,
     child: QueueName,
@@ -194,7 +194,7 @@ impl Quiet {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_another_node_has_stored_meanwhile_reaches_a_poll_that_waits() {
+async fn a_task_stored_by_a_stale_owner_reaches_a_waiting_poll() {
     local(async {
         let (network, queue) = (Network::default(), Quiet::new("orders"));
         let store: Arc<dyn TaskQueueStore> = Arc::new(MemoryStore::new());
@@ -255,9 +255,9 @@ async fn the_backlog_of_a_node_that_died_reaches_the_next_poll() {
     .await;
 }
 
-/// A node that is cut off takes a partition, stores a task, and dies. Its owner sees the same cluster all the while.
+/// A partitioned node takes a queue partition, stores a task, and crashes. The owner's view never changes.
 #[tokio::test(start_paused = true)]
-async fn what_another_node_has_stored_without_a_word_reaches_a_worker() {
+async fn a_task_stored_by_a_partitioned_node_reaches_a_worker() {
     local(async {
         for partition in [0, 1] {
             let (network, mut queue) = (Network::default(), Quiet::new("orders"));

@@ -1,4 +1,4 @@
-//! Pairing with pollers that wait.
+//! Matching tasks with waiting pollers.
 
 use std::{sync::Arc, time::Duration};
 
@@ -61,8 +61,8 @@ async fn a_poller_that_left_gets_nothing() {
     .await;
 }
 
-/// The answer to a poll has left the queue when its client goes: before that task's own timeout, which can be
-/// hours, another worker gets it, under the start that was recorded.
+/// The client disconnects after the poll's response has left the queue. Another worker gets the task under the recorded
+/// start, without waiting for the task's own timeout, which can be hours.
 #[tokio::test(start_paused = true)]
 async fn a_task_that_does_not_reach_its_worker_goes_to_another_at_once() {
     for partitions in [1, 4] {
@@ -71,7 +71,7 @@ async fn a_task_that_does_not_reach_its_worker_goes_to_another_at_once() {
             let node = Node::start(settings(partitions), MemoryStore::new().into());
             let gone = node.ask_for_activity(&queue);
             quiesce().await;
-            // Whoever added it answers for it until a worker has it.
+            // The shard that added the task stays responsible for it until a worker has it.
             let (added, ()) = tokio::join!(node.add(&queue, "run-1"), async {
                 quiesce().await;
                 assert_eq!(node.history.run_ids(), ["run-1"]);
@@ -138,7 +138,7 @@ async fn a_poll_in_a_hurry_is_answered_at_once() {
         local(async {
             let queue = queue(TaskType::Activity);
             let node = Node::start(settings(partitions), MemoryStore::new().into());
-            // One hurries before the queue has seen its poll, one while it waits.
+            // One poll asks for an early response before the queue has seen it, and one while it waits.
             let early = node.ask_for_activity(&queue);
             early.hurry();
             assert!(early.await.unwrap().unwrap().task_token.is_empty());
@@ -174,7 +174,7 @@ async fn a_stale_task_is_dropped_and_the_poller_waits_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_start_that_failed_is_tried_again_under_the_same_id() {
+async fn a_failed_start_is_retried_under_the_same_id() {
     local(async {
         let (node, queue) = (Node::start(settings(1), MemoryStore::new().into()), queue(TaskType::Workflow));
         let poll = spawn(node.poll(&queue, "worker", LONG));
@@ -212,7 +212,7 @@ async fn better_priorities_come_first() {
     .await;
 }
 
-/// All of them at the same time.
+/// Runs all futures concurrently.
 async fn futures_join<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
     let mut futures: Vec<_> = futures.into_iter().map(Box::pin).collect();
     let mut outputs: Vec<Option<F::Output>> = futures.iter().map(|_| None).collect();
@@ -267,7 +267,7 @@ async fn a_sticky_queue_serves_only_while_its_worker_polls() {
         node.add(&queue, "run-1").await.unwrap();
         assert_eq!(&*poll.await.unwrap().unwrap().task_token, b"run-1");
 
-        // Between two polls a task waits, and is dropped when its time is over.
+        // A task waits between two polls, and is dropped when it expires.
         let mut late = task("late");
         late.expires_at = (node.clock.now() + Duration::from_secs(5)).as_nanos();
         let before = tokio::time::Instant::now();

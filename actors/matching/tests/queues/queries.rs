@@ -59,7 +59,7 @@ async fn a_worker_answers_from_any_partition() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_query_carries_the_workers_words() {
+async fn a_failed_query_carries_the_workers_message() {
     local(async {
         let (node, queue) = (Node::start(settings(1), MemoryStore::new().into()), queue(TaskType::Workflow));
         let poll = spawn(node.poll(&queue, "worker", LONG));
@@ -93,7 +93,7 @@ async fn queries_end_with_the_reason() {
         assert_eq!(error.kind, ErrorKind::DeadlineExceeded);
         assert!(poll.await.unwrap().unwrap().query.is_some());
 
-        // History cannot serve the query: its caller hears why, and the poller waits on.
+        // History cannot serve the query. The caller gets the error, and the poller keeps waiting.
         node.history.refuse_next(ErrorKind::WorkflowNotReady);
         let poll = spawn(node.poll(&queue, "worker", LONG));
         quiesce().await;
