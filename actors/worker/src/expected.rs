@@ -1,4 +1,4 @@
-//! What a run's record says must be stored beside it.
+//! Derives from a run's record what else must be stored for the run.
 
 use perdure_execution::{
     archetype::Registry,
@@ -12,7 +12,7 @@ use perdure_persistence::{SharedStore, StoreResult, shard::StoredExecution};
 use perdure_proto::records;
 use prost::Message;
 
-/// The same as [`audit::expect`], of a run as its store gives it, and with the types of its namespace.
+/// Like [`audit::expect`], for a stored run and with its namespace's search attribute types.
 pub(crate) async fn expected(
     store: &SharedStore,
     archetypes: &Registry,

@@ -1,9 +1,9 @@
-//! The right to do a job that only one node of the cluster does at a time.
+//! Leases for jobs that only one node of the cluster may run at a time.
 //!
-//! The ring says whose a job is, and nodes may see different rings for a moment. So whoever begins takes a lease first.
-//! It is of the kind that task queues have: taking it fences the holder before off. That one renews it as long as it
-//! works, and stops when it could not for [`HELD_FOR`]; the next one waits as long before it begins. Neither has to know
-//! the other's clock.
+//! The ring assigns each job to a node, but nodes may briefly see different rings. A node therefore acquires a lease
+//! before it starts a job. Job leases work like task queue leases: acquiring one fences the previous holder. The holder
+//! renews the lease while it works, and stops if it cannot renew for [`HELD_FOR`]. The next holder waits that long
+//! before it starts, so the nodes' clocks need not agree.
 
 use std::time::Duration;
 
@@ -12,20 +12,20 @@ use perdure_kernel::NamespaceId;
 use perdure_persistence::{SharedStore, StoreErrorKind, StoreResult, task_queue::QueueKey};
 use tokio::time::{Instant, sleep, timeout_at};
 
-/// How long a lease holds that is not renewed.
+/// How long a lease is valid without renewal.
 const HELD_FOR: Duration = Duration::from_secs(10);
 
-/// How often it is renewed.
+/// The renewal interval.
 const RENEWED_EVERY: Duration = Duration::from_secs(3);
 
-/// Leases stand beside those of task queues, in a namespace that no user can have.
+/// Job leases are stored with task queue leases, under a namespace id that no user can have.
 const NAMESPACE: &str = "jobs";
 
-/// What is written while somebody works.
+/// The lease record's content while the job runs.
 const HELD: Bytes = Bytes::from_static(b"held");
 
-/// Does a job's `work` under its lease. `None`: another node has taken the lease, or the store did not say for too long
-/// that it is still held; the work was dropped where it waited.
+/// Runs a job's `work` under its lease. Returns `None` if another node took the lease or renewal failed for too long.
+/// The work is then cancelled at its current await point.
 pub(crate) async fn hold<T>(store: &SharedStore, job: &str, work: impl Future<Output = T>) -> StoreResult<Option<T>> {
     let key = QueueKey { namespace_id: NamespaceId::from(NAMESPACE), name: job.to_owned(), task_type: 0 };
     let lease = store.acquire_queue(&key).await?;
@@ -60,12 +60,12 @@ impl Lease<'_> {
         self.store.put_queue_record(&self.key, self.range_id, HELD).await
     }
 
-    /// Renews until that fails for too long.
+    /// Renews the lease, and resolves when it is lost or has expired.
     async fn lost(&self, mut held_until: Instant) {
         loop {
             sleep(RENEWED_EVERY).await;
             let began = Instant::now();
-            // The process may have stood still.
+            // The process may have been paused.
             if began >= held_until {
                 return;
             }
@@ -78,14 +78,14 @@ impl Lease<'_> {
         }
     }
 
-    /// Spares the next one the wait. Should it fail, that one waits.
+    /// Releases the lease so that the next holder need not wait. If this fails, the next holder waits.
     async fn release(&self) {
         let given_back = async {
             self.store.put_queue_record(&self.key, self.range_id, Bytes::new()).await?;
             self.store.delete_queue(&self.key).await
         };
         if let Err(error) = given_back.await {
-            tracing::debug!(job = self.key.name, %error, "the lease of a job was not given back");
+            tracing::debug!(job = self.key.name, %error, "a job's lease was not released");
         }
     }
 }
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_comes_after_a_job_is_done_begins_at_once() {
+    async fn a_released_lease_is_acquired_without_waiting() {
         let (store, began) = (store(), Instant::now());
         for _ in 0..2 {
             assert_eq!(hold(&store, "job", async { 7 }).await.unwrap(), Some(7));
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn two_never_work_at_the_same_time() {
+    async fn two_holders_never_work_at_the_same_time() {
         let (store, began) = (store(), Instant::now());
         let first = async {
             assert_eq!(hold(&store, "job", sleep(LONG)).await.unwrap(), None);
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn of_two_that_wait_the_last_one_works() {
+    async fn the_later_of_two_waiting_nodes_runs_the_job() {
         let store = store();
         let held = hold(&store, "job", std::future::pending::<()>());
         assert!(tokio::time::timeout(Duration::from_secs(1), held).await.is_err(), "its node has died");

@@ -1,13 +1,13 @@
-//! The server's own jobs: actors that work through what nobody waits for.
+//! The server's background jobs.
 //!
-//! - [`deletion`]: namespaces that are being deleted are emptied, then removed. The namespace's record is the
-//!   job's memory: a server that stops goes on with it when it starts again.
-//! - [`scavenger`]: looks whether executions, histories and lists agree, sets right what can be, and counts.
-//! - [`rebuild`]: fills a store of lists from the runs of the main store; operators start it.
+//! - [`deletion`]: empties and then removes deleted namespaces. The namespace's record holds the
+//!   job's state, so the job resumes after a restart.
+//! - [`scavenger`]: checks executions, histories and visibility for consistency, repairs what it can, and counts.
+//! - [`rebuild`]: rebuilds a visibility store from the runs in the main store. Operators start it.
 //!
-//! In a cluster one node does each, under a lease.
+//! In a cluster each job runs on one node, under a lease.
 //!
-//! Jobs read stores and ask shards. They never write what a shard owns: only its shard changes a run.
+//! Jobs read stores and call shards. They never write a shard's data: only a run's shard changes the run.
 
 pub mod deletion;
 mod expected;

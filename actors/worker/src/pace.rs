@@ -1,10 +1,10 @@
-//! So many a second.
+//! Rate limiting for jobs.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-/// Holds a rate: each step waits for its turn. What was not used is not saved up for later.
+/// A rate limiter. Each step waits for its slot, and unused slots do not accumulate.
 #[derive(Debug)]
 pub(crate) struct Pace {
     gap: Duration,
@@ -12,13 +12,13 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Steps a second; 0 is no limit.
+    /// `rate` is in steps per second; 0 means no limit.
     pub(crate) fn new(rate: u32) -> Self {
         let gap = if rate == 0 { Duration::ZERO } else { Duration::from_secs(1) / rate };
         Self { gap, next: Instant::now() }
     }
 
-    /// Waits for the next turn.
+    /// Waits for the next slot.
     pub(crate) async fn step(&mut self) {
         if self.gap.is_zero() {
             return;
@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn steps_are_a_gap_apart_and_nothing_is_saved_up() {
+    async fn steps_are_evenly_spaced_and_unused_slots_do_not_accumulate() {
         let began = Instant::now();
         let mut pace = Pace::new(10);
         for _ in 0..11 {

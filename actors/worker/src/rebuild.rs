@@ -1,7 +1,7 @@
-//! Lists made anew: a store of lists is given what the runs of the main store say.
+//! Rebuilds a visibility store from the runs in the main store.
 //!
-//! A cluster may go on meanwhile, and write to the same lists. A row has its run's version, so an older one never replaces a
-//! newer one, whoever comes first.
+//! The cluster may keep running and write to the same visibility store. Each record carries its run's version, so an
+//! older record never replaces a newer one, in whatever order they arrive.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,44 +16,44 @@ use perdure_visibility::Query;
 
 use crate::{expected::expected, pace::Pace, walk::Walk};
 
-/// Runs and rows read at a time, and rows in a write.
+/// Runs and records per read, and records per write.
 const PAGE: usize = 500;
 
-/// Runs read side by side.
+/// Maximum concurrent run loads.
 const READS: usize = 16;
 
-/// Namespaces read at a time.
+/// Namespaces per read.
 const NAMESPACES: usize = 100;
 
-/// How often a write is made again that the lists do not take, and the waits before that.
+/// The retry limit and backoff for a write that the visibility store rejects.
 const TRIES: i32 = 12;
 const RETRY_INITIAL: Duration = Duration::from_millis(100);
 const RETRY_MAX: Duration = Duration::from_secs(10);
 
-/// What lists are made anew with.
+/// A visibility rebuild and its dependencies.
 pub struct Rebuild {
     /// The main store, with its runs.
     pub store: SharedStore,
     /// Its shards.
     pub shard_map: Arc<ShardMap>,
-    /// The kinds of executions that this server knows.
+    /// The archetypes that this server knows.
     pub archetypes: Arc<Registry>,
-    /// The lists.
+    /// The visibility store to rebuild.
     pub lists: Arc<dyn SeparateVisibility>,
-    /// Runs read each second, at most; 0 is no limit.
+    /// Maximum runs read per second; 0 means no limit.
     pub rate: u32,
 }
 
-/// What it has come to so far.
+/// A rebuild's progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rebuilt {
     /// Runs that were read.
     pub runs: u64,
-    /// Rows that lists were given.
+    /// Visibility records that were written.
     pub rows: u64,
-    /// Runs that cannot be read, or are of a kind that is not known here.
+    /// Runs that are unreadable or have an unknown archetype.
     pub unreadable: u64,
-    /// Rows that were removed, because their runs are gone.
+    /// Visibility records that were removed because their runs are gone.
     pub removed: u64,
 }
 
@@ -64,11 +64,12 @@ impl std::fmt::Debug for Rebuild {
 }
 
 impl Rebuild {
-    /// Gives the lists a row for each run, then removes the rows whose runs are gone. Can be run again at any time.
+    /// Writes a visibility record for each run, then removes the records whose runs are gone. Safe to repeat at any
+    /// time.
     ///
     /// # Errors
     ///
-    /// One of the stores keeps failing, or keeps rows that are newer than their runs. What was written until then stays.
+    /// One of the stores keeps failing, or keeps records that are newer than their runs. Earlier writes remain.
     pub async fn run(&self, mut progress: impl FnMut(&Rebuilt)) -> StoreResult<Rebuilt> {
         let mut pace = Pace::new(self.rate);
         let (mut rebuilt, forgotten) = self.put_all(&mut pace, &mut progress).await?;
@@ -123,7 +124,8 @@ impl Rebuild {
         Ok((rebuilt, forgotten))
     }
 
-    /// Returns the runs whose rows are newer than they are: the database has been set back, and no write replaces those rows.
+    /// Writes the runs' records. Returns the runs whose stored record is newer than the run: the database was restored
+    /// to an earlier state, and no write replaces those records.
     async fn put(
         &self,
         shard: ShardId,
@@ -137,7 +139,7 @@ impl Rebuild {
         let runs: Vec<_> = runs.buffered(READS).try_collect().await?;
         let (mut changes, mut written) = (Vec::new(), Vec::new());
         for (key, run) in runs {
-            // Gone meanwhile.
+            // The run was deleted meanwhile.
             let Some(run) = run else { continue };
             rebuilt.runs += 1;
             let version = run.version;
@@ -148,7 +150,7 @@ impl Rebuild {
                     written.push(version);
                 }
                 Err(problem) => {
-                    tracing::warn!(run = ?key, %problem, "a run is left out of the lists");
+                    tracing::warn!(run = ?key, %problem, "a run is left out of the visibility store");
                     rebuilt.unreadable += 1;
                 }
             }
@@ -169,7 +171,7 @@ impl Rebuild {
         Ok(ahead)
     }
 
-    /// Removes rows without a run: runs that were removed while nobody told these lists.
+    /// Removes orphaned records, whose runs were deleted without an update to this visibility store.
     async fn remove_strays(
         &self,
         namespace: &NamespaceId,
@@ -201,7 +203,7 @@ impl Rebuild {
         }
     }
 
-    /// Writes until it succeeds: a server that is full says so, and has room again soon.
+    /// Writes with retries. An overloaded server rejects writes, but soon accepts them again.
     async fn write(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
         if changes.is_empty() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The jobs as the rest of a node holds them.
+//! The node's handle to its background jobs.
 
 use std::{
     collections::BTreeMap,
@@ -23,32 +23,32 @@ use crate::{
     scavenger::{self, Scavenger},
 };
 
-/// Gives the settings in force.
+/// Returns the settings currently in effect.
 pub type SettingsSource = Arc<dyn Fn() -> WorkerSettings + Send + Sync>;
 
-/// What the jobs need.
+/// The jobs' dependencies.
 pub struct JobsParts {
     /// The database.
     pub store: SharedStore,
-    /// Whether the database holds the rows of lists too.
+    /// Whether the database also holds the visibility records.
     pub lists: bool,
-    /// Reaches shards.
+    /// The client for history shards.
     pub history: HistoryClient,
-    /// Knows the namespaces.
+    /// Lists and removes the namespaces that are being deleted.
     pub namespaces: Arc<dyn NamespaceDeletions>,
-    /// Kinds of executions beside workflows.
+    /// The archetypes other than workflows.
     pub archetypes: Arc<Registry>,
-    /// Who else does such jobs; `None` where this node is all there is.
+    /// The membership views that assign jobs; `None` on a single node.
     pub views: Option<Views>,
-    /// Knobs.
+    /// The jobs' settings.
     pub settings: SettingsSource,
-    /// When the actors are stopped; above the stage of the history shards, which they call.
+    /// The actors' shutdown stage. It must be higher than that of the history shards, which they call.
     pub stage: u32,
     /// Seeds jitter. Differs between processes.
     pub seed: u64,
 }
 
-/// What the actors share.
+/// State shared by the job actors.
 pub(crate) struct Shared {
     pub(crate) store: SharedStore,
     pub(crate) lists: bool,
@@ -63,7 +63,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Whether a job is this node's: each has one owner in the cluster.
+    /// Whether this node owns a job. Each job has one owner in the cluster.
     pub(crate) fn is_ours(&self, job: &str) -> bool {
         self.views.as_ref().is_none_or(|views| {
             let view = views.current();
@@ -71,7 +71,7 @@ impl Shared {
         })
     }
 
-    /// Does a job's work, under its lease where other nodes could do it too. `None`: one of them does.
+    /// Runs a job's work, under its lease if there are other nodes. Returns `None` if another node runs the job.
     pub(crate) async fn once<T>(&self, job: &str, work: impl Future<Output = T>) -> StoreResult<Option<T>> {
         match &self.views {
             Some(_) => lease::hold(&self.store, job, work).await,
@@ -79,7 +79,7 @@ impl Shared {
         }
     }
 
-    /// The progress of a deletion, new if need be.
+    /// Returns a deletion's progress, creating it if needed.
     pub(crate) fn progress(&self, id: &NamespaceId) -> Arc<Mutex<DeletionProgress>> {
         Arc::clone(lock(&self.deletions).entry(id.clone()).or_default())
     }
@@ -89,7 +89,7 @@ impl Shared {
     }
 }
 
-/// The server's own jobs on this node.
+/// This node's background jobs.
 pub struct Jobs {
     shared: Arc<Shared>,
     scavenger: ActorRef<scavenger::Msg>,
@@ -102,7 +102,7 @@ impl fmt::Debug for Jobs {
 }
 
 impl Jobs {
-    /// Spawns the actors. Deletions that were under way when the server stopped go on.
+    /// Spawns the actors. Deletions that a previous stop interrupted are resumed.
     pub fn start(system: &ActorSystem, parts: JobsParts) -> Self {
         let JobsParts { store, lists, history, namespaces, archetypes, views, settings, stage, seed } = parts;
         let shared = Arc::new(Shared {
@@ -121,10 +121,10 @@ impl Jobs {
             let shared = Arc::clone(&shared);
             move || Deletions::new(Arc::clone(&shared))
         });
-        // An actor that is being restarted looks when it starts.
+        // A restarting actor checks for deletions when it starts.
         let look = move || drop(deletions.tell(deletion::Msg::Look));
         if let Some(views) = views {
-            // Jobs of a node that left go on elsewhere.
+            // The jobs of a node that left resume on another node.
             let look = look.clone();
             views.follow(system, Placement::Hash(1), "jobs' owners", move |_| look());
         }
@@ -140,7 +140,7 @@ impl Jobs {
 impl JobService for Jobs {
     fn check(&self, scope: CheckScope, findings: Box<dyn FindingSink>) -> CheckEnd {
         let (answer, answered) = Reply::channel();
-        // A refused message drops its reply, which is an answer too.
+        // A rejected message drops its reply channel, which the caller sees as an error.
         let _ = self.scavenger.tell(scavenger::Msg::Check { scope, sink: findings, answer });
         Box::pin(async move {
             answered

@@ -1,11 +1,11 @@
-//! Every run of a namespace, or of all, shard by shard.
+//! Iterates over the runs of one namespace or of all, shard by shard.
 
 use std::sync::Arc;
 
 use perdure_kernel::{Archetype, BusinessKey, ExecutionKey, NamespaceId, ShardId};
 use perdure_persistence::{SharedStore, StoreResult};
 
-/// A place in the listing of a shard's executions.
+/// A cursor over a shard's executions.
 #[derive(Clone, Debug)]
 pub(crate) struct Walk {
     shard: ShardId,
@@ -15,7 +15,7 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    /// From the first run of the shard, or of a namespace in it.
+    /// Starts at the first run of the shard, or of a namespace in it.
     pub(crate) fn new(shard: ShardId, namespace: Option<&NamespaceId>) -> Self {
         let first = |namespace_id: &NamespaceId| ExecutionKey {
             business: BusinessKey {
@@ -28,7 +28,7 @@ impl Walk {
         Self { shard, namespace: namespace.cloned(), from: namespace.map(first), ended: false }
     }
 
-    /// The next runs, at most `limit`; none at the end.
+    /// Returns up to `limit` runs; empty at the end.
     pub(crate) async fn next(&mut self, store: &SharedStore, limit: usize) -> StoreResult<Vec<ExecutionKey>> {
         if self.ended {
             return Ok(Vec::new());
@@ -36,7 +36,7 @@ impl Walk {
         let page = store.list_executions(self.shard, self.from.as_ref(), limit).await?;
         let mut keys = page.keys;
         if let Some(namespace) = &self.namespace {
-            // Runs of a namespace stand together.
+            // A namespace's runs are contiguous.
             keys.retain(|key| key.business.namespace_id == *namespace);
         }
         let beyond = |next: &ExecutionKey| {

@@ -1,4 +1,4 @@
-//! The jobs over the in-memory store, with shards and namespaces that the test plays, in paused time.
+//! The jobs over the in-memory store, with fake shards and namespaces, in paused time.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, missing_docs)]
 
@@ -32,7 +32,7 @@ use perdure_worker::{Jobs, JobsParts, WorkerSettings, scavenger::VisibilityCheck
 const SHARD: ShardId = ShardId(1);
 const NOW: Timestamp = Timestamp::from_nanos(1_700_000_000_000_000_000);
 
-/// The shard, played: it removes what it is asked to, at once.
+/// A fake shard that removes runs immediately.
 struct Shards(Recipient<Addressed>);
 
 impl HistoryDirectory for Shards {
@@ -45,7 +45,7 @@ impl HistoryDirectory for Shards {
     }
 }
 
-/// One namespace that is being deleted, once the test says so.
+/// One namespace, whose deletion the test triggers.
 #[derive(Default)]
 struct Namespaces {
     deletions: Mutex<Vec<Deletion>>,
@@ -96,7 +96,7 @@ impl NamespaceDeletions for Namespaces {
     }
 }
 
-/// What the jobs work with.
+/// The jobs and their dependencies.
 struct World {
     system: ActorSystem,
     jobs: Jobs,
@@ -142,7 +142,7 @@ impl World {
         Self { system, jobs, namespaces, store, range_id }
     }
 
-    /// Runs of a namespace that nothing can be read of.
+    /// Adds unreadable runs to a namespace.
     async fn fill(&self, namespace: &str, count: usize) {
         let write = |index: usize| ExecutionWrite {
             key: ExecutionKey::workflow(&namespace.into(), &format!("order-{index}"), "run"),
@@ -190,7 +190,7 @@ async fn pass(time: Duration) {
     tokio::time::sleep(time).await;
 }
 
-/// Keeps what is found.
+/// Collects findings.
 #[derive(Clone, Default)]
 struct Found(Arc<Mutex<Vec<Finding>>>);
 
@@ -216,7 +216,7 @@ fn a_namespace_is_emptied_and_removed_when_its_delay_is_over() {
         let progress = world.jobs.deletion(&"doomed".into()).unwrap();
         assert_eq!((progress.stage, progress.removed), (DeletionStage::Delay, 100));
         assert_eq!((world.left().await, world.namespaces.count()), (3, 1));
-        // What came in through another namespace's workflow goes too.
+        // A run that another namespace's workflow started meanwhile is deleted too.
         world.fill("doomed", 1).await;
         pass(Duration::from_secs(2)).await;
         assert_eq!((world.left().await, world.namespaces.count()), (3, 0));
@@ -231,7 +231,7 @@ fn jobs_of_a_node_that_leaves_go_on_elsewhere() {
             |address: &str, services| Member { address: address.into(), generation: 1, services, public: "".into() };
         let other = Arc::new(member("other:1", Services::all()));
         let me = Arc::new(member("me:1", Services::all()));
-        // The other node alone does such jobs.
+        // Only the other node runs jobs.
         let idle = Arc::new(member("me:1", [Service::Frontend].into_iter().collect()));
         let view = |members| View::new("me:1".into(), members, &[SHARD]);
         let (sender, views) = Views::new(view(vec![idle, other]));
@@ -262,7 +262,7 @@ fn a_deletion_keeps_to_its_rate() {
 }
 
 #[test]
-fn a_deletion_that_fails_says_why_and_is_tried_again() {
+fn a_failed_deletion_reports_its_error_and_is_retried() {
     run(async {
         let world = World::new(settings()).await;
         *world.namespaces.failures.lock().unwrap() = 2;
@@ -277,7 +277,7 @@ fn a_deletion_that_fails_says_why_and_is_tried_again() {
     });
 }
 
-/// Lists beside the main database are a moment behind it.
+/// A separate visibility store lags the main database slightly.
 #[test]
 fn rows_without_runs_count_when_they_stay() {
     run(async {

@@ -1,4 +1,4 @@
-//! The actor that sees to deletions.
+//! The actor that runs namespace deletions.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -9,19 +9,19 @@ use perdure_runtime::{Actor, Ctx, lock};
 use super::job::{Job, unreadable};
 use crate::service::Shared;
 
-/// Namespaces that are emptied at the same time; others wait for their turn.
+/// Maximum concurrent namespace deletions. Others wait.
 const AT_ONCE_MAX: usize = 4;
 
-/// Wait before a deletion that failed is tried again; it doubles with every failure.
+/// Backoff after a failed deletion. It doubles with every failure.
 const RETRY_INITIAL: Duration = Duration::from_secs(1);
 
-/// Longest such wait.
+/// Maximum backoff.
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
 pub(crate) enum Msg {
-    /// Some namespace is to be deleted that was not before.
+    /// Check for new deletions.
     Look,
-    /// A deletion has come to its end, or stopped. `None`: another node has taken it over.
+    /// A deletion finished or failed. `None` means that another node has taken it over.
     Ended { id: NamespaceId, result: ServiceResult<Option<()>> },
 }
 
@@ -29,11 +29,11 @@ struct Entry {
     deletion: Deletion,
     running: bool,
     failures: i32,
-    /// Not begun before this.
+    /// The earliest time for the next attempt.
     at: Timestamp,
 }
 
-/// One on each node.
+/// The deletion actor. Each node has one.
 pub(crate) struct Deletions {
     shared: Arc<Shared>,
     entries: BTreeMap<NamespaceId, Entry>,
@@ -49,7 +49,7 @@ impl Deletions {
         self.entries.retain(|id, entry| {
             let stays = entry.running || deletions.iter().any(|deletion| deletion.id == *id);
             if !stays {
-                // Another node has seen to it.
+                // Another node has finished the deletion.
                 self.shared.forget_progress(id);
             }
             stays
@@ -106,7 +106,7 @@ impl Deletions {
         };
         metrics::counter!("reclaim_resources_namespace_delete_failure").increment(1);
         let Some(entry) = self.entries.get_mut(&id) else { return };
-        tracing::warn!(namespace = entry.deletion.name, %id, %error, "namespace deletion stopped; it is tried again");
+        tracing::warn!(namespace = entry.deletion.name, %id, %error, "namespace deletion failed; retrying");
         entry.running = false;
         entry.failures = entry.failures.saturating_add(1);
         entry.at = now + backoff::exponential(RETRY_INITIAL, 2.0, RETRY_MAX, entry.failures);

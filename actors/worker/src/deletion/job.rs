@@ -20,19 +20,19 @@ use perdure_visibility::Query;
 
 use crate::{pace::Pace, service::Shared, walk::Walk};
 
-/// Removals that are asked for at once.
+/// Maximum removal requests in flight.
 const IN_FLIGHT: usize = 64;
 
-/// Wait before executions are looked for again that are on their way out; it doubles up to [`SETTLE_MAX`].
+/// Delay before executions that are being deleted are listed again. It doubles up to [`SETTLE_MAX`].
 const SETTLE_MIN: Duration = Duration::from_millis(20);
 
-/// Longest such wait.
+/// Maximum delay.
 const SETTLE_MAX: Duration = Duration::from_secs(2);
 
-/// Rows of lists removed at a time.
+/// Visibility records deleted per page.
 const ROWS_PAGE: usize = 500;
 
-/// A deletion under way.
+/// A deletion in progress.
 pub(super) struct Job {
     pub(super) shared: Arc<Shared>,
     pub(super) deletion: Deletion,
@@ -40,7 +40,7 @@ pub(super) struct Job {
 }
 
 impl Job {
-    /// Goes through every step. When one fails, the whole is begun again later.
+    /// Runs all steps. If one fails, the whole job is retried later.
     pub(super) async fn run(&self) -> ServiceResult<()> {
         loop {
             self.executions().await?;
@@ -75,7 +75,8 @@ impl Job {
         Ok(())
     }
 
-    /// Always from the first: what was asked to go is behind it, or is looked for again.
+    /// Deletes a shard's executions. Each round lists from the beginning: a run whose removal was requested is either
+    /// gone or found again.
     async fn executions_of(&self, shard: ShardId, page: usize, pace: &mut Pace) -> ServiceResult<()> {
         let mut asked: BTreeSet<ExecutionKey> = BTreeSet::new();
         let mut settle = SETTLE_MIN;
@@ -140,7 +141,7 @@ impl Job {
         Ok(())
     }
 
-    /// What lists still show has no execution.
+    /// Deletes the remaining visibility records, which have no execution.
     async fn rows(&self) -> ServiceResult<()> {
         self.enter(DeletionStage::Lists);
         let (store, everything) = (&self.shared.store, Query { filter: None, group_by: None });

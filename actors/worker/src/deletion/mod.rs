@@ -1,9 +1,9 @@
-//! Namespaces that are being deleted.
+//! Namespace deletion.
 //!
-//! `DeleteNamespace` marks a namespace and gives it another name; from then on it takes no requests. What is in
-//! it goes here: executions through their shards, then task queues, then whatever lists still show, then, after a
-//! delay if there is one, the namespace itself. The mark is stored with the namespace, so a job that stopped half-way
-//! is begun again; each step finds what is left.
+//! `DeleteNamespace` marks and renames a namespace, which then accepts no requests. This job deletes its executions
+//! through their shards, then its task queues, then its remaining visibility records, and after an optional delay the
+//! namespace itself. The mark is stored with the namespace, so an interrupted job restarts, and each step deletes
+//! whatever is left.
 
 mod actor;
 mod job;

@@ -1,4 +1,4 @@
-//! The actor that checks the database now and then, and when it is asked to.
+//! The actor that checks the database periodically and on request.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,23 +20,23 @@ use perdure_runtime::{Actor, ActorSystem, Ctx, Reply, lock};
 use super::check::{Check, Repairer};
 use crate::service::Shared;
 
-/// Time between checks that nobody asked for, as Temporal's scanners have it.
+/// Interval between periodic checks, the same as for Temporal's scanners.
 const INTERVAL: Duration = Duration::from_secs(12 * 3600);
 
-/// Share of it that jitter may take away, so that nodes do not check at the same time.
+/// Fraction of the interval that jitter may subtract, so that nodes do not check at the same time.
 const JITTER: f64 = 0.2;
 
-/// The name by which the nodes agree on who makes those checks.
+/// The job name that assigns periodic checks to one node.
 const JOB: &str = "scavenger";
 
 pub(crate) enum Msg {
     /// Check now.
     Check { scope: CheckScope, sink: Box<dyn FindingSink>, answer: Reply<ServiceResult<CheckSummary>> },
-    /// A check has ended; somebody may wait for it. `None`: another node makes it.
+    /// A check has ended. A caller may be waiting for it. `None` means that another node runs the check.
     Ended { result: StoreResult<Option<CheckSummary>>, answer: Option<Reply<ServiceResult<CheckSummary>>> },
 }
 
-/// One on each node. One check runs at a time.
+/// The scavenger actor. Each node has one, and it runs one check at a time.
 pub(crate) struct Scavenger {
     shared: Arc<Shared>,
     random: SplitMix,
@@ -70,7 +70,7 @@ impl Scavenger {
         let (shared, asked_for) = (Arc::clone(shared), answer.is_some());
         let run = async move {
             let work = check.run(sink);
-            // Whoever asks for a check is not to wait for one that nobody asked for.
+            // A requested check skips the lease, so that it does not wait for a periodic one.
             if asked_for { work.await.map(Some) } else { shared.once(JOB, work).await?.transpose() }
         };
         ctx.spawn_io(run, move |result| Msg::Ended { result, answer });
@@ -122,7 +122,7 @@ impl Actor for Scavenger {
             Msg::Check { answer, .. } if self.running => answer.send(Err(ServiceError::exhausted(
                 ResourceExhaustedCause::ConcurrentLimit,
                 ResourceExhaustedScope::System,
-                "a check is under way; try again when it has ended",
+                "a check is already running; try again when it has ended",
             ))),
             Msg::Check { scope, sink, answer } => self.check(scope, sink, Some(answer), ctx),
             Msg::Ended { result, answer } => self.ended(result, answer),
@@ -146,7 +146,7 @@ impl Actor for Scavenger {
     }
 }
 
-/// What could not be set right is a broken promise, whoever asked for the check.
+/// Reports unrepaired findings as invariant violations, for requested and periodic checks alike.
 struct Reporting {
     system: ActorSystem,
     sink: Box<dyn FindingSink>,
@@ -167,7 +167,7 @@ impl FindingSink for Reporting {
     }
 }
 
-/// Findings that nobody asked for go to the log.
+/// Logs the findings of periodic checks.
 struct Log;
 
 #[async_trait]
@@ -177,7 +177,7 @@ impl FindingSink for Log {
     }
 }
 
-/// Has shards set their runs right.
+/// Repairs runs through their shards.
 struct ByShard(Arc<Shared>);
 
 #[async_trait]

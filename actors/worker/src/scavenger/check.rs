@@ -1,4 +1,4 @@
-//! A check of a whole database, on a running server or without one.
+//! A consistency check of a whole database, with or without a running server.
 
 use std::sync::Arc;
 
@@ -10,31 +10,31 @@ use perdure_rpc::jobs::{CheckScope, CheckSummary, Finding, FindingSink, Outcome}
 
 use crate::pace::Pace;
 
-/// Runs and rows read at a time.
+/// Runs and rows per read.
 pub(super) const PAGE: usize = 200;
 
-/// Sets right what can be set right. Only shards change what is stored of a run.
+/// Repairs runs. Only a run's shard may change its stored data.
 #[async_trait]
 pub trait Repairer: Send + Sync {
-    /// Has a run's shard write anew what is derived from its record.
+    /// Asks a run's shard to rewrite the data that is derived from the run's record.
     async fn repair(&self, run: &ExecutionKey) -> ServiceResult<()>;
 }
 
-/// What a check is made with.
+/// A database check and its dependencies.
 pub struct Check {
     /// The database.
     pub store: SharedStore,
     /// Its shards.
     pub shard_map: Arc<ShardMap>,
-    /// The kinds of executions that this server knows.
+    /// The archetypes that this server knows.
     pub archetypes: Arc<Registry>,
-    /// The time.
+    /// The clock.
     pub clock: Arc<dyn Clock>,
-    /// Whether the database holds the rows of lists too; where they are kept elsewhere, they are not looked at.
+    /// Whether the database also holds the visibility records. Records in a separate store are not checked.
     pub lists: bool,
-    /// Who sets things right; without one [`CheckScope::repair`] has no effect on runs.
+    /// Repairs runs. Without it, [`CheckScope::repair`] has no effect on runs.
     pub repairer: Option<Arc<dyn Repairer>>,
-    /// What it looks at.
+    /// What to check.
     pub scope: CheckScope,
 }
 
@@ -44,7 +44,7 @@ impl std::fmt::Debug for Check {
     }
 }
 
-/// What a check has come to so far.
+/// A check's results so far.
 pub(super) struct Tally {
     pub(super) summary: CheckSummary,
     sink: Box<dyn FindingSink>,
@@ -66,11 +66,11 @@ impl Tally {
 }
 
 impl Check {
-    /// Looks at everything in scope and hands out findings as they come.
+    /// Checks everything in scope and streams the findings to `sink`.
     ///
     /// # Errors
     ///
-    /// The store fails. What was found until then has been handed out.
+    /// The store fails. Earlier findings have already been sent.
     pub async fn run(&self, sink: Box<dyn FindingSink>) -> StoreResult<CheckSummary> {
         let began = self.clock.now();
         let mut tally = Tally::new(sink);

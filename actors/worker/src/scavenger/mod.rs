@@ -1,4 +1,4 @@
-//! Looks whether what is stored agrees with itself.
+//! The scavenger, which checks stored data for consistency.
 
 mod actor;
 mod check;

@@ -1,4 +1,4 @@
-//! Rows of lists without a run, and whatever else was left behind.
+//! Checks for orphaned visibility records and other orphaned data.
 
 use perdure_kernel::ExecutionKey;
 use perdure_persistence::StoreResult;
@@ -8,7 +8,7 @@ use super::check::{Check, PAGE, Tally};
 use crate::pace::Pace;
 
 impl Check {
-    /// Every row of lists belongs to a run.
+    /// Checks that every visibility record belongs to a run.
     pub(super) async fn rows(&self, tally: &mut Tally, pace: &mut Pace) -> StoreResult<()> {
         let mut after: Option<ExecutionKey> = None;
         loop {
@@ -32,7 +32,7 @@ impl Check {
     }
 
     async fn row_without_run(&self, key: ExecutionKey, tally: &mut Tally) -> StoreResult<()> {
-        // Row and run go in one commit: a row that was read before that is gone by now.
+        // One commit deletes both the run and its record, so a record that was read before that commit is gone now.
         if self.store.load_visibility(std::slice::from_ref(&key)).await?.pop().flatten().is_none() {
             return Ok(());
         }
@@ -44,12 +44,12 @@ impl Check {
         } else {
             Outcome::Left
         };
-        let text = "lists show it, but it does not exist".to_owned();
+        let text = "it has a visibility record, but does not exist".to_owned();
         tally.add(Finding { run: Some(key), problem: "row_without_run", text, outcome }).await;
         Ok(())
     }
 
-    /// What the store itself holds that belongs to nothing.
+    /// Has the store check for its own orphaned data.
     pub(super) async fn remains(&self, tally: &mut Tally) -> StoreResult<()> {
         for remains in self.store.verify(self.scope.repair).await? {
             let outcome = if remains.removed { Outcome::Repaired } else { Outcome::Left };

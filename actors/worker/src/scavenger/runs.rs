@@ -1,4 +1,4 @@
-//! Runs: what their records say must be stored beside them.
+//! Checks each run's stored data against its record.
 
 use perdure_execution::audit::{Found, Problem};
 use perdure_kernel::{ExecutionKey, ShardId, Timestamp};
@@ -14,19 +14,19 @@ use super::{
 };
 use crate::{expected::expected, pace::Pace, walk::Walk};
 
-/// How often a run is looked at that changes meanwhile.
+/// Maximum attempts to check a run that keeps changing.
 const LOOKS_MAX: usize = 5;
 
-/// Batches of a history read at a time.
+/// History batches per read.
 const BATCHES: usize = 256;
 
-/// What a look at a run came to.
+/// The result of checking a run.
 enum Look {
-    /// All is well, or the run is gone.
+    /// The run is consistent or gone.
     Well,
-    /// It changed whenever it was looked at.
+    /// The run changed during every attempt.
     Unsettled,
-    /// Something does not hold.
+    /// The run is inconsistent.
     Wrong(Vec<Problem>),
 }
 
@@ -88,18 +88,18 @@ impl Check {
         Ok(())
     }
 
-    /// Sets a run right, and looks whether it is.
+    /// Repairs a run and verifies the result.
     async fn repair(&self, shard: ShardId, key: &ExecutionKey, repairer: &dyn super::Repairer) -> Result<(), String> {
         repairer.repair(key).await.map_err(|error| error.message.to_string())?;
         match self.look(shard, key, None).await {
             Ok(Look::Well | Look::Unsettled) => Ok(()),
             Ok(Look::Wrong(problems)) if !problems.iter().any(Problem::is_repairable) => Ok(()),
-            Ok(Look::Wrong(_)) => Err("it is as it was after its shard has written it anew".to_owned()),
+            Ok(Look::Wrong(_)) => Err("the problem remains after its shard rewrote it".to_owned()),
             Err(error) => Err(error.message),
         }
     }
 
-    /// Looks at a run until it stood still meanwhile.
+    /// Checks a run, and retries if it changes during the check.
     async fn look(&self, shard: ShardId, key: &ExecutionKey, mut tasks: Option<&mut TaskSearch>) -> StoreResult<Look> {
         for _ in 0..LOOKS_MAX {
             let Some(stored) = self.store.load_execution(shard, key).await? else { return Ok(Look::Well) };

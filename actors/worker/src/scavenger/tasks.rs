@@ -1,4 +1,4 @@
-//! Tasks: whatever a run waits for a worker to take must be stored, with its shard or in a backlog.
+//! Checks that every task that waits for a worker is stored, in its shard or in a backlog.
 //!
 //! No index leads from a run to its task, so all stored tasks are read, and kept as hashes. A run whose task is not among them is
 //! only a suspect, since the task may be newer. It is reported if the task is also missing from a scan that began after the run
@@ -26,13 +26,14 @@ use prost::Message;
 use super::check::{Check, PAGE, Tally};
 use crate::pace::Pace;
 
-/// Stored tasks that a check keeps in memory, at some 16 bytes each. With more of them it does not look for missing ones.
+/// Maximum stored tasks that a check keeps in memory, at about 16 bytes each. With more, the search for missing tasks
+/// is skipped.
 const TASKS_MAX: usize = 20_000_000;
 
-/// Suspects that are collected before a scan decides about them.
+/// Maximum suspects collected before a scan resolves them.
 const SUSPECTS_MAX: usize = 100_000;
 
-/// Priority levels that a backlog can have: the most that `matching.priorityLevels` takes.
+/// Maximum priority levels of a backlog: the largest value that `matching.priorityLevels` accepts.
 const LEVELS: i32 = 10;
 
 /// The state of the search for missing tasks.
@@ -52,7 +53,7 @@ struct Suspect {
     tasks: Vec<u64>,
 }
 
-/// What tells the tasks of a run apart: whether it is a workflow task, scheduled event id, attempt, stamp.
+/// Identifies a task within its run: whether it is a workflow task, scheduled event id, attempt, stamp.
 type TaskId = (bool, i64, i32, i32);
 
 fn workflow_task(task: &records::DispatchWorkflowTask) -> TaskId {
@@ -83,7 +84,7 @@ impl TaskSearch {
 }
 
 impl Check {
-    /// Notes a run whose tasks were not all in the last scan.
+    /// Records a run as a suspect if the last scan lacks any of its tasks.
     pub(super) fn note_tasks(
         &self,
         search: &mut TaskSearch,
@@ -108,7 +109,7 @@ impl Check {
         }
     }
 
-    /// Decides about the suspects, if there are many or no more will come.
+    /// Resolves the suspects, if there are many or no more will come.
     pub(super) async fn find_missing_tasks(
         &self,
         search: &mut TaskSearch,

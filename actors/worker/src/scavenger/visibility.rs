@@ -1,6 +1,6 @@
-//! Lists that are kept beside the main database: whether they show its runs, and nothing else.
+//! Checks that a separate visibility store has a correct record for each run, and no other records.
 //!
-//! They are written a moment after the runs. So whatever differs is looked at again later, and counts only when the run has
+//! Visibility is eventually consistent. A difference is therefore checked again later, and counts only if the run has
 //! not changed meanwhile.
 
 use std::{mem, sync::Arc, time::Duration};
@@ -16,41 +16,41 @@ use perdure_rpc::jobs::{CheckSummary, Finding, FindingSink, Outcome};
 use super::check::{PAGE, Tally};
 use crate::{expected::expected, pace::Pace, walk::Walk};
 
-/// How long a change of a run may take to reach lists.
+/// How long a run's change may take to reach the visibility store.
 const LATE: Duration = Duration::from_secs(3);
 
-/// How often a run is looked at that changes meanwhile.
+/// Maximum attempts to check a run that keeps changing.
 const LOOKS_MAX: usize = 5;
 
-/// Differences that are kept to be looked at again together.
+/// Maximum differences collected before they are checked again.
 const SUSPECTS_MAX: usize = 10_000;
 
-/// What lists beside the main database are checked with.
+/// A check of a separate visibility store, and its dependencies.
 pub struct VisibilityCheck {
     /// The main database, with its runs.
     pub store: SharedStore,
     /// Its shards.
     pub shard_map: Arc<ShardMap>,
-    /// The kinds of executions that this server knows.
+    /// The archetypes that this server knows.
     pub archetypes: Arc<Registry>,
-    /// The lists.
+    /// The visibility store.
     pub lists: Arc<dyn MaintenanceStore>,
-    /// Runs and rows looked at each second, at most; 0 is no limit.
+    /// Maximum runs and records checked per second; 0 means no limit.
     pub rate: u32,
 }
 
 impl std::fmt::Debug for VisibilityCheck {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ListsCheck").field("rate", &self.rate).finish_non_exhaustive()
+        f.debug_struct("VisibilityCheck").field("rate", &self.rate).finish_non_exhaustive()
     }
 }
 
-/// A run that lists did not show as it was, and the version that it had.
+/// A run whose visibility record differed, and the run's version at that time.
 type Suspect = (ExecutionKey, Option<i64>);
 
-/// What a look at a run came to.
+/// The result of checking a run.
 struct Look {
-    /// Of its record; `None` for a run that does not exist.
+    /// The run's record version; `None` if the run does not exist.
     version: Option<i64>,
     wrong: Option<Wrong>,
 }
@@ -61,11 +61,11 @@ struct Wrong {
 }
 
 impl VisibilityCheck {
-    /// Looks at every run and every row, and hands out findings as they come.
+    /// Checks every run and every visibility record, and streams the findings to `sink`.
     ///
     /// # Errors
     ///
-    /// One of the stores fails. What was found until then has been handed out.
+    /// One of the stores fails. Earlier findings have already been sent.
     pub async fn run(&self, sink: Box<dyn FindingSink>) -> StoreResult<CheckSummary> {
         let mut tally = Tally::new(sink);
         let mut pace = Pace::new(self.rate);
@@ -122,7 +122,7 @@ impl VisibilityCheck {
         if suspects.len() >= SUSPECTS_MAX { self.settle(suspects, tally).await } else { Ok(()) }
     }
 
-    /// Looks again at what was not as it should be, until it has stood still or is well.
+    /// Checks the suspects again until each is consistent or has stopped changing.
     async fn settle(&self, suspects: &mut Vec<Suspect>, tally: &mut Tally) -> StoreResult<()> {
         let mut left = mem::take(suspects);
         for _ in 0..LOOKS_MAX {
@@ -146,16 +146,18 @@ impl VisibilityCheck {
         Ok(())
     }
 
-    /// Compares a run with its row, which was read before.
+    /// Compares a run with its visibility record, which was read first.
     async fn compare(&self, key: &ExecutionKey, shown: Option<perdure_kernel::VisibilityRecord>) -> StoreResult<Look> {
         let Some(run) = self.store.load_execution(self.shard_map.shard_of(&key.business), key).await? else {
-            let wrong = shown
-                .map(|_| Wrong { problem: "row_without_run", text: "lists show it, but it does not exist".to_owned() });
+            let wrong = shown.map(|_| Wrong {
+                problem: "row_without_run",
+                text: "it has a visibility record, but does not exist".to_owned(),
+            });
             return Ok(Look { version: None, wrong });
         };
         let version = Some(run.version);
         let found = Found { current: None, history: None, shown, wake_is_there: true };
-        // What cannot be read is a finding about the main database.
+        // An unreadable run is a problem of the main database, not of visibility.
         let problems = expected(&self.store, &self.archetypes, key, run)
             .await?
             .map_or_else(|_| Vec::new(), |expected| expected.compare(&found, &key.run_id, Timestamp::EPOCH));
