@@ -113,7 +113,7 @@ impl Copy {
         metrics::histogram!("archiver_archive_target_latency", &labels).record(began.elapsed().as_secs_f64());
         if let Err(error) = &result {
             let (namespace, workflow) = (&self.namespace.name, &self.listed.key.business.business_id);
-            tracing::warn!(namespace, %workflow, target, error, "a closed workflow cannot be archived; it is kept and archival is retried");
+            tracing::warn!(namespace, %workflow, target, error, "archival failed; keeping the run and retrying");
         }
         result.is_ok()
     }

@@ -104,7 +104,7 @@ impl TaskQueue {
     pub(super) fn leased(&mut self, result: ServiceResult<Taken>, ctx: &mut Ctx<Self>) {
         match result {
             Ok(Taken { range_id, settings }) => {
-                tracing::debug!(queue = %self.name, of = ?self.name.task_type, range_id, "the task queue acquired its lease");
+                tracing::debug!(queue = %self.name, of = ?self.name.task_type, range_id, "task queue lease acquired");
                 self.limits.range_id = Some(range_id);
                 self.adopt(settings);
                 self.feed(Input::LeaseAcquired { range_id }, ctx);

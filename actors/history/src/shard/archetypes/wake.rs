@@ -41,7 +41,7 @@ impl Shard {
             Verdict::Reply(()) | Verdict::Wait { .. } => match machine.wake_at(&run.state) {
                 Some(at) if at <= now => {
                     let (archetype, id, run_id) = (key.archetype.0, &*key.business_id, &*run.key.run_id);
-                    tracing::error!(shard = %self.parts.id, archetype, id, run_id, "an execution made no progress when its timer fired");
+                    tracing::error!(shard = %self.parts.id, archetype, id, run_id, "a due execution made no progress");
                     run.wake = spent;
                     self.batcher.timers.postpone(entry, now + IDLE_WAKE_DELAY, run.key.clone());
                 }
