@@ -7,47 +7,47 @@ use perdure_runtime::{Delivery, Permit, Reply};
 
 use crate::trace::{Recording, Trace};
 
-/// Who asks, and until when an answer is of use.
+/// The context of a request: namespace, deadline, client name and trace.
 #[derive(Clone, Debug)]
 pub struct Caller {
-    /// The namespace the request is about: a snapshot with its limits.
+    /// A snapshot of the request's namespace, with its limits.
     pub namespace: Arc<Namespace>,
-    /// When the caller stops waiting; `None` when it did not say.
+    /// The caller's deadline, if it set one.
     pub deadline: Option<Timestamp>,
-    /// `client-name` header: decides a few client-specific answers. Empty when absent.
+    /// The `client-name` header, which selects a few client-specific responses. Empty when absent.
     pub client_name: Arc<str>,
-    /// Where the call stands in a trace.
+    /// The call's trace context.
     pub trace: Trace,
 }
 
 impl Caller {
-    /// The server itself, which waits as long as it takes.
+    /// The context of an internal call, which has no deadline.
     pub fn server(namespace: Arc<Namespace>) -> Self {
         Self { namespace, deadline: None, client_name: Arc::default(), trace: Trace::default() }
     }
 }
 
-/// A request under way.
+/// A request in flight.
 pub struct Ask<Q, R> {
-    /// Who asks.
+    /// The caller's context.
     pub caller: Caller,
-    /// What is asked.
+    /// The request.
     pub request: Q,
-    /// Where the answer goes. Dropping it unanswered tells the caller `UNAVAILABLE`.
+    /// The response channel. If it is dropped without a response, the caller gets `UNAVAILABLE`.
     pub reply: Reply<ServiceResult<R>>,
-    /// The admission permit the request holds while it is under way.
+    /// The admission permit, held while the request is in flight.
     pub permit: Option<Permit>,
 }
 
 impl<Q, R: Send + 'static> Ask<Q, R> {
-    /// An ask and the answer to wait for.
+    /// Creates an ask and the future of its response.
     pub fn new(caller: Caller, request: Q, permit: Option<Permit>) -> (Self, impl Future<Output = ServiceResult<R>>) {
         let (reply, answer) = Reply::channel();
         let ask = Self { caller, request, reply, permit };
         (ask, async move { answer.await.unwrap_or_else(|_dropped| Err(interrupted())) })
     }
 
-    /// An ask and the answer to wait for, with the care that it arrives.
+    /// Like [`Ask::new`], but the future also yields the [`Delivery`] that acknowledges the response.
     pub fn with_delivery(
         caller: Caller,
         request: Q,
@@ -61,18 +61,18 @@ impl<Q, R: Send + 'static> Ask<Q, R> {
         })
     }
 
-    /// An ask whose answer is handed to `then`.
+    /// Creates an ask whose response is passed to `then`.
     pub fn with_callback(caller: Caller, request: Q, then: impl FnOnce(ServiceResult<R>) + Send + 'static) -> Self {
         let reply = Reply::callback(move |result| then(result.unwrap_or_else(|| Err(interrupted()))));
         Self { caller, request, reply, permit: None }
     }
 
-    /// Answers with a refusal.
+    /// Responds with an error.
     pub fn refuse(self, error: ServiceError) {
         self.reply.send(Err(error));
     }
 
-    /// Ends `recording` with the answer. What the request leads to is a part of it.
+    /// Ends `recording` when the response is sent. Spans that the request causes become its children.
     #[must_use]
     pub fn recorded(mut self, mut recording: Recording) -> Self {
         self.caller.trace = recording.trace();
@@ -84,7 +84,7 @@ impl<Q, R: Send + 'static> Ask<Q, R> {
         self
     }
 
-    /// Has `hold` get a refusal in the caller's place, and with it the way to refuse.
+    /// Intercepts an error response: `hold` receives the error and a callback that sends an error to the caller.
     #[must_use]
     pub fn refusing_through(mut self, hold: impl FnOnce(ServiceError, Refuse) + Send + 'static) -> Self {
         self.reply = self.reply.through(move |reply, answer, delivery| match answer {
@@ -94,7 +94,7 @@ impl<Q, R: Send + 'static> Ask<Q, R> {
         self
     }
 
-    /// Has `amend` change a refusal just before the caller hears it, whoever has held it on the way.
+    /// Lets `amend` modify an error just before the caller receives it, after any interceptor has run.
     #[must_use]
     pub fn amending(mut self, amend: impl FnOnce(&mut ServiceError) + Send + 'static) -> Self {
         self.reply = self.reply.watched(move |answer| {
@@ -106,21 +106,21 @@ impl<Q, R: Send + 'static> Ask<Q, R> {
     }
 }
 
-/// Tells a caller that he is refused.
+/// Sends an error to a caller.
 pub type Refuse = Box<dyn FnOnce(ServiceError) + Send>;
 
-/// What a caller hears when the actor that held its request went away. The request may have been applied.
+/// The error returned when the actor that held the request dropped it. The request may have been applied.
 fn interrupted() -> ServiceError {
     ServiceError::unavailable(
         "the request was interrupted before its outcome was known; try again with the same request id",
     )
 }
 
-/// A set of requests to one kind of actor: an enum with a variant for each, made from their asks.
+/// Defines the requests to one kind of actor: an enum with one variant, holding an [`Ask`], for each call.
 ///
-/// The number of each names it between nodes: a new one gets a new number, and no number is used twice. Request and
-/// response need a form ([`crate::wire::Wire`]); without one nothing here compiles. In brackets stand the service
-/// that is asked and what its operations begin with, as metrics name them.
+/// A call's number identifies it between nodes. Give a new call a new number, and never reuse one. Request and response
+/// types must implement [`crate::wire::Wire`]. The parentheses hold the service name and the operation prefix that
+/// metrics use.
 macro_rules! calls {
     (
         $(#[$set_doc:meta])*
@@ -139,12 +139,12 @@ macro_rules! calls {
                 match self { $(Self::$name(_) => stringify!($name),)* }
             }
 
-            /// Who asks.
+            /// The caller's context.
             pub fn caller(&self) -> &$crate::Caller {
                 match self { $(Self::$name(ask) => &ask.caller,)* }
             }
 
-            /// Records the call until its answer, if it stands in a trace. `about` notes what it is about.
+            /// If the call is traced, records a span that ends with the response. `about` adds its attributes.
             #[must_use]
             pub fn recorded(
                 self,
@@ -161,12 +161,12 @@ macro_rules! calls {
                 match self { $(Self::$name(ask) => Self::$name(ask.recorded(recording)),)* }
             }
 
-            /// Answers with a refusal.
+            /// Responds with an error.
             pub fn refuse(self, error: ::perdure_kernel::ServiceError) {
                 match self { $(Self::$name(ask) => ask.refuse(error),)* }
             }
 
-            /// Has `hold` get a refusal in the caller's place, and with it the way to refuse.
+            /// Intercepts an error response: `hold` receives the error and a callback that sends it to the caller.
             #[must_use]
             pub fn refusing_through(
                 self,
@@ -175,7 +175,7 @@ macro_rules! calls {
                 match self { $(Self::$name(ask) => Self::$name(ask.refusing_through(hold)),)* }
             }
 
-            /// Has `amend` change a refusal just before the caller hears it.
+            /// Lets `amend` modify an error just before the caller receives it.
             #[must_use]
             pub fn amending(self, amend: impl FnOnce(&mut ::perdure_kernel::ServiceError) + Send + 'static) -> Self {
                 match self { $(Self::$name(ask) => Self::$name(ask.amending(amend)),)* }

@@ -1,22 +1,22 @@
-//! Where gossip meets the connections between nodes, so that neither knows the other.
+//! Traits that decouple gossip from the connections between nodes.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-/// Takes packets of gossip to other nodes.
+/// Sends gossip packets to other nodes.
 pub trait GossipWire: Send + Sync + 'static {
-    /// Sends a packet to the node with this internal address. Never waits; the packet may be lost. It has at most
+    /// Sends a packet to the node at this internal address. Never blocks; the packet may be lost. A packet has at most
     /// `perdure_membership::gossip::PACKET_MAX` bytes.
     fn send(&self, to: &Arc<str>, packet: Bytes);
 }
 
-/// What connections tell gossip. Calls never wait.
+/// Receives connection events on behalf of gossip. Its methods never block.
 pub trait GossipInlet: Send + Sync + 'static {
-    /// A packet came in from another node.
+    /// A packet arrived from another node.
     fn packet(&self, packet: Bytes);
 
-    /// A connection to the node with this internal address broke, or could not be made. It may be told as often as it
-    /// happens.
+    /// A connection to the node at this internal address broke or could not be established. May be called for every
+    /// failure.
     fn broken(&self, address: &Arc<str>);
 }

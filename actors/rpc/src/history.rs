@@ -1,4 +1,4 @@
-//! What a history shard can be asked.
+//! Requests to history shards, and the client that routes them.
 
 use std::{any::Any, sync::Arc};
 
@@ -22,23 +22,23 @@ use crate::{
     peer_client::{Destination, NotHere, carry},
 };
 
-/// The execution that a caller means.
+/// Identifies the target execution of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Address {
-    /// The id, which also says which shard it is.
+    /// The business key, which determines the shard.
     pub key: BusinessKey,
-    /// The run; empty for the one that the id points to when the call's turn comes.
+    /// The run id. Empty means the run that is current when the call is handled.
     pub run_id: Arc<str>,
 }
 
 impl Address {
     /// One run of an id; the current one when `run_id` is empty.
     pub fn new(key: BusinessKey, run_id: &str) -> Self {
-        // An empty one needs no allocation.
+        // An empty run id needs no allocation.
         Self { key, run_id: if run_id.is_empty() { Arc::default() } else { run_id.into() } }
     }
 
-    /// The run that an id points to when the call's turn comes.
+    /// The run that is current when the call is handled.
     pub fn current(key: BusinessKey) -> Self {
         Self { key, run_id: Arc::default() }
     }
@@ -55,11 +55,11 @@ impl From<ExecutionKey> for Address {
     }
 }
 
-/// A call on its way to the execution that it is about.
+/// A call and its target execution.
 pub struct Addressed {
-    /// Whom it is about. Of no meaning for [`HistoryCall::DescribeShard`].
+    /// The target. Ignored for [`HistoryCall::DescribeShard`].
     pub address: Address,
-    /// What is asked.
+    /// The call.
     pub call: HistoryCall,
 }
 
@@ -84,12 +84,12 @@ pub enum ActivityOutcome {
     Canceled(ws::RespondActivityTaskCanceledRequest),
 }
 
-/// A poller took a workflow task: record the start and say what the worker needs.
+/// A poller was matched with a workflow task: record the start and build the poll response.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WorkflowTaskStart {
     /// The task as matching held it.
     pub task: QueuedTask,
-    /// Fresh for every match; the same id again gets the same answer.
+    /// Unique to each match. A retry with the same id gets the same response.
     pub request_id: String,
     /// Queue the poller polled.
     pub queue: QueueName,
@@ -97,12 +97,12 @@ pub struct WorkflowTaskStart {
     pub poll: Arc<ws::PollWorkflowTaskQueueRequest>,
 }
 
-/// A poller took an activity task: record the start and say what the worker needs.
+/// A poller was matched with an activity task: record the start and build the poll response.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActivityTaskStart {
     /// The task as matching held it.
     pub task: QueuedTask,
-    /// Fresh for every match; the same id again gets the same answer.
+    /// Unique to each match. A retry with the same id gets the same response.
     pub request_id: String,
     /// Queue the poller polled.
     pub queue: QueueName,
@@ -110,20 +110,20 @@ pub struct ActivityTaskStart {
     pub poll: Arc<ws::PollActivityTaskQueueRequest>,
 }
 
-/// A direct query reached a worker: give it the history it needs. Nothing is recorded.
+/// A poller was matched with a direct query: return the history that the worker needs. Nothing is recorded.
 #[derive(Clone, Debug, PartialEq)]
 pub struct QueryTaskStart {
     /// Whether the poller polled the run's sticky queue.
     pub sticky: bool,
 }
 
-/// Something asked of an execution of another archetype than workflow.
+/// A request to an execution whose archetype is not workflow.
 pub struct Act {
-    /// An input of the archetype's machine. Its answer is one of that machine's replies.
+    /// An input of the archetype's state machine. The response is one of that machine's replies.
     pub input: Box<dyn Any + Send>,
 }
 
-/// The reply of an archetype's machine.
+/// The reply of an archetype's state machine.
 pub struct Acted(pub Box<dyn Any + Send>);
 
 /// An update of a workflow.
@@ -131,11 +131,11 @@ pub struct Acted(pub Box<dyn Any + Send>);
 pub struct UpdateWorkflow {
     /// The request, validated, with an update id.
     pub request: ws::UpdateWorkflowExecutionRequest,
-    /// How often a shard has made it anew, because what it had in memory was lost.
+    /// How many times the shard has resubmitted the update because its in-memory state was lost.
     pub renewals: u32,
 }
 
-/// An update of a workflow that is started for it if need be.
+/// An Update-With-Start request: starts the workflow if necessary, then updates it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UpdateWithStart {
     /// The start, validated, with a request id.
@@ -144,16 +144,16 @@ pub struct UpdateWithStart {
     pub update: ws::UpdateWorkflowExecutionRequest,
     /// As in [`UpdateWorkflow::renewals`].
     pub renewals: u32,
-    /// A run closed over the update once: the next time its caller must try again.
+    /// True if a closing run has already aborted the update once. After a second abort the client must retry.
     pub aborted_once: bool,
 }
 
 calls! {
     /// A request to the shard that holds its execution.
     HistoryCall("history", "HistoryClient") {
-        /// An input for an execution of another archetype than workflow.
+        /// Applies an input to an execution whose archetype is not workflow.
         1 Act(Box<Act>) -> Acted;
-        /// Starts a run, or resolves the id by its policies.
+        /// Starts a run, subject to the workflow id reuse and conflict policies.
         2 StartWorkflow(Box<ws::StartWorkflowExecutionRequest>) -> ws::StartWorkflowExecutionResponse;
         /// Signals the open run, or starts one with the signal.
         3 SignalWithStart(Box<ws::SignalWithStartWorkflowExecutionRequest>) -> ws::SignalWithStartWorkflowExecutionResponse;
@@ -161,49 +161,49 @@ calls! {
         4 Signal(Box<ws::SignalWorkflowExecutionRequest>) -> ws::SignalWorkflowExecutionResponse;
         /// Asks the workflow to cancel.
         5 RequestCancel(Box<ws::RequestCancelWorkflowExecutionRequest>) -> ws::RequestCancelWorkflowExecutionResponse;
-        /// Asks the workflow for an update and waits for it.
+        /// Sends an update to the workflow and waits for it.
         6 UpdateWorkflow(Box<UpdateWorkflow>) -> ws::UpdateWorkflowExecutionResponse;
-        /// Waits for an update that was asked for.
+        /// Waits for an update that was sent earlier.
         7 PollUpdate(Box<ws::PollWorkflowExecutionUpdateRequest>) -> ws::PollWorkflowExecutionUpdateResponse;
-        /// Starts a run, or resolves the id by its policies, and asks it for an update.
+        /// Starts a run, subject to the workflow id policies, and sends it an update.
         8 UpdateWithStart(Box<UpdateWithStart>) -> ws::ExecuteMultiOperationResponse;
-        /// Ends the run.
+        /// Terminates the run.
         9 Terminate(Box<ws::TerminateWorkflowExecutionRequest>) -> ws::TerminateWorkflowExecutionResponse;
-        /// Ends the run, if it is open, and removes it.
+        /// Terminates the run if it is open, then deletes it.
         10 Delete(Box<ws::DeleteWorkflowExecutionRequest>) -> ws::DeleteWorkflowExecutionResponse;
-        /// Makes a new run that goes on from an earlier point of the run.
+        /// Creates a new run that continues from an earlier point of this run.
         11 Reset(Box<ws::ResetWorkflowExecutionRequest>) -> ws::ResetWorkflowExecutionResponse;
         /// Changes the run's options.
         12 UpdateOptions(Box<ws::UpdateWorkflowExecutionOptionsRequest>) -> ws::UpdateWorkflowExecutionOptionsResponse;
         /// Pauses the run.
         13 Pause(Box<ws::PauseWorkflowExecutionRequest>) -> ws::PauseWorkflowExecutionResponse;
-        /// Ends the run's pause.
+        /// Unpauses the run.
         14 Unpause(Box<ws::UnpauseWorkflowExecutionRequest>) -> ws::UnpauseWorkflowExecutionResponse;
-        /// Tells about a run.
+        /// Describes a run.
         15 DescribeWorkflow(ws::DescribeWorkflowExecutionRequest) -> ws::DescribeWorkflowExecutionResponse;
-        /// A page of events, or the wait for one. The token of the request is already checked and decoded.
+        /// Reads a page of events, or long-polls for one. The page token is already validated and decoded.
         16 ReadHistory(WithToken<Option<tokens::HistoryPage>, ws::GetWorkflowExecutionHistoryRequest>) -> ws::GetWorkflowExecutionHistoryResponse;
         /// A page of events, newest first.
         17 ReadHistoryReverse(WithToken<Option<tokens::HistoryPage>, ws::GetWorkflowExecutionHistoryReverseRequest>) -> ws::GetWorkflowExecutionHistoryReverseResponse;
         /// Queries a workflow.
         18 Query(Box<ws::QueryWorkflowRequest>) -> ws::QueryWorkflowResponse;
-        /// A worker's decisions.
+        /// A worker completed a workflow task with commands.
         19 WorkflowTaskCompleted(Box<WithToken<tokens::WorkflowTask, ws::RespondWorkflowTaskCompletedRequest>>) -> ws::RespondWorkflowTaskCompletedResponse;
-        /// A worker could not make its decisions.
+        /// A worker failed a workflow task.
         20 WorkflowTaskFailed(Box<WithToken<tokens::WorkflowTask, ws::RespondWorkflowTaskFailedRequest>>) -> ws::RespondWorkflowTaskFailedResponse;
         /// An activity's outcome.
         21 ActivityOutcome(Box<WithToken<tokens::ActivityTask, ActivityOutcome>>) -> ();
-        /// An activity's sign of life.
+        /// Records an activity heartbeat.
         22 ActivityHeartbeat(Box<WithToken<tokens::ActivityTask, ws::RecordActivityTaskHeartbeatRequest>>) -> ws::RecordActivityTaskHeartbeatResponse;
         /// Pauses activities of a workflow.
         23 PauseActivity(Box<ws::PauseActivityRequest>) -> ws::PauseActivityResponse;
-        /// Lets paused activities go on.
+        /// Unpauses activities.
         24 UnpauseActivity(Box<ws::UnpauseActivityRequest>) -> ws::UnpauseActivityResponse;
         /// Sets activities back to their first attempt.
         25 ResetActivity(Box<ws::ResetActivityRequest>) -> ws::ResetActivityResponse;
         /// Changes options of activities.
         26 UpdateActivityOptions(Box<ws::UpdateActivityOptionsRequest>) -> ws::UpdateActivityOptionsResponse;
-        /// Forgets the sticky queue.
+        /// Clears the run's sticky queue.
         27 ResetSticky(ws::ResetStickyTaskQueueRequest) -> ws::ResetStickyTaskQueueResponse;
         /// From matching: a poller took a workflow task.
         28 StartWorkflowTask(Box<WorkflowTaskStart>) -> Box<ws::PollWorkflowTaskQueueResponse>;
@@ -211,50 +211,51 @@ calls! {
         29 StartActivityTask(Box<ActivityTaskStart>) -> Box<ws::PollActivityTaskQueueResponse>;
         /// From matching: a poller took a direct query.
         30 StartQueryTask(QueryTaskStart) -> Box<ws::PollWorkflowTaskQueueResponse>;
-        /// From a parent: starts a child without its first workflow task. Answers with its run id.
+        /// From a parent: starts a child without scheduling its first workflow task. Returns the child's run id.
         31 StartChild(Box<ChildStart>) -> String;
-        /// From a parent: lets a started child begin. A child that has begun is left alone.
+        /// From a parent: schedules a started child's first workflow task. Does nothing if that has happened already.
         32 FirstTask(FirstTask) -> ();
         /// From another workflow: adds a signal.
         33 SignalExternal(Box<ExternalSignal>) -> ();
         /// From another workflow: asks the workflow to cancel.
         34 CancelExternal(Box<ExternalCancel>) -> ();
-        /// From a child: it has closed for good.
+        /// From a child: its last run has closed.
         35 ChildClosed(Box<ChildClosed>) -> ();
-        /// From a parent that has closed: its policy is applied.
+        /// From a closed parent: applies the parent close policy.
         36 ParentClosed(ParentClosed) -> ();
-        /// From the server itself: removes a run. Answers whether it was there; it is gone soon after.
+        /// Internal: deletes a run. Returns true if the run existed. The deletion completes shortly afterwards.
         37 RemoveRun(RemoveRun) -> bool;
-        /// From the server itself: writes anew what is derived from the run's record.
+        /// Internal: rewrites the rows that are derived from the run's record.
         38 RepairRun(RepairRun) -> ();
-        /// About the shard as a whole; answered at once, whatever else it does.
+        /// Describes the shard itself. Answered immediately, whatever the shard is doing.
         39 DescribeShard(DescribeShard) -> ShardDescription;
-        /// To a shard's new owner from the last one.
+        /// From a shard's previous owner to its new owner: the shard has been released.
         40 TakeOver(TakeOver) -> ();
-        /// From matching: whether a worker is still to get a task that an earlier owner of its queue has stored.
+        /// From matching: returns true if a task stored by a previous owner of its queue still needs a worker.
         41 AwaitsWorker(AwaitsWorker) -> bool;
-        /// From matching: gives back a task that was started and has reached no worker, since its queue moves to another
-        /// node. Answers whether it was taken; if not, whoever offered it is to hear of it.
+        /// From matching: returns a task that was started but reached no worker, because its queue is moving to another
+        /// node. The response is true if the shard took the task back. If not, matching must notify the task's sender.
         42 ReturnTask(Box<ReturnTask>) -> bool;
         /// Waits for the end of a run's fast-forward.
         43 PollTimeSkipping(ws::PollWorkflowExecutionTimeSkippingRequest) -> ws::PollWorkflowExecutionTimeSkippingResponse;
-        /// To a shard's new owner from the last one. Release 41bf351 rejects it, and waits half a second as always.
+        /// From a shard's previous owner to its new owner: the handover has begun. Release 41bf351 rejects this call
+        /// and waits its usual half second.
         44 AwaitHandOver(AwaitHandOver) -> ();
     }
 }
 
-/// An answer to a direct query, as matching passes it on.
+/// The result of a direct query, as matching forwards it.
 pub type QueryAnswer = WorkflowQueryResult;
 
 /// Finds a shard's actor.
 pub trait HistoryDirectory: Send + Sync + 'static {
-    /// The way to the actor that owns `shard` now.
+    /// The route to the actor that currently owns `shard`.
     fn shard(&self, shard: ShardId) -> Route<Addressed>;
 
-    /// The ranges in force.
+    /// The current shard map.
     fn shard_map(&self) -> Arc<ShardMap>;
 
-    /// Who carries calls to other nodes; `None` where there are none.
+    /// The client for calls to other nodes; `None` on a single node.
     fn peer_client(&self) -> Option<PeerClient> {
         None
     }
@@ -272,8 +273,8 @@ impl HistoryClient {
         Self { directory }
     }
 
-    /// Sends a call to the shard of the execution that it is about, wherever that is. A call that nobody takes is
-    /// answered `UNAVAILABLE` in the end; nothing happened then.
+    /// Sends a call to the shard of its target execution, on whichever node owns it. If no owner accepts the call, it
+    /// eventually fails with `UNAVAILABLE` and has had no effect.
     pub fn send(&self, to: Address, call: HistoryCall) {
         let shard = self.directory.shard_map().shard_of(&to.key);
         self.send_to_shard(shard, Addressed { address: to, call });
@@ -286,12 +287,12 @@ impl HistoryClient {
         }
     }
 
-    /// Asks an execution of another archetype than workflow and waits for its answer.
+    /// Sends an input to an execution whose archetype is not workflow, and waits for the reply.
     ///
     /// # Errors
     ///
-    /// The machine's refusal; `Unimplemented` where its archetype is not registered; `Internal` when input or
-    /// reply are not of the machine's types.
+    /// The state machine's error; `Unimplemented` if the archetype is not registered; `Internal` if the input or reply
+    /// type does not match the machine's.
     pub async fn act<I, R>(&self, to: Address, caller: Caller, input: I, permit: Option<Permit>) -> ServiceResult<R>
     where
         I: Send + 'static,
@@ -303,16 +304,16 @@ impl HistoryClient {
         reply.downcast().map(|reply| *reply).map_err(foreign)
     }
 
-    /// The ranges in force.
+    /// The current shard map.
     pub fn shard_map(&self) -> Arc<ShardMap> {
         self.directory.shard_map()
     }
 
-    /// Asks a shard about itself.
+    /// Describes a shard.
     ///
     /// # Errors
     ///
-    /// `Unavailable` when it has no owner or is restarting.
+    /// `Unavailable` if the shard has no owner or is restarting.
     pub async fn describe_shard(&self, shard: ShardId, caller: Caller) -> ServiceResult<ShardDescription> {
         let address = Address::workflow(&caller.namespace.id, "", "");
         let (ask, answer) = Ask::new(caller, DescribeShard, None);
@@ -320,12 +321,12 @@ impl HistoryClient {
         answer.await
     }
 
-    /// Tells the new owner of a shard that its last one has let it go.
+    /// Notifies a shard's new owner that the previous owner has released it.
     pub fn pass_on(&self, shard: ShardId) {
         self.tell_shard(shard, TakeOver);
     }
 
-    /// Tells the new owner of a shard that its last one is alive and has begun to let it go.
+    /// Notifies a shard's new owner that the previous owner is alive and has begun to release it.
     pub fn announce_hand_over(&self, shard: ShardId) {
         self.tell_shard(shard, AwaitHandOver);
     }
@@ -352,7 +353,7 @@ impl HistoryClient {
     }
 }
 
-/// A shard and the execution in it that is meant, as calls to other nodes name them.
+/// The [`Destination`] of a history call: a shard and an execution in it.
 struct ToShard {
     client: HistoryClient,
     shard: ShardId,

@@ -1,4 +1,4 @@
-//! What can be asked of the server's own jobs.
+//! The interface to the server's background jobs.
 
 use std::{fmt, pin::Pin, time::Duration};
 
@@ -6,59 +6,59 @@ use async_trait::async_trait;
 use perdure_kernel::{ExecutionKey, NamespaceId, ServiceResult, Timestamp, time::span_to_proto};
 use perdure_proto::admin;
 
-/// What a check of the database looks at.
+/// The scope of a database check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckScope {
     /// One namespace; `None` for all.
     pub namespace: Option<NamespaceId>,
-    /// Whether histories are read too: most of the work.
+    /// Whether to read histories too, which is most of the work.
     pub histories: bool,
-    /// Whether what can be set right is set right.
+    /// Whether to repair the findings that can be repaired.
     pub repair: bool,
-    /// Executions looked at each second, at most; `None` for as many as there can be.
+    /// Maximum executions checked per second; `None` for no limit.
     pub rate: Option<u32>,
 }
 
-/// Something that does not hold in the database.
+/// An inconsistency in the database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// The run that it is about; `None` when it is about the store as a whole.
+    /// The affected run; `None` if the finding concerns the whole store.
     pub run: Option<ExecutionKey>,
     /// A name for metrics and scripts: `not_shown`, `orphan_history`.
     pub problem: &'static str,
-    /// What is wrong, in words.
+    /// A human-readable description.
     pub text: String,
-    /// What became of it.
+    /// The result of repairing it.
     pub outcome: Outcome,
 }
 
-/// What became of a finding.
+/// The result of repairing a finding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Nothing was tried.
+    /// No repair was attempted.
     Left,
-    /// It is set right.
+    /// The repair succeeded.
     Repaired,
-    /// Setting it right failed.
+    /// The repair failed.
     Failed(String),
 }
 
-/// What a check came to.
+/// The result of a check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CheckSummary {
     /// When it ended.
     pub ended: Timestamp,
     /// How long it took.
     pub took: Duration,
-    /// Runs looked at.
+    /// Runs checked.
     pub runs: u64,
-    /// Rows of lists looked at.
+    /// Visibility records checked.
     pub rows: u64,
-    /// Runs that changed whenever they were looked at: nothing is known of them.
+    /// Runs that changed during every attempt to check them, so their consistency is unknown.
     pub unsettled: u64,
     /// Findings.
     pub findings: u64,
-    /// Findings that were set right.
+    /// Findings that were repaired.
     pub repaired: u64,
 }
 
@@ -97,14 +97,14 @@ impl From<CheckSummary> for admin::CheckSummary {
     }
 }
 
-/// How far the deletion of a namespace has come.
+/// The progress of a namespace deletion.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeletionProgress {
-    /// The step it is at.
+    /// The current stage.
     pub stage: DeletionStage,
     /// Executions removed since the server started.
     pub removed: u64,
-    /// Why the last try at a step failed; empty when it did not.
+    /// The error of the last attempt at a stage; empty if it did not fail.
     pub trouble: String,
 }
 
@@ -114,15 +114,15 @@ pub enum DeletionStage {
     /// It has not begun yet.
     #[default]
     Waiting,
-    /// Executions are ended and removed.
+    /// Executions are being terminated and deleted.
     Executions,
-    /// Task queues are removed.
+    /// Task queues are being deleted.
     TaskQueues,
-    /// What lists show is removed.
+    /// Visibility records are being deleted.
     Lists,
-    /// The namespace itself is kept until its delay is over.
+    /// The namespace record is kept until the delete delay has passed.
     Delay,
-    /// The namespace itself is removed.
+    /// The namespace record is being deleted.
     Namespace,
 }
 
@@ -132,35 +132,35 @@ impl fmt::Display for DeletionStage {
             Self::Waiting => "waiting",
             Self::Executions => "removing executions",
             Self::TaskQueues => "removing task queues",
-            Self::Lists => "removing rows of lists",
+            Self::Lists => "removing visibility records",
             Self::Delay => "waiting for its delay to end",
             Self::Namespace => "removing the namespace",
         })
     }
 }
 
-/// Where a check's findings go as they come.
+/// Receives a check's findings as they are made.
 #[async_trait]
 pub trait FindingSink: Send {
-    /// Takes one. The check waits meanwhile.
+    /// Receives one finding. The check waits until this returns.
     async fn found(&mut self, finding: Finding);
 }
 
-/// The end of a check, to wait for.
+/// The future of a check's result.
 pub type CheckEnd = Pin<Box<dyn Future<Output = ServiceResult<CheckSummary>> + Send>>;
 
-/// The server's own jobs.
+/// The server's background jobs.
 pub trait JobService: Send + Sync + 'static {
-    /// Checks the database while it is in use, beginning at once. One check runs at a time.
+    /// Starts an online check of the database immediately. Only one check runs at a time.
     ///
     /// # Errors
     ///
-    /// `ResourceExhausted` while another check runs; `Unavailable` when the store fails.
+    /// `ResourceExhausted` while another check runs; `Unavailable` if the store fails.
     fn check(&self, scope: CheckScope, findings: Box<dyn FindingSink>) -> CheckEnd;
 
-    /// What the last whole check came to, if there was one since the server started.
+    /// The result of the last full check since the server started, if any.
     fn last_check(&self) -> Option<CheckSummary>;
 
-    /// How far the deletion of a namespace has come; `None` when none is under way.
+    /// The progress of a namespace deletion; `None` if none is in progress.
     fn deletion(&self, namespace: &NamespaceId) -> Option<DeletionProgress>;
 }

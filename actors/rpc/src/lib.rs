@@ -1,10 +1,10 @@
-//! What services say to each other, and the clients that deliver it.
+//! Requests between services, and the clients that deliver them.
 //!
-//! A request travels as an [`Ask`]: who asks, until when, what, and where the answer goes. History and
-//! matching never hold each other's actors: they hold a [`HistoryClient`] or [`MatchingClient`], which
-//! finds the owner. An owner on this node gets the request itself in its mailbox; one on another gets its
-//! protobuf form ([`wire`]) over a connection that is there already ([`peer`]), and a [`PeerClient`] sees to it
-//! that owners who come and go are nobody's business but his.
+//! A request is sent as an [`Ask`], which holds the caller's context, the deadline, the request and the response
+//! channel. History and matching never hold references to each other's actors. They hold a [`HistoryClient`] or
+//! [`MatchingClient`], which finds the owner. A local owner receives the request in its mailbox, without encoding. A
+//! remote owner receives it as protobuf ([`wire`]) over a persistent connection ([`peer`]). [`PeerClient`] retries and
+//! redirects calls, so callers need not handle changes of ownership.
 
 pub mod ask;
 pub mod gossip;

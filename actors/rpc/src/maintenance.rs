@@ -1,45 +1,45 @@
-//! What the server's own jobs ask of shards: deletion of namespaces, checks and repairs, descriptions.
+//! Requests from background jobs to shards: namespace deletion, checks, repairs and descriptions.
 
 use std::time::Duration;
 
 use perdure_kernel::{ShardId, Timestamp};
 
-/// Remove a run of any archetype: an open workflow is ended first. A run that is not there is no error.
+/// Deletes a run of any archetype. An open workflow is terminated first. A missing run is not an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RemoveRun;
 
-/// Write again what is derived from a run's record: its row of lists and its wake-up.
+/// Rewrites the rows derived from a run's record: its visibility record and its wake-up timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RepairRun;
 
-/// Tell about the shard itself.
+/// Describes the shard itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DescribeShard;
 
-/// Wait for the shard: its last owner is storing what it has decided, and sends [`TakeOver`] then.
+/// Tells the new owner to wait: the previous owner is flushing its pending writes and will then send [`TakeOver`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AwaitHandOver;
 
-/// Take the shard at once: its last owner has let it go.
+/// Tells the new owner to acquire the shard now: the previous owner has released it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TakeOver;
 
-/// A shard as it is in memory.
+/// A shard's in-memory state.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ShardDescription {
-    /// Which.
+    /// The shard id.
     pub shard: ShardId,
-    /// Who takes its leases.
+    /// The owner name under which it acquires leases.
     pub owner: String,
     /// The range id that it holds; `None` while it waits for one.
     pub range_id: Option<i64>,
-    /// How often it has started anew since its actor was made.
+    /// How many times the shard has reloaded since its actor was created.
     pub renewals: u64,
     /// Business ids in memory.
     pub executions: usize,
-    /// Bytes that these are taken to need, and the bound.
+    /// Estimated size of the cached executions, in bytes.
     pub cache_bytes: usize,
-    /// The bound of `cache_bytes`.
+    /// The limit on `cache_bytes`.
     pub cache_bytes_max: usize,
     /// Immediate tasks that are not finished.
     pub tasks: usize,
@@ -47,12 +47,12 @@ pub struct ShardDescription {
     pub timers: usize,
     /// When the next of them is due.
     pub next_timer: Option<Timestamp>,
-    /// Until when all stored timers are in memory; `None` when all are.
+    /// All stored timers up to this time are in memory; `None` if every stored timer is.
     pub timer_horizon: Option<Timestamp>,
-    /// Readers that wait for events.
+    /// Long polls waiting for events.
     pub long_polls: usize,
     /// Requests that wait for the lease.
     pub waiting: usize,
-    /// Since when a commit is on its way to the store; `None` without one.
+    /// Age of the commit in flight; `None` if there is none.
     pub commit_age: Option<Duration>,
 }

@@ -1,4 +1,4 @@
-//! What a task queue can be asked.
+//! Requests to task queues, and the client that routes them.
 
 use std::sync::Arc;
 
@@ -27,14 +27,14 @@ pub struct AddTask {
     pub task: QueuedTask,
 }
 
-/// A task that a child partition offers to its parent and goes on answering for.
+/// A task that a child partition offers to its parent. The child remains responsible for it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OfferTask {
     /// The parent.
     pub queue: QueueName,
     /// The task.
     pub task: QueuedTask,
-    /// How long the parent keeps it.
+    /// The time until which the parent keeps the offer.
     pub until: Timestamp,
 }
 
@@ -49,7 +49,7 @@ pub struct DirectQuery {
     pub query: WorkflowQuery,
 }
 
-/// A poll as a queue sees it.
+/// A worker's poll of a queue.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Poll<Q> {
     /// The queue that is polled.
@@ -58,7 +58,7 @@ pub struct Poll<Q> {
     pub request: Arc<Q>,
 }
 
-/// A question about a queue.
+/// A request to describe a queue.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribeQueue {
     /// The queue.
@@ -67,50 +67,50 @@ pub struct DescribeQueue {
     pub request: ws::DescribeTaskQueueRequest,
 }
 
-/// Word that the worker behind a sticky queue has gone.
+/// A notification that the worker of a sticky queue has gone.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WorkerGone {
     /// The worker's queue.
     pub queue: QueueName,
 }
 
-/// A change of what is set for a queue, by an operator.
+/// An operator's change to a queue's configuration.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Configure {
     /// The queue's root.
     pub queue: QueueName,
-    /// The request, checked.
+    /// The validated request.
     pub request: ws::UpdateTaskQueueConfigRequest,
-    /// Weights that may be set.
+    /// Maximum number of fairness weight overrides.
     pub overrides_max: usize,
 }
 
-/// A child partition asks its root what is set for the queue.
+/// A child partition fetches the queue's configuration from the root.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchConfig {
     /// The root.
     pub queue: QueueName,
 }
 
-/// The root tells a child what is set for the queue.
+/// The root pushes the queue's configuration to a child partition.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TakeConfig {
     /// The child.
     pub queue: QueueName,
-    /// What is set.
+    /// The configuration.
     pub settings: TaskQueueSettings,
 }
 
-/// Word that a partition has left a node, and tasks in its backlog.
+/// A notification that a partition has moved off a node and has tasks in its backlog.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TakeQueueOver {
     /// The partition.
     pub queue: QueueName,
-    /// The lease under which the tasks were stored; 0 where that is not known, and the store is to be asked.
+    /// The range id under which the tasks were stored; 0 if unknown, in which case it is read from the store.
     pub range_id: i64,
 }
 
-/// Word that a worker shuts down.
+/// A notification that a worker is shutting down.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CancelPolls {
     /// A partition that the worker may poll.
@@ -135,13 +135,13 @@ pub struct AnswerQuery {
 calls! {
     /// A request to a task queue partition.
     MatchingCall("matching", "MatchingClient") {
-        /// From history: offer a task. Answered once the task was handed to a poller or is in the backlog:
-        /// from then on matching answers for it. `StickyWorkerUnavailable` when the queue is sticky and nobody polls it.
+        /// From history: adds a task. Succeeds once the task was handed to a poller or is in the backlog; from then on
+        /// matching is responsible for it. `StickyWorkerUnavailable` if the queue is sticky and has no pollers.
         1 AddTask(AddTask) -> ();
         /// From a child partition: offer a task. Answered once a poller has it; `DEADLINE_EXCEEDED` when none
         /// came in time. Never stored.
         2 OfferTask(OfferTask) -> ();
-        /// From history: ask a worker. Never stored.
+        /// From history: dispatches a query to a worker. Never stored.
         3 Query(Box<DirectQuery>) -> ws::QueryWorkflowResponse;
         /// Waits for a workflow task or a query. An empty response (no task token) when there was none in time.
         4 PollWorkflowTask(Poll<ws::PollWorkflowTaskQueueRequest>) -> Box<ws::PollWorkflowTaskQueueResponse>;
@@ -149,46 +149,45 @@ calls! {
         5 PollActivityTask(Poll<ws::PollActivityTaskQueueRequest>) -> Box<ws::PollActivityTaskQueueResponse>;
         /// A worker answers a direct query.
         6 AnswerQuery(Box<AnswerQuery>) -> ws::RespondQueryTaskCompletedResponse;
-        /// The worker behind a sticky queue has gone: the queue leaves memory, and what waited there goes elsewhere.
+        /// The worker of a sticky queue has gone: the queue is unloaded and its waiting tasks are redirected.
         7 WorkerGone(WorkerGone) -> ();
-        /// Ends the polls of a worker that shuts down, and for a while those it still sends. Answers how many.
+        /// Cancels the polls of a worker that is shutting down and, for a while, any new ones. Returns the count.
         8 CancelPolls(CancelPolls) -> u32;
-        /// Changes what is set for the queue, on all its partitions. Answers what is set now.
+        /// Changes the queue's configuration on all its partitions. Returns the new configuration.
         9 Configure(Box<Configure>) -> Box<TaskQueueConfig>;
-        /// Answers what is set for the queue.
+        /// Returns the queue's configuration.
         10 FetchConfig(FetchConfig) -> Box<TaskQueueSettings>;
-        /// Takes on what is set for the queue.
+        /// Applies the configuration pushed by the root.
         11 TakeConfig(TakeConfig) -> ();
-        /// Tells about the queue.
+        /// Describes the queue.
         12 Describe(DescribeQueue) -> Box<ws::DescribeTaskQueueResponse>;
-        /// Looks after the tasks that another node has stored under its lease.
+        /// Takes over the tasks that another node stored under its lease.
         13 TakeOver(TakeQueueOver) -> ();
     }
 }
 
 /// Finds or starts a task queue's actor.
 pub trait MatchingDirectory: Send + Sync + 'static {
-    /// The way to exactly this partition, whose actor is started if it belongs here. [`Route::Nowhere`] when no
-    /// more can be started.
+    /// The route to this exact partition. Starts its actor if this node owns it. [`Route::Nowhere`] if no more actors
+    /// can be started.
     fn queue(&self, queue: &QueueName) -> Route<MatchingCall>;
 
-    /// The partition that should take `call`, which names the normal queue `queue` as a whole.
+    /// Chooses the partition for `call`, which is addressed to the normal queue `queue` as a whole.
     fn partition_for(&self, _queue: &QueueName, _call: &MatchingCall) -> u32 {
         0
     }
 
-    /// Partitions of a normal queue in the namespace of that name: those that polls go to, and those that tasks
-    /// go to.
+    /// The read (poll) and write (task) partition counts of a normal queue in the named namespace.
     fn partitions(&self, _namespace: &str, _queue: &QueueName) -> (u32, u32) {
         (1, 1)
     }
 
-    /// The way to the registry that knows a namespace's workers.
+    /// The route to a namespace's worker registry.
     fn workers(&self, _namespace_id: &NamespaceId) -> Route<WorkersCall> {
         Route::Nowhere
     }
 
-    /// Who carries calls to other nodes; `None` where there are none.
+    /// The client for calls to other nodes; `None` on a single node.
     fn peer_client(&self) -> Option<PeerClient> {
         None
     }
@@ -200,7 +199,7 @@ pub struct MatchingClient {
     directory: Arc<dyn MatchingDirectory>,
 }
 
-/// Times a call is sent again when the queue's actor went to rest just before it arrived.
+/// Maximum attempts to deliver a call when the queue's actor passivates just before it arrives.
 const DELIVERY_ATTEMPTS_MAX: usize = 3;
 
 impl MatchingClient {
@@ -209,8 +208,8 @@ impl MatchingClient {
         Self { directory }
     }
 
-    /// Sends a call to `queue`. Tasks, queries and polls for the root of a normal queue go to one of its
-    /// partitions. A call that nobody takes is answered `UNAVAILABLE` in the end; nothing happened then.
+    /// Sends a call to `queue`. Tasks, queries and polls for the root of a normal queue go to one of its partitions. If
+    /// no owner accepts the call, it eventually fails with `UNAVAILABLE` and has had no effect.
     pub fn send(&self, queue: &QueueName, call: MatchingCall) {
         let spreads = match &call {
             MatchingCall::AddTask(_)
@@ -241,7 +240,7 @@ impl MatchingClient {
         }
     }
 
-    /// Tells the new owner of a partition that this node has left tasks there.
+    /// Notifies a partition's new owner that this node has left tasks in its backlog.
     pub fn pass_on(&self, caller: Caller, left: TakeQueueOver) {
         let is_elsewhere = |peer_client: PeerClient| {
             matches!(queue_place(&peer_client.views().current(), &left.queue), Place::There(_))
@@ -253,7 +252,7 @@ impl MatchingClient {
         }
     }
 
-    /// Hands a call to a partition on this node. Gives it back, with the owner, when there is none.
+    /// Delivers a call to a local partition. If there is none, returns the call and the remote owner, if known.
     fn offer(&self, queue: &QueueName, mut call: MatchingCall) -> Option<(MatchingCall, Option<Arc<Member>>)> {
         for _ in 0..DELIVERY_ATTEMPTS_MAX {
             match self.directory.queue(queue) {
@@ -285,8 +284,8 @@ impl MatchingClient {
         answer.await
     }
 
-    /// Asks exactly this partition. The question is on its way when this returns: several partitions are asked at once by
-    /// asking all of them first.
+    /// Sends a request to this exact partition. The request is sent before the future is polled, so several partitions
+    /// can be queried concurrently by creating all the futures first.
     pub fn ask_partition<Q, R>(
         &self,
         queue: &QueueName,
@@ -302,12 +301,12 @@ impl MatchingClient {
         answer
     }
 
-    /// Partitions of a normal queue: those that polls go to, and those that tasks go to.
+    /// The read (poll) and write (task) partition counts of a normal queue.
     pub fn partitions(&self, namespace: &str, queue: &QueueName) -> (u32, u32) {
         self.directory.partitions(namespace, queue)
     }
 
-    /// Internal address of the node that has a partition; `None` where this node is all there is, or nobody has it.
+    /// Internal address of the node that owns a partition; `None` on a single node or if there is no owner.
     pub fn owner(&self, queue: &QueueName) -> Option<Arc<str>> {
         let peer_client = self.directory.peer_client()?;
         match queue_place(&peer_client.views().current(), queue) {
@@ -317,7 +316,7 @@ impl MatchingClient {
         }
     }
 
-    /// Asks the registry that knows a namespace's workers.
+    /// Sends a request to a namespace's worker registry and waits for the response.
     pub async fn ask_workers<Q, R>(
         &self,
         namespace_id: &NamespaceId,
@@ -338,7 +337,7 @@ impl MatchingClient {
     }
 }
 
-/// A partition as calls to other nodes name it.
+/// The [`Destination`] of a call to a partition.
 struct ToQueue {
     client: MatchingClient,
     queue: QueueName,
@@ -368,7 +367,7 @@ impl Destination for ToQueue {
     }
 }
 
-/// The registry of a namespace's workers.
+/// The [`Destination`] of a call to a namespace's worker registry.
 struct ToWorkers {
     client: MatchingClient,
     namespace_id: NamespaceId,

@@ -1,4 +1,4 @@
-//! What calls to other nodes cost, under Temporal's names.
+//! Metrics of calls to other nodes, under Temporal's names.
 
 use std::{collections::BTreeMap, sync::OnceLock, time::Duration};
 
@@ -6,10 +6,10 @@ use metrics::{Counter, Histogram};
 
 use crate::{HistoryCall, MatchingCall, NamespaceCall, WorkersCall, wire::Calls};
 
-/// A meter for each operation. Its handles are made when it is used first: nothing is shown of what never happens.
+/// One meter per operation. Handles are created on first use, so unused operations export no series.
 pub(crate) struct Meters(BTreeMap<&'static str, OnceLock<Meter>>);
 
-/// Handles made once, so that counting is one addition.
+/// Cached metric handles, so that counting costs one addition.
 pub(crate) struct Meter {
     requests: Counter,
     errors: Counter,
@@ -23,7 +23,7 @@ impl Meters {
         Self(sets.into_iter().flatten().map(|operation| (*operation, OnceLock::new())).collect())
     }
 
-    /// A call has come to its end.
+    /// Records a finished call.
     pub(crate) fn ended<S: Calls>(&self, operation: &'static str, took: Duration, failed: bool) {
         let Some(meter) = self.0.get(operation) else { return };
         let meter = meter.get_or_init(|| Meter::new(S::SERVICE, operation));

@@ -1,4 +1,4 @@
-//! Changes of namespaces, each of which has one owner in the cluster.
+//! Requests that modify a namespace. Each namespace has one owner in the cluster.
 
 use std::sync::{Arc, LazyLock};
 
@@ -17,31 +17,31 @@ use crate::{
 calls! {
     /// A request to the owner of a namespace.
     NamespaceCall("frontend", "NamespaceClient") {
-        /// Makes the namespace.
+        /// Creates the namespace.
         1 Register(Box<ws::RegisterNamespaceRequest>) -> ws::RegisterNamespaceResponse;
-        /// Changes what is set for it.
+        /// Updates its configuration.
         2 Update(Box<ws::UpdateNamespaceRequest>) -> Box<ws::UpdateNamespaceResponse>;
-        /// Marks it as one that nobody should use any more.
+        /// Marks it as deprecated.
         3 Deprecate(ws::DeprecateNamespaceRequest) -> ws::DeprecateNamespaceResponse;
-        /// Marks it as one to be emptied and removed, under another name.
+        /// Renames it and marks it for deletion.
         4 Delete(os::DeleteNamespaceRequest) -> os::DeleteNamespaceResponse;
-        /// Gives it custom search attributes.
+        /// Adds custom search attributes.
         5 AddAttributes(os::AddSearchAttributesRequest) -> os::AddSearchAttributesResponse;
-        /// Takes custom search attributes from it.
+        /// Removes custom search attributes.
         6 RemoveAttributes(os::RemoveSearchAttributesRequest) -> os::RemoveSearchAttributesResponse;
-        /// Gives it a workflow rule.
+        /// Creates a workflow rule.
         7 CreateRule(Box<ws::CreateWorkflowRuleRequest>) -> Box<ws::CreateWorkflowRuleResponse>;
-        /// Takes a workflow rule from it.
+        /// Deletes a workflow rule.
         8 DeleteRule(ws::DeleteWorkflowRuleRequest) -> ws::DeleteWorkflowRuleResponse;
     }
 }
 
 /// Finds or starts the actor that changes a namespace.
 pub trait NamespaceDirectory: Send + Sync + 'static {
-    /// The way to the owner of the namespace of that name. [`Route::Nowhere`] when no more can be started.
+    /// The route to the owner of the named namespace. [`Route::Nowhere`] if no more actors can be started.
     fn owner(&self, name: &str) -> Route<NamespaceCall>;
 
-    /// Who carries calls to other nodes; `None` where there are none.
+    /// The client for calls to other nodes; `None` on a single node.
     fn peer_client(&self) -> Option<PeerClient> {
         None
     }
@@ -53,7 +53,7 @@ pub struct NamespaceClient {
     directory: Arc<dyn NamespaceDirectory>,
 }
 
-/// Who asks for a change: it may be of a namespace that is not there yet.
+/// Placeholder namespace for the caller's context, because the target namespace may not exist yet.
 static NOBODYS: LazyLock<Arc<Namespace>> = LazyLock::new(|| Arc::new(Namespace::new(NamespaceId::from(""), "")));
 
 impl NamespaceClient {
@@ -62,7 +62,7 @@ impl NamespaceClient {
         Self { directory }
     }
 
-    /// Asks the owner of the namespace of that name and waits for its answer.
+    /// Sends a request to the owner of the named namespace and waits for the response.
     pub async fn ask<Q, R>(&self, name: &str, request: Q) -> ServiceResult<R>
     where
         R: Send + 'static,
@@ -77,7 +77,7 @@ impl NamespaceClient {
     }
 }
 
-/// A namespace as calls to other nodes name it.
+/// The [`Destination`] of a call to a namespace's owner.
 struct ToNamespace {
     client: NamespaceClient,
     name: String,

@@ -1,4 +1,4 @@
-//! What handlers can ask about namespaces.
+//! The interfaces through which handlers read and modify namespaces.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,17 +16,17 @@ use perdure_proto::api::{
 pub struct Deletion {
     /// The namespace.
     pub id: NamespaceId,
-    /// Its name now.
+    /// Its current name.
     pub name: String,
-    /// Its name before, which is free.
+    /// Its name before the deletion, which is now free for reuse.
     pub former_name: String,
-    /// When its deletion was asked for.
+    /// When the deletion was requested.
     pub requested_at: Timestamp,
-    /// Not before this is the namespace itself removed.
+    /// The earliest time at which the namespace record is removed.
     pub remove_at: Timestamp,
 }
 
-/// Namespaces as shards see them: snapshots to read.
+/// Read-only access to cached namespace snapshots, as used by shards.
 pub trait NamespaceSnapshots: Send + Sync + 'static {
     /// The cached snapshot of a name; `None` when it is not cached. Never waits.
     fn by_name(&self, name: &str) -> Option<Arc<Namespace>>;
@@ -45,32 +45,32 @@ pub trait NamespaceSnapshots: Send + Sync + 'static {
     }
 }
 
-/// Namespaces as calls from other nodes need them.
+/// Namespace lookup for calls from other nodes.
 #[async_trait]
 pub trait NamespaceSource: NamespaceSnapshots {
-    /// The snapshot of an id, of this version or a later one. Read from the store, since the caller has seen what is
-    /// not known here yet.
+    /// Returns a snapshot of at least this version. Reads from the store, because the caller has seen a newer version
+    /// than this node.
     ///
     /// # Errors
     ///
-    /// `NamespaceNotFound` when there is none; the store fails.
+    /// `NamespaceNotFound` if the namespace does not exist, or the store's error.
     async fn refreshed(&self, id: &NamespaceId, version: i64) -> ServiceResult<Arc<Namespace>>;
 }
 
-/// Namespaces as the job sees them that removes what is in them.
+/// Namespace access for the deletion job.
 #[async_trait]
 pub trait NamespaceDeletions: NamespaceSnapshots {
-    /// Namespaces that are being deleted, as far as they are known here.
+    /// The namespaces that this node knows are being deleted.
     fn deletions(&self) -> Vec<Deletion>;
 
-    /// Has `tell` called whenever another namespace is to be deleted. It must not wait.
+    /// Registers `tell` to be called whenever a namespace is marked for deletion. It must not block.
     fn on_deletion(&self, tell: Box<dyn Fn() + Send + Sync>);
 
-    /// Removes a namespace that is being deleted. One that is gone is no error.
+    /// Removes a namespace that is being deleted. A missing namespace is not an error.
     async fn remove(&self, id: &NamespaceId) -> ServiceResult<()>;
 }
 
-/// Namespaces as the frontend sees them: requests to read and change them.
+/// The namespace API that the frontend uses.
 #[async_trait]
 pub trait NamespaceService: NamespaceDeletions {
     /// The snapshot of a name, read from the store when it is not cached. `NamespaceNotFound` when there
@@ -92,16 +92,16 @@ pub trait NamespaceService: NamespaceDeletions {
     /// `DeprecateNamespace`.
     async fn deprecate(&self, request: ws::DeprecateNamespaceRequest) -> ServiceResult<ws::DeprecateNamespaceResponse>;
 
-    /// `DeleteNamespace`: marks the namespace and gives it another name. What is in it is removed afterwards.
+    /// `DeleteNamespace`: renames the namespace and marks it for deletion. Its contents are deleted afterwards.
     async fn delete(&self, request: os::DeleteNamespaceRequest) -> ServiceResult<os::DeleteNamespaceResponse>;
 
-    /// Gives a namespace custom search attributes. Names that it has are left as they are.
+    /// Adds custom search attributes to a namespace. Existing names are left unchanged.
     async fn add_attributes(&self, name: &str, attributes: Vec<(String, IndexedValueType)>) -> ServiceResult<()>;
 
-    /// Takes custom search attributes from a namespace. Names that nothing has are skipped.
+    /// Removes custom search attributes from a namespace. Unknown names are skipped.
     async fn remove_attributes(&self, name: &str, attributes: Vec<String>) -> ServiceResult<()>;
 
-    /// `CreateWorkflowRule`: gives the rule as it is kept.
+    /// `CreateWorkflowRule`: returns the rule as stored.
     async fn create_workflow_rule(
         &self,
         request: ws::CreateWorkflowRuleRequest,

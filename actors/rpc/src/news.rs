@@ -1,4 +1,4 @@
-//! Tells the other nodes of a namespace that has changed.
+//! Notifies the other nodes of namespace changes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,18 +9,18 @@ use tokio::time::{sleep, timeout};
 
 use crate::{PeerClient, peer::End};
 
-/// Pause before a node that did not hear is told again.
+/// Delay before a failed notification is retried.
 const PAUSE: Duration = Duration::from_millis(50);
 
 impl PeerClient {
-    /// Has every other node take in a namespace that was changed to this version, or was removed. Resolves when all have
-    /// that are there, or when `limit` is over.
+    /// Makes every other node refresh a namespace that was changed to `version` or removed. Resolves when all current
+    /// members have done so, or after `limit`.
     pub async fn tell_of_namespace(&self, id: &NamespaceId, version: i64, limit: Duration) {
         let view = self.views().current();
         let others = view.members().iter().filter(|member| !view.is_me(member));
         let telling = join_all(others.map(|member| self.tell(&member.address, id, version)));
         if timeout(limit, telling).await.is_err() {
-            tracing::debug!(%id, version, "not all nodes have heard of the namespace's change in time");
+            tracing::debug!(%id, version, "not all nodes acknowledged the namespace change in time");
         }
     }
 
@@ -43,7 +43,7 @@ impl PeerClient {
 fn has_heard(end: &End) -> bool {
     match end {
         End::Answered(Ok(_), _) => true,
-        // The namespace is gone, or the node is of a release that does not know this call: it has looked first.
+        // The namespace is gone, or the node's release lacks this call. Either way it refreshed the namespace first.
         End::Answered(Err(error), _) => {
             matches!(error.kind, ErrorKind::NamespaceNotFound { .. } | ErrorKind::Unimplemented)
         }

@@ -1,4 +1,4 @@
-//! What is asked of a certain node, whatever it owns.
+//! Requests addressed to a specific node instead of to an owner.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,11 +12,11 @@ use crate::{
     peer::{End, SentCall},
 };
 
-/// How long a node may take to tell of itself.
+/// Timeout for fetching a node's facts.
 const FACTS_WITHIN: Duration = Duration::from_secs(1);
 
 impl PeerClient {
-    /// What a node says of itself; `None` when it does not answer in time.
+    /// Fetches a node's description of itself; `None` if it does not respond in time.
     pub async fn facts_of(&self, address: &Arc<str>) -> Option<NodeFacts> {
         if address == self.peers().me() {
             return self.peers().own_facts();
@@ -28,7 +28,7 @@ impl PeerClient {
         }
     }
 
-    /// Sends a call to this node and to no other, once.
+    /// Sends a call to the node at `address`, without redirects or retries.
     pub(crate) async fn ask_node(&self, address: &Arc<str>, call: Call) -> End {
         let (reply, end) = Reply::channel();
         self.peers().call(address, 0, call, Box::new(Direct(reply)));

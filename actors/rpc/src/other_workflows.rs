@@ -1,7 +1,7 @@
-//! What runs say to each other: parents, children, and workflows that signal or cancel others.
+//! Calls between runs: between parents and children, and to signal or cancel an external workflow.
 //!
-//! These calls come from a shard on behalf of a run. They have no deadline, and they may come again after
-//! a crash: each names what it is about in a way that the receiver recognises.
+//! A shard makes these calls on behalf of a run. They have no deadline and may be retried after a crash, so each
+//! carries an identity by which the receiver deduplicates it.
 
 use perdure_proto::api::{
     common::{TimeSkippingStatePropagation, WorkflowExecution},
@@ -15,7 +15,7 @@ use perdure_proto::api::{
 /// Start a child. Its first workflow task waits for [`FirstTask`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChildStart {
-    /// What to start. The request id stays the same when the call is repeated.
+    /// The start request. Its request id is the same on every retry.
     pub request: StartWorkflowExecutionRequest,
     /// Id of the parent's namespace.
     pub parent_namespace_id: String,
@@ -23,7 +23,7 @@ pub struct ChildStart {
     pub parent_namespace: String,
     /// The parent.
     pub parent: WorkflowExecution,
-    /// The parent's event that asked for the child.
+    /// The parent's event that initiated the child.
     pub initiated_event_id: i64,
     /// The workflow at the top of the tree.
     pub root: WorkflowExecution,
@@ -38,7 +38,7 @@ pub struct FirstTask;
 /// A workflow signals another.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ExternalSignal {
-    /// The signal, with a request id that stays the same when the call is repeated.
+    /// The signal. Its request id is the same on every retry.
     pub request: SignalWorkflowExecutionRequest,
     /// The workflow that signals.
     pub from: WorkflowExecution,
@@ -51,9 +51,9 @@ pub struct ExternalSignal {
 pub struct ExternalCancel {
     /// The request.
     pub request: RequestCancelWorkflowExecutionRequest,
-    /// The workflow that asks.
+    /// The requesting workflow.
     pub from: WorkflowExecution,
-    /// Its event that asked.
+    /// Its event that initiated the request.
     pub initiated_event_id: i64,
     /// Only a child of that workflow may be cancelled.
     pub child_only: bool,
@@ -62,7 +62,7 @@ pub struct ExternalCancel {
 /// A chain of child runs has ended.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChildClosed {
-    /// The parent's event that asked for the child.
+    /// The parent's event that initiated the child.
     pub initiated_event_id: i64,
     /// The child's last run.
     pub child: WorkflowExecution,
@@ -72,17 +72,17 @@ pub struct ChildClosed {
     pub close_event: HistoryEvent,
 }
 
-/// A parent has closed: its policy is applied to a child.
+/// A parent has closed: apply its parent close policy to a child.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ParentClosed {
     /// The child's first run; empty when the parent never knew it.
     pub first_run_id: String,
     /// The parent.
     pub parent: WorkflowExecution,
-    /// The parent's event that asked for the child.
+    /// The parent's event that initiated the child.
     pub initiated_event_id: i64,
-    /// What becomes of the child.
+    /// The parent close policy.
     pub policy: ParentClosePolicy,
-    /// Who does it, for the child's history.
+    /// The identity to record in the child's history.
     pub identity: String,
 }

@@ -1,8 +1,8 @@
-//! Delivers calls whose owner is not on this node, or nowhere for the moment.
+//! Delivers calls whose owner is on another node or is temporarily missing.
 //!
-//! A call that certainly changed nothing is nobody's business but ours: it is held and made again, by the newest
-//! view, until its caller's deadline or `HOLD_MAX`. One whose outcome is not known is made again only when its
-//! receiver would recognise it ([`crate::wire::Idempotency`]).
+//! A call that certainly had no effect is retried transparently, routed by the latest membership view, until the
+//! caller's deadline or `HOLD_MAX`. A call with an unknown outcome is retried only if it is idempotent
+//! ([`crate::wire::Idempotency`]).
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -20,59 +20,59 @@ use crate::{
     wire::{Calls, Codec, Idempotency, Packed},
 };
 
-/// How long a call is held that nobody takes.
+/// How long a call that no owner accepts is retried.
 const HOLD_MAX: Duration = Duration::from_secs(10);
 
-/// Answers "not mine" that one call may get: two nodes that name each other would go on for ever.
+/// Maximum redirects of one call. Without a limit, two nodes that redirect to each other would loop forever.
 const REDIRECTS_MAX: u32 = 16;
 
-/// How often one call is made again after connections that broke.
+/// Maximum retries of one call after broken connections.
 const REPEATS_MAX: u32 = 4;
 
-/// First and longest pause before a held call is tried again without news; a new view ends every pause.
+/// Initial and maximum retry backoff. A new membership view ends every backoff early.
 const PAUSE_FIRST: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// Calls that may be held at a time; more are refused.
+/// Maximum calls waiting for a retry. Further calls are rejected.
 const HELD_MAX: usize = 50_000;
 
-/// What spans call the node that is asked.
+/// The span attribute that names the remote node.
 const NODE: &str = "server.address";
 
-/// Something that has an owner, which can be asked.
+/// The target of a call: something that has an owner.
 pub(crate) trait Destination: Send + Sized + 'static {
-    /// What can be asked.
+    /// The calls that it accepts.
     type Calls: Calls;
 
-    /// Puts a call into its owner's mailbox, or gives it back when that is not here.
+    /// Puts a call into its owner's mailbox, or returns it if the owner is not local.
     fn offer(self, call: Self::Calls) -> Option<NotHere<Self>>;
 
-    /// The destination as other nodes know it.
+    /// The destination's wire format.
     fn to(&self, call: &Self::Calls) -> To;
 
-    /// The archetype of the execution that is asked; a workflow's for whatever is none.
+    /// The target execution's archetype; workflow if the target is not an execution.
     fn archetype(&self) -> Archetype {
         Archetype::WORKFLOW
     }
 
-    /// Calls with the same number keep their order.
+    /// The ordering key: calls with the same value keep their order.
     fn spread(&self) -> u64;
 
-    /// What the caller is told when nobody took the call in time.
+    /// The error returned if no owner accepted the call in time.
     fn nobody(&self) -> ServiceError;
 }
 
-/// A call that was not taken on this node.
+/// A call that no local owner accepted.
 pub(crate) struct NotHere<D: Destination> {
-    /// Whom it is for.
+    /// The destination.
     pub(crate) to: D,
     /// The call.
     pub(crate) call: D::Calls,
-    /// The owner; `None` while there is none that could take it.
+    /// The owner; `None` while no owner can accept the call.
     pub(crate) owner: Option<Arc<Member>>,
 }
 
-/// Takes on a call that was not taken on this node. Without a courier this node is all there is.
+/// Forwards a call that no local owner accepted. Without a peer client this is a single node, and the call fails.
 pub(crate) fn carry<D: Destination>(peer_client: Option<PeerClient>, call: NotHere<D>) {
     match peer_client {
         Some(peer_client) => peer_client.forward(call, CallProgress::default()),
@@ -95,14 +95,14 @@ struct Inner {
 
 impl fmt::Debug for PeerClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Courier of {}", self.0.peers.me())
+        write!(f, "PeerClient of {}", self.0.peers.me())
     }
 }
 
-/// How far a call has come.
+/// The retry state of a call.
 #[derive(Clone, Copy, Debug, Default)]
 struct CallProgress {
-    /// When it ends, once it has been held.
+    /// The retry deadline, set when the call is first held for a retry.
     until: Option<Timestamp>,
     redirects: u32,
     repeats: u32,
@@ -110,20 +110,21 @@ struct CallProgress {
 }
 
 impl PeerClient {
-    /// A courier who follows `views`. `stage` is his place in the order of stopping: below all whose calls he carries.
+    /// Creates a client that routes by `views`. `stage` is its shutdown order: it must be lower than the stage of every
+    /// actor that uses the client.
     pub fn new(system: &ActorSystem, peers: Peers, views: Views, archetypes: Arc<Registry>, stage: u32) -> Self {
         let holding = system.spawn(Placement::Hash(0), Supervision::new("held calls", stage), RetryQueue::default);
         let (told, connected) = (holding.clone(), peers.clone());
         views.clone().follow(system, Placement::Thread(0), "views", move |view| {
             connected.keep(|address| view.member(address).is_some());
-            // Being restarted it has lost what it held.
+            // If the retry queue is restarting, it has no calls to resume.
             let _ = told.tell(Msg::ViewChanged);
         });
         let clock = Arc::clone(system.clock());
         Self(Arc::new(Inner { peers, views, archetypes, clock, holding, meters: Meters::new() }))
     }
 
-    /// The view in force.
+    /// The membership view.
     pub fn views(&self) -> &Views {
         &self.0.views
     }
@@ -132,11 +133,11 @@ impl PeerClient {
         &self.0.peers
     }
 
-    /// The way to something that is not in memory here: `place` says where it belongs.
+    /// The route to an owner that is not loaded on this node. `place` is its assigned location.
     pub fn elsewhere<M>(place: Place) -> Route<M> {
         match place {
             Place::There(owner) => Route::There(owner),
-            // It belongs here and has not started yet.
+            // The owner is assigned to this node but has not started yet.
             Place::Here | Place::Nowhere => Route::Nowhere,
         }
     }
@@ -175,7 +176,7 @@ impl PeerClient {
         self.0.peers.call(address, spread, call, Box::new(pending_call));
     }
 
-    /// Keeps a call until it is worth another try.
+    /// Queues a call for a retry after a backoff.
     fn hold<D: Destination>(&self, to: D, call: D::Calls, mut call_progress: CallProgress) {
         if call.is_abandoned() {
             return;
@@ -204,7 +205,7 @@ impl PeerClient {
     }
 }
 
-/// A call on its way to another node, as it waits here.
+/// The local state of a call in flight to another node.
 struct PendingCall<D: Destination> {
     peer_client: PeerClient,
     to: D,
@@ -213,7 +214,7 @@ struct PendingCall<D: Destination> {
     asking: Recording,
     repeats: bool,
     call_progress: CallProgress,
-    /// With the instant at which it was sent.
+    /// Its `now` is the time at which the call was sent.
     codec: Codec,
 }
 
@@ -239,7 +240,7 @@ impl<D: Destination> SentCall for PendingCall<D> {
                 return refuse(packed, connection_broke());
             }
             End::Unknown => {
-                // What was under way for long has all its time again.
+                // Reset the retry deadline, because the call may have been in flight for a long time.
                 call_progress = CallProgress { repeats: call_progress.repeats + 1, ..CallProgress::default() };
                 None
             }
@@ -247,7 +248,7 @@ impl<D: Destination> SentCall for PendingCall<D> {
             End::NotTaken(_) if call_progress.redirects >= REDIRECTS_MAX => return refuse(packed, to.nobody()),
             End::NotTaken(owner) => {
                 call_progress.redirects += 1;
-                // The first is followed at once. Further ones mean that views differ: they need a moment.
+                // Follow the first redirect immediately. Further ones mean that views differ, so back off.
                 owner.filter(|owner| call_progress.redirects == 1 && owner != peer_client.0.peers.me())
             }
         };
@@ -283,10 +284,10 @@ enum Msg {
     ViewChanged,
 }
 
-/// Holds calls until their time or a new view has come.
+/// Holds calls until their backoff ends or the membership view changes.
 #[derive(Default)]
 struct RetryQueue {
-    /// By the instant of the next try, and in the order in which they came.
+    /// Ordered by retry time, then by arrival.
     held: BTreeMap<(Timestamp, u64), Held>,
     count: u64,
 }

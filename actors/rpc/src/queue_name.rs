@@ -13,12 +13,12 @@ pub enum TaskType {
     Activity = 2,
 }
 
-/// How long-lived a queue is.
+/// Whether a queue is normal or sticky.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum QueueKind {
     /// Shared by workers, stored, partitioned.
     Normal,
-    /// Of one worker process: one partition, never stored.
+    /// Belongs to one worker process. Has one partition and is never stored.
     Sticky,
 }
 
@@ -29,7 +29,7 @@ pub struct QueueName {
     pub namespace_id: NamespaceId,
     /// The queue's name, without its partition.
     pub name: Arc<str>,
-    /// What it holds.
+    /// The type of its tasks.
     pub task_type: TaskType,
     /// Normal or sticky.
     pub kind: QueueKind,
@@ -37,7 +37,7 @@ pub struct QueueName {
     pub partition: u32,
 }
 
-/// Child partitions that one partition serves: the partitions of a queue form a tree of this degree.
+/// Maximum children of one partition: the degree of a queue's partition tree.
 const CHILDREN_MAX: u32 = 20;
 
 /// Prefix of partition names, which users may not give to queues of their own.
@@ -65,7 +65,7 @@ impl QueueName {
         Self { partition, ..self.clone() }
     }
 
-    /// The partition that this one hands polls and tasks to; `None` for a root and for sticky queues.
+    /// The partition that this one forwards polls and tasks to; `None` for a root and for sticky queues.
     pub fn parent(&self) -> Option<Self> {
         (self.partition > 0).then(|| self.with_partition((self.partition - 1) / CHILDREN_MAX))
     }
@@ -78,8 +78,7 @@ impl QueueName {
         }
     }
 
-    /// Base name and partition of a name in Temporal's form; `None` when it starts like a partition's
-    /// name and is none.
+    /// Parses a name in Temporal's format into base name and partition; `None` if it has the prefix but is malformed.
     pub fn parse_rpc_name(text: &str) -> Option<(&str, u32)> {
         let Some(rest) = text.strip_prefix(SYSTEM_PREFIX) else { return Some((text, 0)) };
         let (base, partition) = rest.rsplit_once('/')?;
@@ -108,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn partition_names_go_both_ways() {
+    fn partition_names_round_trip() {
         let root = QueueName::normal(&NamespaceId::from("ns"), "orders/eu", TaskType::Activity);
         assert_eq!(QueueName::parse_rpc_name(&root.rpc_name()), Some(("orders/eu", 0)));
         let third = root.with_partition(3);

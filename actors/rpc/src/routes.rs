@@ -1,4 +1,4 @@
-//! Where owners are, and the ways to them.
+//! Placement of owners, and routes to them.
 
 use std::sync::Arc;
 
@@ -10,16 +10,16 @@ use crate::{QueueKind, QueueName};
 
 /// How a call gets to an owner that takes messages `M`.
 pub enum Route<M> {
-    /// Its mailbox: nothing is encoded.
+    /// The owner is local: the call goes to its mailbox without encoding.
     Here(Recipient<M>),
-    /// Another node has it.
+    /// The owner is on another node.
     There(Arc<Member>),
-    /// Nobody takes calls for it at the moment.
+    /// No owner accepts calls at the moment.
     Nowhere,
 }
 
 impl<M: Send + 'static> Route<M> {
-    /// Hands a call to an owner on this node. Gives it back when there is none, with the owner if another node has him.
+    /// Delivers a call to a local owner. If there is none, returns the call and the remote owner, if known.
     pub(crate) fn offer(self, call: M) -> Option<(M, Option<Arc<Member>>)> {
         match self {
             Self::Here(owner) => owner.tell(call).err().map(|gone| (gone.0, None)),
@@ -35,14 +35,14 @@ impl<M> From<Option<Recipient<M>>> for Route<M> {
     }
 }
 
-/// Where something belongs that has an owner.
+/// The node to which the membership view assigns an owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
     /// On this node.
     Here,
-    /// On another.
+    /// On another node.
     There(Arc<Member>),
-    /// Nobody runs its service.
+    /// No node runs the service.
     Nowhere,
 }
 
@@ -54,13 +54,13 @@ fn place(view: &View, owner: Option<&Arc<Member>>) -> Place {
     }
 }
 
-/// Where a history shard belongs.
+/// The placement of a history shard.
 pub fn shard_place(view: &View, shard: ShardId) -> Place {
     place(view, view.shard_owner(shard))
 }
 
-/// Where a partition of a task queue belongs. The partitions of a queue go round the nodes; the two queues of one
-/// name, for workflow and for activity tasks, go their own ways.
+/// The placement of a task queue partition. A queue's partitions are spread round-robin over the nodes. The workflow
+/// and activity queues of one name are placed independently.
 pub fn queue_place(view: &View, queue: &QueueName) -> Place {
     let kind = match queue.kind {
         QueueKind::Normal => 0,
@@ -74,12 +74,12 @@ pub fn queue_place(view: &View, queue: &QueueName) -> Place {
     place(view, view.part_owner(Service::Matching, &key, part).as_ref())
 }
 
-/// Where the registry of a namespace's workers belongs.
+/// The placement of a namespace's worker registry.
 pub fn workers_place(view: &View, namespace_id: &NamespaceId) -> Place {
     place(view, view.owner(Service::Matching, namespace_id.as_str().as_bytes()))
 }
 
-/// Where a namespace is changed, by its name: one that is not there yet has an owner too.
+/// The placement of a namespace's owner. It is keyed by name, so a namespace has an owner before it exists.
 pub fn namespace_place(view: &View, name: &str) -> Place {
     place(view, view.owner(Service::Frontend, name.as_bytes()))
 }

@@ -1,4 +1,4 @@
-//! The newest view of the cluster, for whoever wants to know who owns what.
+//! Publishes the latest membership view, which determines ownership.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ pub struct Views {
     changes: Changes,
 }
 
-/// The end at which views come in. There is one; when it is dropped the last view stays.
+/// The single publisher of views. After it is dropped, the last view stays current.
 #[derive(Debug)]
 pub struct ViewsSender {
     newest: Arc<ArcSwap<View>>,
@@ -21,14 +21,14 @@ pub struct ViewsSender {
 }
 
 impl Views {
-    /// A handle that shows `first` until the sender has another.
+    /// Creates the sender and a handle whose initial view is `first`.
     pub fn new(first: View) -> (ViewsSender, Self) {
         let newest = Arc::new(ArcSwap::from_pointee(first));
         let changes = Changes::default();
         (ViewsSender { newest: Arc::clone(&newest), changes: changes.clone() }, Self { newest, changes })
     }
 
-    /// What a node sees that is a cluster by itself, for ever.
+    /// The fixed view of a single-node cluster.
     pub fn alone(me: Member) -> Self {
         Self::new(View::alone(me)).1
     }
@@ -38,15 +38,15 @@ impl Views {
         self.newest.load_full()
     }
 
-    /// Resolves when there is a view that came after the last one this handle waited for, or after the handle was
-    /// made. Views in between are passed over. Never resolves when there will be no other.
+    /// Resolves when the view has changed since this handle last waited, or since it was created. Intermediate views
+    /// are skipped. Stays pending if no further view is sent.
     pub async fn changed(&mut self) -> Arc<View> {
         self.changes.changed().await;
         self.current()
     }
 
-    /// Has `act` called with each view that [`Views::changed`] would give, on the thread of `placement`, until `system`
-    /// stops. It must not wait.
+    /// Calls `act` with each view from [`Views::changed`], on the thread of `placement`, until `system` stops. `act`
+    /// must not block.
     pub fn follow(
         mut self,
         system: &ActorSystem,
@@ -76,7 +76,7 @@ impl ViewsSender {
         self.newest.load_full()
     }
 
-    /// Shows `view` from now on. One that equals the newest wakes nobody.
+    /// Publishes `view`. Waiters are not woken if it equals the current view.
     pub fn send(&self, view: View) {
         if **self.newest.load() != view {
             self.newest.store(Arc::new(view));
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn those_who_wait_hear_of_other_views_alone() {
+    fn waiters_wake_only_when_the_view_changes() {
         let (sender, mut views) = Views::new(View::alone(member("a:1")));
         sender.send(View::alone(member("a:1")));
         assert!(!ready(views.changed()), "the same view again");

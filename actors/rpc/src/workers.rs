@@ -1,11 +1,11 @@
-//! What the worker registry can be asked.
+//! Requests to the worker registry.
 
 use perdure_kernel::NamespaceId;
 use perdure_proto::api::{worker::WorkerHeartbeat, workflowservice as ws};
 
 use crate::ask::calls;
 
-/// What workers of a namespace tell about themselves.
+/// Heartbeats from a namespace's workers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RecordHeartbeats {
     /// Their namespace.
@@ -14,7 +14,7 @@ pub struct RecordHeartbeats {
     pub heartbeats: Vec<WorkerHeartbeat>,
 }
 
-/// A question about the workers of a namespace.
+/// A query about a namespace's workers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AboutWorkers<Q> {
     /// Their namespace.
@@ -26,13 +26,13 @@ pub struct AboutWorkers<Q> {
 calls! {
     /// A request to the registry of workers.
     WorkersCall("matching", "WorkersClient") {
-        /// Remembers heartbeats.
+        /// Records heartbeats.
         1 Record(RecordHeartbeats) -> ();
         /// Lists workers.
         2 List(AboutWorkers<ws::ListWorkersRequest>) -> ws::ListWorkersResponse;
         /// Counts workers.
         3 Count(AboutWorkers<ws::CountWorkersRequest>) -> ws::CountWorkersResponse;
-        /// Shows what a worker told last. `NOT_FOUND` when it was not heard of of late.
+        /// Returns a worker's last heartbeat. `NOT_FOUND` if it has sent none recently.
         4 Describe(AboutWorkers<ws::DescribeWorkerRequest>) -> Box<ws::DescribeWorkerResponse>;
     }
 }

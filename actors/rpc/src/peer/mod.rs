@@ -1,8 +1,8 @@
-//! Connections to the other nodes of the cluster, and what is said over them.
+//! Connections to the other nodes of the cluster, and the protocol on them.
 //!
-//! A node keeps a few HTTP/2 connections to each peer that it calls. On each there is one stream that carries
-//! calls and answers, many at a time: cheaper than a stream for each call, and it is always known whether a call
-//! was written. Gossip goes beside it.
+//! A node keeps a few HTTP/2 connections to each peer that it calls. Each connection has one stream that multiplexes
+//! calls and responses. This is cheaper than a stream per call, and the sender always knows whether a call was written.
+//! Gossip shares the connection, outside that stream.
 
 mod peer_connection;
 mod serve;
@@ -42,68 +42,67 @@ use crate::{
     transport::{Connection, Transport},
 };
 
-/// Connections to one peer. Calls about the same thing go over the same one, so they keep their order.
+/// Maximum connections to one peer. Calls to the same target use the same connection, which preserves their order.
 const CONNECTIONS_PER_PEER_MAX: usize = 4;
 
-/// How long a connection may take to be made.
+/// Timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often a connection is pinged, and how long the answer may take: a peer that has gone silent is noticed in
-/// their sum.
+/// Keepalive ping interval and timeout. An unresponsive peer is detected within their sum.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 const PING_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Bytes of one request or answer: far above what the frontend takes or gives.
+/// Maximum bytes of one request or response, far above the frontend's limits.
 const PAYLOAD_SIZE_MAX: usize = 256 * 1024 * 1024;
 
-/// Bytes of one message: a request or an answer in its envelope.
+/// Maximum bytes of one message: a request or response plus its envelope.
 const MESSAGE_SIZE_MAX: usize = PAYLOAD_SIZE_MAX + 1024 * 1024;
 
-/// Bytes that a peer may send before they are read, by stream and by connection.
+/// HTTP/2 flow control windows in bytes, per stream and per connection.
 const STREAM_WINDOW: u32 = 8 * 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 16 * 1024 * 1024;
 
-/// Packets of gossip that may wait for a connection; more are dropped, as gossip allows.
+/// Maximum gossip packets queued for a connection. Further packets are dropped, which gossip tolerates.
 const PACKETS_WAITING_MAX: usize = 64;
 
-/// Metadata of an answer to `Call` that says that the node takes packets of gossip as a stream.
+/// Metadata key in the response to `Call` that advertises support for streamed gossip.
 const GOSSIP_STREAM: &str = "perdure-gossip-stream";
 
-/// Calls of all other nodes together that may be under way here; more are refused.
+/// Maximum calls in flight on this node from all other nodes. Further calls are rejected.
 const CALLS_MAX: usize = 400_000;
 
-/// Why a peer could not be talked to.
+/// Why communication with a peer failed.
 #[derive(Debug)]
 enum PeerError {
     /// No connection could be made.
     Unreachable(String),
     /// The connection broke.
     InvariantViolation(String),
-    /// Somebody else is there: a node of another cluster, or one with another address.
+    /// The wrong node answered: it belongs to another cluster or has another address.
     Stranger(String),
 }
 
 impl PeerError {
     fn log(&self, peer: &str) {
         match self {
-            // Nodes come and go: gossip finds out, and says what it comes to.
+            // Unreachable nodes are normal. Gossip detects failures and logs its conclusion.
             Self::Unreachable(why) => tracing::debug!(peer, why, "another node cannot be reached"),
             Self::InvariantViolation(why) => tracing::debug!(peer, why, "the connection to another node broke"),
-            Self::Stranger(why) => tracing::warn!(peer, why, "another node's address leads to somebody else"),
+            Self::Stranger(why) => tracing::warn!(peer, why, "a different node answered at a peer's address"),
         }
     }
 }
 
-/// Who a node is among its peers.
+/// The identity that a node presents to its peers.
 #[derive(Clone, Debug)]
 pub struct Identity {
-    /// The cluster's id. Nodes of other clusters are refused.
+    /// The cluster id. Nodes of other clusters are rejected.
     pub cluster_id: String,
-    /// This node's internal address, `host:port`, as others have it from its member.
+    /// This node's internal address, `host:port`, as advertised in its member record.
     pub address: Arc<str>,
 }
 
-/// The other nodes. Cheap to clone; clones share the connections.
+/// The connection pool for other nodes. Cheap to clone; clones share the connections.
 #[derive(Clone)]
 pub struct Peers(Arc<Inner>);
 
@@ -112,17 +111,17 @@ struct Inner {
     identity: Identity,
     transport: Arc<dyn Transport>,
     peers: RwLock<BTreeMap<Arc<str>, PeerConnections>>,
-    /// Takes gossip, once it is there.
+    /// Receives gossip, once set.
     inlet: OnceLock<Arc<dyn GossipInlet>>,
-    /// Take calls, once they are there. They lead back here, so the tasks that serve keep them, and not this.
+    /// Handle incoming calls, once set. They refer back to this struct, so the server tasks hold the strong reference.
     owners: Weak<OnceLock<Owners>>,
-    /// Calls of other nodes that are under way here.
+    /// Admission control for calls from other nodes.
     permits: Permits,
 }
 
 type PeerConnections = [Option<Handle>; CONNECTIONS_PER_PEER_MAX];
 
-/// A connection that is there or being made.
+/// A connection that is open or being established.
 #[derive(Clone)]
 struct Handle {
     peer_connection: Arc<PeerConnection>,
@@ -136,8 +135,8 @@ impl fmt::Debug for Peers {
 }
 
 impl Peers {
-    /// Takes connections from other nodes from now on, until the system stops and what they asked for is answered.
-    /// Nobody is connected to before somebody is called.
+    /// Starts accepting connections from other nodes. Serves them until the system stops and their calls are answered.
+    /// Outbound connections are opened lazily.
     pub fn start(system: &ActorSystem, identity: Identity, transport: Arc<dyn Transport>) -> Self {
         let owners = Arc::default();
         let peers = Self(Arc::new(Inner {
@@ -153,13 +152,13 @@ impl Peers {
         peers
     }
 
-    /// Hands packets of gossip, and word of broken connections, to `inlet`. Packets that came before are lost. A
-    /// second inlet is ignored.
+    /// Routes gossip packets and connection failures to `inlet`. Earlier packets are lost. Only the first call has an
+    /// effect.
     pub fn give_gossip_to(&self, inlet: Arc<dyn GossipInlet>) {
         let _ = self.0.inlet.set(inlet);
     }
 
-    /// Hands calls to `owners`. Those that came before were told to come again. Second owners are ignored.
+    /// Routes incoming calls to `owners`. Earlier callers were told to retry. Only the first call has an effect.
     pub fn give_calls_to(&self, owners: Owners) {
         if let Some(place) = self.0.owners.upgrade() {
             let _ = place.set(owners);
@@ -171,7 +170,7 @@ impl Peers {
         &self.0.identity.address
     }
 
-    /// Lets go of peers that are not wanted any more: their connections end with the last call under way.
+    /// Drops the peers that `wanted` rejects. Their connections close after the last call in flight.
     pub fn keep(&self, wanted: impl Fn(&str) -> bool) {
         let mut peers = self.0.peers.write().unwrap_or_else(PoisonError::into_inner);
         peers.retain(|address, peer_connections| {
@@ -183,14 +182,14 @@ impl Peers {
         });
     }
 
-    /// Sends a call to the node at `address`. Calls of one `spread` keep their order.
+    /// Sends a call to the node at `address`. Calls with the same `spread` keep their order.
     pub(crate) fn call(&self, address: &Arc<str>, spread: u64, mut call: Call, mut sent_call: Box<dyn SentCall>) {
         if call.request.len() > PAYLOAD_SIZE_MAX {
             return sent_call.end(End::refused(too_large(call.request.len())));
         }
         let peer_connections = self.0.system.thread_count().clamp(1, CONNECTIONS_PER_PEER_MAX) as u64;
         let index = usize::try_from(spread % peer_connections).unwrap_or(0);
-        // A connection may end just now; then another is made for this call.
+        // The connection may close concurrently. In that case a new one is opened for this call.
         for _ in 0..2 {
             match self.peer_connection(address, index).peer_connection.push(call, sent_call) {
                 None => return,
@@ -200,7 +199,7 @@ impl Peers {
         sent_call.end(End::Unreached);
     }
 
-    /// The connection number `index` to a peer; a new one if there is none.
+    /// Returns connection number `index` to a peer, opening it if necessary.
     fn peer_connection(&self, address: &Arc<str>, index: usize) -> Handle {
         let there = |peer_connections: &PeerConnections| {
             peer_connections[index].clone().filter(|handle| !handle.peer_connection.is_closed())
@@ -229,7 +228,7 @@ impl Peers {
             from: self.0.identity.address.to_string(),
             to: address.to_string(),
         };
-        // Ends the calls wherever the task ends, and also when there is none because the system stops.
+        // Fails the pending calls however the task ends, even if it never starts because the system is stopping.
         let closing = Closing(Arc::clone(&peer_connection));
         let (inner, address) = (Arc::clone(&self.0), Arc::clone(address));
         self.0.system.spawn_task(Placement::Thread(index), format!("connection to {address}"), move || async move {
@@ -237,7 +236,7 @@ impl Peers {
             let outbound = Outbound { peer_connection, greeting: Some(greeting), words };
             if let Err(trouble) = talk(&*inner.transport, &address, outbound, waiting).await {
                 trouble.log(&address);
-                // First, so that the calls find a view that knows.
+                // Notify gossip before failing the calls, so that their retries see an updated view.
                 if let Some(inlet) = inner.inlet.get() {
                     inlet.broken(&address);
                 }
@@ -248,15 +247,15 @@ impl Peers {
     }
 }
 
-/// The refusal of a request or an answer that does not fit into a message.
+/// The error for a request or response that does not fit into a message.
 fn too_large(bytes: usize) -> ServiceError {
-    let text = format!("{bytes} bytes are too many for the way between two nodes: {PAYLOAD_SIZE_MAX} at most");
+    let text = format!("a message of {bytes} bytes exceeds the limit of {PAYLOAD_SIZE_MAX} bytes between nodes");
     ServiceError::exhausted(ResourceExhaustedCause::Unspecified, ResourceExhaustedScope::System, text)
 }
 
 impl GossipWire for Peers {
     fn send(&self, to: &Arc<str>, packet: Bytes) {
-        // Waiting for room would not make it fresher.
+        // Drop the packet if the queue is full: it would only go stale while waiting.
         let _ = self.peer_connection(to, 0).packets.try_send(packet);
     }
 }
@@ -269,7 +268,7 @@ impl Drop for Closing {
     }
 }
 
-/// Makes a connection and carries what is said over it, until it ends.
+/// Opens a connection and drives its traffic until it closes.
 async fn talk(
     transport: &dyn Transport,
     address: &str,
@@ -285,7 +284,7 @@ async fn talk(
             .http2_keep_alive_interval(PING_INTERVAL)
             .keep_alive_timeout(PING_TIMEOUT)
             .keep_alive_while_idle(true)
-            // The library would forget the few streams by the machine's own clock, which no simulation sets.
+            // The library expires the few reset streams by the system clock, which simulations do not control.
             .http2_reset_stream_duration(Duration::MAX)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW);
@@ -308,7 +307,7 @@ async fn talk(
     loop {
         tokio::select! {
             biased;
-            // Seldom, and nobody hears of a node that cannot gossip for all its calls.
+            // Poll gossip first. It is infrequent, and a node whose calls starve it would appear dead.
             () = &mut gossip => {}
             heard = answers.message() => match heard {
                 Ok(Some(message)) => peer_connection.hear(message),
@@ -319,7 +318,7 @@ async fn talk(
     }
 }
 
-/// Sends packets of gossip. One that is not taken is lost, as packets may be.
+/// Sends gossip packets. A rejected packet is dropped, which gossip tolerates.
 async fn gossip(
     mut client: PeerClient<Channel>,
     packets: impl Stream<Item = GossipPacket> + Send + 'static,
@@ -338,7 +337,7 @@ async fn gossip(
     one_by_one.await;
 }
 
-/// What it means that a greeting was not taken.
+/// Classifies the error of a failed handshake.
 fn trouble(status: &Status) -> PeerError {
     match status.code() {
         Code::FailedPrecondition => PeerError::Stranger(status.message().to_owned()),
@@ -346,7 +345,7 @@ fn trouble(status: &Status) -> PeerError {
     }
 }
 
-/// Gives the one connection that is there. When it has ended, so has the lane.
+/// A connector that yields one existing connection, so the channel cannot reconnect.
 struct Once(Option<Connection>);
 
 impl Service<Uri> for Once {

@@ -19,54 +19,54 @@ use tokio::sync::mpsc;
 
 use crate::wire::refusal;
 
-/// Calls that one connection may have under way; more are refused.
+/// Maximum calls in flight on one connection. Further calls are rejected.
 const CALLS_MAX: usize = 100_000;
 
-/// Bytes of requests that may wait to be written; more are refused.
+/// Maximum bytes of requests queued for writing. Further calls are rejected.
 const WAITING_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// A call on its way to another node.
+/// A call in flight to another node.
 pub(crate) trait SentCall: Send {
-    /// It has come to an end.
+    /// Completes the call.
     fn end(self: Box<Self>, end: End);
 
-    /// Has `told` called when nobody waits for the answer any more; at once if that is so.
+    /// Calls `told` when the caller stops waiting for the response, or immediately if it already has.
     fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>);
 }
 
 /// How a [`SentCall`] ends.
 #[derive(Debug)]
 pub(crate) enum End {
-    /// The owner has answered. It may want to hear whether the answer arrived.
+    /// The owner responded. It may require a delivery report.
     Answered(ServiceResult<Bytes>, Delivery),
-    /// Nothing was done: the peer is not the owner, or cannot take calls now. With the owner that it knows.
+    /// No effect: the peer is not the owner or cannot accept calls now. Holds the owner that the peer knows, if any.
     NotTaken(Option<Arc<str>>),
-    /// Nothing was done: the peer was not reached.
+    /// No effect: the peer was not reached.
     Unreached,
-    /// The connection broke after the call was sent: it may have been carried out.
+    /// The connection broke after the call was sent, so the call may have been applied.
     Unknown,
 }
 
 impl End {
-    /// This node refuses the call itself.
+    /// A rejection by the local node.
     pub(super) fn refused(error: ServiceError) -> Self {
         Self::Answered(Err(error), Delivery::careless())
     }
 }
 
-/// What the owner is told about a call that it has.
+/// A message to the owner about a call that it has received.
 pub(super) enum ControlMessage {
-    /// Nobody waits for its answer any more.
+    /// The caller no longer waits for the response.
     Cancel(u64),
-    /// What became of its answer.
+    /// The delivery outcome of the response.
     Arrival(u64, DeliveryOutcome),
 }
 
-/// A connection as those see it who call over it.
+/// The client side of a connection.
 pub(super) struct PeerConnection {
     state: Mutex<State>,
-    /// What is to be said beside the calls, at most two words for each. A channel, since whoever gives up holds
-    /// locks of his own.
+    /// Control messages to send, at most two per call. This is a channel because cancellation happens while the caller
+    /// holds its own locks.
     words: mpsc::UnboundedSender<ControlMessage>,
 }
 
@@ -74,13 +74,14 @@ struct State {
     phase: Phase,
     /// The peer has left the view: the connection ends with its last call and its last delivery report.
     retired: bool,
-    /// Id of the last call that was accepted here, and of the last one that was written.
+    /// Ids of the last call queued and of the last call written.
     last: u64,
     written: u64,
     waiting: VecDeque<Call>,
     waiting_bytes: usize,
     sent_calls: BTreeMap<u64, Box<dyn SentCall>>,
-    /// Answers whose delivery the peer has not been told of yet. If the connection ended, it would send them to other workers.
+    /// Responses whose delivery has not been reported to the peer. If the connection closed now, the peer would
+    /// redeliver them to other workers.
     unreported: usize,
     writer: Option<Waker>,
 }
@@ -93,7 +94,7 @@ enum Phase {
 }
 
 impl PeerConnection {
-    /// A lane whose connection is still to be made, and what is to be written to it beside the calls.
+    /// Creates a connection in the connecting phase, and the receiver of its control messages.
     pub(super) fn new() -> (Arc<Self>, mpsc::UnboundedReceiver<ControlMessage>) {
         let (words, said) = mpsc::unbounded_channel();
         let state = State {
@@ -114,7 +115,7 @@ impl PeerConnection {
         lock(&self.state).phase == Phase::Closed
     }
 
-    /// Takes a call in. Gives it back when the connection has ended.
+    /// Queues a call. Returns it if the connection is closed.
     pub(super) fn push(&self, mut call: Call, sent_call: Box<dyn SentCall>) -> Option<(Call, Box<dyn SentCall>)> {
         let mut state = lock(&self.state);
         if state.phase == Phase::Closed {
@@ -125,7 +126,7 @@ impl PeerConnection {
             sent_call.end(End::refused(ServiceError::exhausted(
                 ResourceExhaustedCause::SystemOverloaded,
                 ResourceExhaustedScope::System,
-                "too many calls to another node are under way; try again later",
+                "too many calls to another node are in flight; try again later",
             )));
             return None;
         }
@@ -133,7 +134,7 @@ impl PeerConnection {
         let id = state.last;
         let words = self.words.clone();
         sent_call.on_abandoned(Box::new(move || {
-            // Without a connection there is nobody to tell.
+            // If the connection has closed, there is nothing to cancel.
             let _ = words.send(ControlMessage::Cancel(id));
         }));
         call.id = id;
@@ -148,7 +149,7 @@ impl PeerConnection {
         None
     }
 
-    /// The peer has taken the greeting: calls may go.
+    /// The peer accepted the handshake, so calls may be written.
     pub(super) fn open(&self) {
         self.change(|state| {
             if state.phase == Phase::Connecting {
@@ -157,16 +158,16 @@ impl PeerConnection {
         });
     }
 
-    /// Lets the connection end with its last call.
+    /// Closes the connection after its last call.
     pub(super) fn retire(&self) {
         self.change(|state| state.retired = true);
     }
 
-    /// Takes what the peer said.
+    /// Handles a message from the peer.
     pub(super) fn hear(&self, message: FromOwner) {
         match message.message {
             Some(from_owner::Message::Answer(Answer { id, outcome, must_arrive })) => {
-                // Dropped where nobody waits for the answer any more.
+                // Dropped, and so reported as lost, if the caller no longer waits for the response.
                 let delivery = if must_arrive { self.delivery(id) } else { Delivery::careless() };
                 let sent_call = self.change(|state| {
                     state.unreported += usize::from(must_arrive);
@@ -177,12 +178,12 @@ impl PeerConnection {
                 }
             }
             Some(from_owner::Message::Leaving(taken)) => self.close(Some(taken)),
-            // A later release says something that need not be understood.
+            // Ignore message types from later releases.
             None => {}
         }
     }
 
-    /// Lets the owner know what becomes of an answer. Without the connection it takes the answer for lost.
+    /// Reports a response's delivery outcome to the owner. If the connection breaks, the owner assumes it was lost.
     fn delivery(&self, id: u64) -> Delivery {
         let words = self.words.clone();
         Delivery::telling(move |delivery_outcome| {
@@ -190,8 +191,8 @@ impl PeerConnection {
         })
     }
 
-    /// Ends every call. Those that were written may have been carried out, unless the peer said how far it has
-    /// taken them.
+    /// Fails every pending call. A written call may have been applied, unless its id is above `taken`, the last id that
+    /// the peer reported accepting.
     pub(super) fn close(&self, taken: Option<u64>) {
         let (sent_calls, written) = self.change(|state| {
             state.phase = Phase::Closed;
@@ -199,7 +200,7 @@ impl PeerConnection {
             (std::mem::take(&mut state.sent_calls), state.written)
         });
         let taken = taken.unwrap_or(written);
-        // In the order in which they came, so that they are made again in that order.
+        // Fail them in submission order, so that they are retried in that order.
         for (id, sent_call) in sent_calls {
             sent_call.end(if id > taken { End::Unreached } else { End::Unknown });
         }
@@ -222,7 +223,7 @@ impl PeerConnection {
         if state.phase == Phase::Open {
             while let Some(call) = state.waiting.pop_front() {
                 state.waiting_bytes -= call.request.len();
-                // Those that were given up meanwhile are not sent at all.
+                // Skip calls that were cancelled while queued.
                 if state.sent_calls.contains_key(&call.id) {
                     state.written = call.id;
                     return Poll::Ready(Some(call));
@@ -237,7 +238,7 @@ impl PeerConnection {
         Poll::Pending
     }
 
-    /// Forgets a call. Says whether the peer must hear of it.
+    /// Removes a pending call. Returns true if the peer must be sent a cancellation.
     fn cancel(&self, id: u64) -> bool {
         let mut state = lock(&self.state);
         let (sent_call, written) = (state.sent_calls.remove(&id), id <= state.written);
@@ -253,14 +254,14 @@ fn end_of(outcome: Option<Outcome>, delivery: Delivery) -> End {
         Some(Outcome::NotTaken(not_taken)) => {
             End::NotTaken((!not_taken.owner.is_empty()).then(|| not_taken.owner.into()))
         }
-        None => End::refused(ServiceError::internal("the owner gave an answer of a later release")),
+        None => End::refused(ServiceError::internal("the owner's response requires a later release")),
     }
 }
 
-/// What is written to a connection.
+/// The outbound message stream of a connection.
 pub(super) struct Outbound {
     pub(super) peer_connection: Arc<PeerConnection>,
-    /// Said first.
+    /// The handshake, sent first.
     pub(super) greeting: Option<Greeting>,
     pub(super) words: mpsc::UnboundedReceiver<ControlMessage>,
 }

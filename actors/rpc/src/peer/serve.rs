@@ -1,4 +1,4 @@
-//! What other nodes ask of this one.
+//! The server side of calls from other nodes.
 
 use std::{
     collections::BTreeMap,
@@ -43,13 +43,13 @@ use crate::{
     wire::{Calls, Codec, address, refusal},
 };
 
-/// Connections that may wait for their thread to take them.
+/// Maximum accepted connections queued for one thread.
 const CONNECTIONS_WAITING_MAX: usize = 64;
 
-/// Answers of one connection that may be on their way to whom they must reach. For more it is taken that they arrive.
+/// Maximum responses per connection that await a delivery report. Further responses are assumed to be delivered.
 const ARRIVALS_AWAITED_MAX: usize = 100_000;
 
-/// Those whom calls from other nodes are handed to.
+/// The local handlers of calls from other nodes.
 pub struct Owners {
     /// Shards of this node; `None` when it does not run history.
     pub history: Option<Arc<dyn HistoryDirectory>>,
@@ -57,15 +57,15 @@ pub struct Owners {
     pub matching: Option<Arc<dyn MatchingDirectory>>,
     /// Settings of namespaces.
     pub namespaces: Arc<dyn NamespaceSource>,
-    /// Namespaces that are changed on this node; `None` when it changes none.
+    /// Namespace owners of this node; `None` when it owns no namespaces.
     pub changes: Option<Arc<dyn NamespaceDirectory>>,
-    /// Kinds of executions beside workflows.
+    /// The archetypes other than workflow.
     pub archetypes: Arc<Registry>,
-    /// Tells of this node.
+    /// Describes this node.
     pub facts: Arc<dyn Fn() -> NodeFacts + Send + Sync>,
 }
 
-/// Takes connections, and serves each on one of the system's threads.
+/// Accepts connections, and serves each on one of the system's threads.
 pub(super) fn start(peers: &Peers, owners: &Arc<OnceLock<Owners>>) {
     let (system, transport) = (&peers.0.system, Arc::clone(&peers.0.transport));
     let mut threads = Vec::with_capacity(system.thread_count());
@@ -86,7 +86,7 @@ pub(super) fn start(peers: &Peers, owners: &Arc<OnceLock<Owners>>) {
                 () = accept(incoming, threads) => {}
                 () = stopping => {}
             },
-            Err(error) => tracing::error!(%error, "other nodes cannot connect"),
+            Err(error) => tracing::error!(%error, "cannot listen for other nodes"),
         }
     });
 }
@@ -102,7 +102,7 @@ async fn serve(peers: Peers, accepted: mpsc::Receiver<Accepted>) {
         .add_service(service)
         .serve_with_incoming_shutdown(ReceiverStream::new(accepted).map(|open| open()), stopping);
     if let Err(error) = served.await {
-        tracing::error!(%error, "other nodes are not served any more");
+        tracing::error!(%error, "the server for other nodes failed");
     }
 }
 
@@ -110,17 +110,17 @@ fn check_cluster(identity: &Identity, cluster_id: &str, from: &str) -> Result<()
     if cluster_id == identity.cluster_id {
         return Ok(());
     }
-    // Without mutual TLS the id is all that keeps strangers out, so they are not told it.
-    Err(Status::failed_precondition(format!("{from} is of the cluster {cluster_id}, {} of another", identity.address)))
+    // Do not reveal this cluster's id: without mutual TLS it is the only thing that keeps other nodes out.
+    Err(Status::failed_precondition(format!("{from} is in cluster {cluster_id}, {} is in another", identity.address)))
 }
 
-/// Deals connections out to the threads in turn.
+/// Distributes connections to the threads round-robin.
 async fn accept(mut incoming: Box<dyn Incoming>, threads: Vec<mpsc::Sender<Accepted>>) {
     for thread in threads.iter().cycle() {
         let connection = loop {
             match incoming.accept().await {
                 Ok(connection) => break connection,
-                Err(error) => tracing::warn!(%error, "a connection of another node was not accepted"),
+                Err(error) => tracing::warn!(%error, "failed to accept a connection from another node"),
             }
         };
         if thread.send(connection).await.is_err() {
@@ -137,13 +137,13 @@ impl peer_server::Peer for Peers {
         let mut calls = request.into_inner();
         let Some(FromCaller { message: Some(from_caller::Message::Greeting(greeting)) }) = calls.message().await?
         else {
-            return Err(Status::invalid_argument("a node begins with a greeting"));
+            return Err(Status::invalid_argument("the first message must be a greeting"));
         };
         let Greeting { cluster_id, from, to } = greeting;
         check_cluster(&self.0.identity, &cluster_id, &from)?;
         let address = &self.0.identity.address;
         if to != **address {
-            return Err(Status::failed_precondition(format!("{from} looks for {to}, this is {address}")));
+            return Err(Status::failed_precondition(format!("{from} dialled {to} but reached {address}")));
         }
         tracing::debug!(peer = from, "another node has connected");
         let mut answers: Response<Self::CallStream> = Response::new(Box::pin(Answers {
@@ -183,19 +183,19 @@ impl peer_server::Peer for Peers {
 
 type Answering = Pin<Box<dyn Future<Output = (Answer, Delivery)> + Send>>;
 
-/// The answers to one connection's calls. Calls are read only as fast as answers are taken.
+/// The response stream of one connection. It applies backpressure: calls are read only as fast as responses are sent.
 struct Answers {
     node: Peers,
     calls: Streaming<FromCaller>,
     in_flight: FuturesUnordered<Abortable<Answering>>,
-    /// Of those under way, by their id.
+    /// Abort handles of the calls in flight, by call id.
     cancels: BTreeMap<u64, AbortHandle>,
-    /// Answers that must arrive and may not have done so yet. They are lost with the connection.
+    /// Responses that await a delivery report. They count as lost if the connection closes.
     awaited: BTreeMap<u64, Delivery>,
-    /// Id of the last call that was taken.
+    /// Id of the last call accepted.
     taken: u64,
     stopping: Pin<Box<dyn Future<Output = ()> + Send>>,
-    /// The caller was told that no more are taken.
+    /// True once the caller has been told that no more calls are accepted.
     left: bool,
 }
 
@@ -214,7 +214,7 @@ impl Answers {
                 self.cancels.insert(id, cancel);
                 self.in_flight.push(Abortable::new(answering, registration));
             }
-            // Dropping what waits for the answer tells the owner.
+            // Dropping the response future notifies the owner of the cancellation.
             Some(from_caller::Message::Cancel(id)) => {
                 if let Some(cancel) = self.cancels.remove(&id) {
                     cancel.abort();
@@ -259,7 +259,7 @@ impl Stream for Answers {
             }
             match self.calls.poll_next_unpin(cx) {
                 Poll::Ready(Some(Ok(message))) => self.hear(message),
-                // The caller is gone, and with it whoever waits for answers.
+                // The calling node is gone, so no response can be delivered.
                 Poll::Ready(Some(Err(_)) | None) => return Poll::Ready(None),
                 Poll::Pending => return Poll::Pending,
             }
@@ -267,20 +267,20 @@ impl Stream for Answers {
     }
 }
 
-/// The namespace of calls about the cluster.
+/// Placeholder namespace for cluster-level calls.
 static NO_NAMESPACE: LazyLock<Arc<Namespace>> = LazyLock::new(|| {
     let namespace = Namespace::new(NamespaceId::from(""), "");
     Arc::new(Namespace { state: NamespaceState::Unspecified, ..namespace })
 });
 
-/// What became of a call that was not refused.
+/// The result of a call that did not fail.
 enum Done {
     Answered(Bytes, Delivery),
-    /// Nothing was done. With the owner, if one is known.
+    /// The call had no effect. Holds the owner, if known.
     NotTaken(Option<Arc<Member>>),
 }
 
-/// A call whose receiver is still to be found.
+/// A received call that has not been routed yet.
 struct Asked {
     number: u32,
     request: Bytes,
@@ -299,7 +299,7 @@ impl Peers {
         Ok(())
     }
 
-    /// What this node says of itself, once it is there.
+    /// This node's description of itself; `None` until it has started.
     pub(crate) fn own_facts(&self) -> Option<NodeFacts> {
         self.0.owners.upgrade()?.get().map(|owners| (owners.facts)())
     }
@@ -321,7 +321,7 @@ impl Peers {
 
     async fn carry_out(&self, call: Call) -> ServiceResult<Done> {
         let Call { to, number, request, namespace_id, namespace_version, time_left, client_name, trace, .. } = call;
-        // A node that starts hears calls before it can carry them out.
+        // A starting node receives calls before it can handle them.
         let owners = self.0.owners.upgrade();
         let Some(owners) = owners.as_deref().and_then(OnceLock::get) else { return Ok(Done::NotTaken(None)) };
         let permit = self.0.permits.try_acquire().ok_or_else(too_many_calls)?;
@@ -362,15 +362,15 @@ impl Peers {
                 hand_over(route, asked, |call: NamespaceCall| call).await
             }
             Some(To::Facts(_)) => Ok(Done::Answered((owners.facts)().encode_to_vec().into(), Delivery::careless())),
-            // It has been read above.
+            // The namespace was refreshed above.
             Some(To::NamespaceChanged(_)) => Ok(Done::Answered(Bytes::new(), Delivery::careless())),
-            None => Err(ServiceError::unimplemented("A call to something that only later releases know")),
+            None => Err(ServiceError::unimplemented("The call's target requires a later release")),
         }
     }
 }
 
 impl Owners {
-    /// This node's settings of a namespace, read anew when they are older than the caller's.
+    /// This node's snapshot of a namespace, reloaded if it is older than the caller's.
     async fn namespace(&self, id: String, version: i64) -> ServiceResult<Arc<Namespace>> {
         if id.is_empty() {
             return Ok(Arc::clone(&NO_NAMESPACE));
@@ -383,7 +383,7 @@ impl Owners {
     }
 }
 
-/// Hands a call to its owner here and waits for the answer, or says who the owner is.
+/// Delivers a call to its local owner and waits for the response, or returns the remote owner.
 async fn hand_over<S, M>(route: Route<M>, asked: Asked, wrap: impl FnOnce(S) -> M) -> ServiceResult<Done>
 where
     S: Calls,
@@ -401,7 +401,7 @@ where
             let (answer, delivery) = answer.await;
             answer.map(|answer| Done::Answered(answer, delivery))
         }
-        // It is restarting, or has just stopped: the call is made again by whoever holds it.
+        // The owner is restarting or has just stopped. The calling node retries.
         Err(_gone) => Ok(Done::NotTaken(None)),
     }
 }
@@ -410,6 +410,6 @@ fn too_many_calls() -> ServiceError {
     ServiceError::exhausted(
         ResourceExhaustedCause::ConcurrentLimit,
         ResourceExhaustedScope::System,
-        "too many calls of other nodes are under way on this host; try again later",
+        "too many calls from other nodes are in flight on this host; try again later",
     )
 }

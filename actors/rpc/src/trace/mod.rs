@@ -1,8 +1,8 @@
-//! Traces: what a call led to, and how long each part of that took.
+//! Distributed tracing: the work that a call caused, and the duration of each part.
 //!
-//! Whether a call is recorded is decided once, where it comes in. From then on its place in the trace travels in
-//! [`Caller`](crate::Caller), to other nodes too. A call that is not recorded has none, and nothing is made, noted or
-//! formatted for it. Like logs and metrics, recording is the process's own: see [`record`].
+//! The sampling decision is made once, when the call enters the server. Its trace context then propagates in
+//! [`Caller`](crate::Caller), including to other nodes. An unsampled call has no context, and nothing is allocated or
+//! formatted for it. Like logs and metrics, tracing is process-wide: see [`record`].
 
 mod parent;
 mod sampling;
@@ -23,23 +23,23 @@ use perdure_proto::peer;
 pub use parent::Parent;
 pub use sampling::Sampling;
 
-/// Bytes of a text in a span; longer ones are cut.
+/// Maximum bytes of a string in a span. Longer strings are truncated.
 const TEXT_MAX: usize = 4096;
 
-/// The namespace that a span is about, as Temporal's server calls it.
+/// The namespace attribute, named as in Temporal's server.
 pub const NAMESPACE: &str = "temporalNamespace";
-/// The workflow, as the SDKs call it too.
+/// The workflow id attribute, named as in the SDKs.
 pub const WORKFLOW_ID: &str = "temporalWorkflowID";
-/// The run, likewise.
+/// The run id attribute, named as in the SDKs.
 pub const RUN_ID: &str = "temporalRunID";
 
-/// Takes spans that have ended. Called wherever they end: it must not wait.
+/// Receives finished spans. It is called on the thread that ends the span and must not block.
 pub trait SpanSink: Send + Sync + 'static {
-    /// Takes a span.
+    /// Receives a span.
     fn take(&self, span: Box<Span>);
 }
 
-/// Which service did something.
+/// The service that produced a span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     /// Answers clients.
@@ -50,43 +50,43 @@ pub enum Part {
     Matching,
 }
 
-/// How a span stands to the one that it is a part of.
+/// The span kind, in OpenTelemetry's terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It answers a call of another process.
+    /// A server span: handles a call from another process.
     Answers,
-    /// It waits for another process.
+    /// A client span: waits for another process.
     Asks,
-    /// It is a step on the way.
+    /// An internal span.
     Works,
 }
 
-/// A part of a call's work, from its beginning to its end.
+/// One timed operation in a trace.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Span {
     /// The trace that it belongs to; never 0.
     pub trace_id: u128,
     /// Its own id; never 0.
     pub id: u64,
-    /// The span that it is a part of.
+    /// The parent span's id.
     pub parent: Option<u64>,
-    /// Who worked.
+    /// The service that did the work.
     pub part: Part,
-    /// What for.
+    /// The span kind.
     pub role: Role,
-    /// What was done.
+    /// The operation name.
     pub name: &'static str,
     /// When it began.
     pub began: Timestamp,
     /// When it ended.
     pub ended: Timestamp,
-    /// What it is about.
+    /// The span's attributes.
     pub notes: Vec<(&'static str, String)>,
     /// Why it failed, if it did.
     pub failure: Option<String>,
 }
 
-/// How a process records.
+/// The process-wide tracing state.
 struct Recorder {
     sampling: Sampling,
     clock: Arc<dyn Clock>,
@@ -96,13 +96,13 @@ struct Recorder {
 
 static RECORDER: OnceLock<Recorder> = OnceLock::new();
 
-/// Has this process record from now on. `seed` makes its ids and differs between processes. Says whether it is so: a
-/// second call changes nothing.
+/// Enables tracing in this process. `seed` generates its ids and must differ between processes. Returns false, and
+/// changes nothing, if tracing was already enabled.
 pub fn record(sampling: Sampling, clock: Arc<dyn Clock>, seed: u64, sink: impl SpanSink) -> bool {
     RECORDER.set(Recorder { sampling, clock, sink: Box::new(sink), ids: AtomicU64::new(seed) }).is_ok()
 }
 
-/// Begins the span of a call that comes in, if it is to be recorded. `parent` is what its client says of its own trace.
+/// Starts the span of an incoming call, if it is sampled. `parent` returns the client's trace context.
 pub fn enter(name: &'static str, parent: impl FnOnce() -> Option<Parent>) -> Recording {
     let Some(recorder) = RECORDER.get() else { return Recording::default() };
     let parent = parent();
@@ -131,7 +131,7 @@ impl Recorder {
     }
 }
 
-/// The place of a call in a trace; none for a call that is not recorded.
+/// The trace context of a call; empty if the call is not sampled.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Trace(Option<Arc<Place>>);
 
@@ -148,12 +148,12 @@ impl Trace {
         self.0.is_some()
     }
 
-    /// Begins a step of the call.
+    /// Starts an internal span.
     pub fn step(&self, part: Part, name: &'static str) -> Recording {
         self.begin(|_| (part, Role::Works), name)
     }
 
-    /// Begins to wait for another process.
+    /// Starts a client span.
     pub fn asks(&self, name: &'static str) -> Recording {
         self.begin(|place| (place.part, Role::Asks), name)
     }
@@ -163,49 +163,49 @@ impl Trace {
         recorder.begin(place.trace_id, Some(place.span_id), what(place), name)
     }
 
-    /// The place as other nodes hear of it.
+    /// Encodes the context for another node.
     pub(crate) fn to_wire(&self) -> Option<peer::Trace> {
         let place = self.0.as_ref()?;
         let (high, low) = ((place.trace_id >> 64) as u64, place.trace_id as u64);
         Some(peer::Trace { trace_id_high: high, trace_id_low: low, span_id: place.span_id })
     }
 
-    /// The place of a call from another node; none where this process records nothing.
+    /// Decodes the context of a call from another node; empty if tracing is disabled in this process.
     pub(crate) fn from_wire(encoded: Option<peer::Trace>) -> Self {
         let place = |encoded: peer::Trace| {
             let trace_id = (u128::from(encoded.trace_id_high) << 64) | u128::from(encoded.trace_id_low);
-            // Whoever takes the call here says what he is.
+            // `part` is a placeholder: the local handler sets it when it starts its span.
             Arc::new(Place { trace_id, span_id: encoded.span_id, part: Part::Frontend })
         };
         Self(encoded.filter(|encoded| encoded.span_id != 0 && RECORDER.get().is_some()).map(place))
     }
 }
 
-/// A span that has begun; it ends when this is dropped. Nothing for a call that is not recorded.
+/// An open span, which ends on drop. A no-op if the call is not sampled.
 #[derive(Default)]
 #[must_use = "the span ends when this is dropped"]
 pub struct Recording(Option<Box<Span>>);
 
 impl Recording {
-    /// The place of what is a part of this.
+    /// The context for child spans.
     pub fn trace(&self) -> Trace {
         let place = |span: &Span| Arc::new(Place { trace_id: span.trace_id, span_id: span.id, part: span.part });
         Trace(self.0.as_deref().map(place))
     }
 
-    /// Notes what this is about. Empty texts are left out.
+    /// Adds an attribute. Empty values are omitted.
     pub fn note(&mut self, name: &'static str, text: &str) {
         if let Some(span) = self.0.as_mut().filter(|_| !text.is_empty()) {
             span.notes.push((name, cut(text)));
         }
     }
 
-    /// It has failed.
+    /// Marks the span as failed with `error`.
     pub fn fail(&mut self, error: &ServiceError) {
         self.fail_with(&error.message);
     }
 
-    /// It has failed, and why.
+    /// Marks the span as failed with a reason.
     pub fn fail_with(&mut self, why: &str) {
         if let Some(span) = &mut self.0 {
             span.failure = Some(cut(why));

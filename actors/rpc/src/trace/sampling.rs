@@ -1,23 +1,23 @@
-//! Which calls are recorded.
+//! Trace sampling.
 
-/// The rule by which a process decides about the calls of its clients.
+/// The sampling policy for client calls.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Sampling {
-    /// A call whose client has decided follows him.
+    /// Whether to follow the client's sampling decision, if it made one.
     pub follows_clients: bool,
-    /// The share of all others that is recorded, from 0 to 1.
+    /// The fraction of all other calls that is sampled, from 0 to 1.
     pub share: f64,
 }
 
 impl Sampling {
-    /// Everything, but for what clients do not record: the standard of OpenTelemetry.
+    /// OpenTelemetry's default: sample everything except calls that the client did not sample.
     pub const USUAL: Self = Self { follows_clients: true, share: 1.0 };
 
-    /// Whether a trace is recorded whose client has `decided` so, if it has.
+    /// Returns true if the trace is sampled. `decided` is the client's decision, if any.
     pub(super) fn takes(&self, trace_id: u128, decided: Option<bool>) -> bool {
         match decided.filter(|_| self.follows_clients) {
             Some(recorded) => recorded,
-            // By the id, so that all processes with one share decide alike; the bits are those that OpenTelemetry takes.
+            // Decide by trace id, so that processes with the same ratio agree. Uses the same bits as OpenTelemetry.
             None => self.share >= 1.0 || ((trace_id as u64 >> 1) as f64) < self.share * (1_u64 << 63) as f64,
         }
     }

@@ -14,14 +14,14 @@ impl SpanSink for Ended {
     }
 }
 
-/// Has this process record, and gives what has ended.
+/// Enables tracing in this process and returns the finished spans.
 fn recording() -> MutexGuard<'static, Vec<Span>> {
     record(Sampling::USUAL, Arc::new(SystemClock::new()), 1, Ended);
     lock(&ENDED)
 }
 
 #[test]
-fn reads_what_clients_say() {
+fn parses_traceparent() {
     let header = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
     let parent =
         Parent { trace_id: 0x4bf9_2f35_77b3_4da6_a3ce_929d_0e0e_4736, span_id: 0x00f0_67aa_0ba9_02b7, recorded: true };
@@ -45,7 +45,7 @@ fn reads_what_clients_say() {
 }
 
 #[test]
-fn clients_and_ids_decide() {
+fn sampling_follows_client_and_trace_id() {
     let half = Sampling { follows_clients: true, share: 0.5 };
     assert!(half.takes(u128::MAX, Some(true)) && !half.takes(1, Some(false)));
     assert!(half.takes(1, None) && !half.takes(u128::MAX, None));
@@ -55,7 +55,7 @@ fn clients_and_ids_decide() {
 }
 
 #[test]
-fn texts_are_cut_between_letters() {
+fn strings_are_truncated_at_char_boundaries() {
     assert_eq!(cut("short"), "short");
     let long = "é".repeat(TEXT_MAX);
     assert_eq!(cut(&format!("a{long}")).len(), TEXT_MAX - 1);
@@ -92,7 +92,7 @@ fn a_call_is_recorded_with_its_parts_or_not_at_all() {
 }
 
 #[test]
-fn a_place_travels() {
+fn trace_context_propagates() {
     drop(recording());
     let place = Trace(Some(Arc::new(Place { trace_id: 5 << 70 | 7, span_id: 9, part: Part::Frontend })));
     assert_eq!(Trace::from_wire(place.to_wire()), place);

@@ -20,42 +20,42 @@ use tokio::{
 
 use super::{Accepted, Connection, Incoming, Transport};
 
-/// Bytes under way in one direction of a connection; a writer waits beyond.
+/// Maximum bytes in flight in one direction of a connection. Beyond that, writes block.
 const IN_FLIGHT_MAX: usize = 1024 * 1024;
 
-/// Connections that a node has not taken yet; more are refused.
+/// The accept backlog of a node. Further connections are refused.
 const BACKLOG_MAX: usize = 128;
 
-/// Nodes by address, and how they reach each other. Cheap to clone; clones name the same network.
+/// Nodes by address, and the links between them. Cheap to clone; clones share the network.
 #[derive(Clone, Default)]
 pub struct Network(Arc<Mutex<State>>, Arc<OnceLock<Watcher>>);
 
-/// Is told who had what for whom.
+/// Observes traffic: sender, receiver and outcome.
 type Watcher = Box<dyn Fn(&str, &str, Passage) + Send + Sync>;
 
-/// What became of something that one node had for another.
+/// The outcome of traffic from one node to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Passage {
-    /// So many bytes arrived.
+    /// This many bytes arrived.
     Arrived(usize),
-    /// So many bytes are held back, for as long as the two are parted.
+    /// This many bytes are held back until the partition heals.
     Held(usize),
-    /// A connection was not made.
+    /// A connection attempt failed.
     Refused,
 }
 
 #[derive(Default)]
 struct State {
     nodes: BTreeMap<Arc<str>, mpsc::Sender<Accepted>>,
-    /// By sender and receiver; what is not named is at its best.
+    /// Keyed by sender and receiver. A link without an entry has no faults.
     links: BTreeMap<(Arc<str>, Arc<str>), SharedLink>,
     pipes: Vec<Weak<Pipe>>,
 }
 
-/// What is changed while connections use it.
+/// A link that can be modified while connections use it.
 type SharedLink = Arc<Mutex<Link>>;
 
-/// How bytes get from one node to another.
+/// The faults injected from one node to another.
 #[derive(Clone, Copy, Debug, Default)]
 struct Link {
     refuses: bool,
@@ -70,8 +70,8 @@ impl std::fmt::Debug for Network {
 }
 
 impl Network {
-    /// The network as the node at `address` uses it. From now on it can be connected to; a node that was there before
-    /// is forgotten.
+    /// Adds a node at `address`, replacing any previous one, and returns its transport. It accepts connections
+    /// immediately.
     pub fn node(&self, address: &str) -> Arc<dyn Transport> {
         let address: Arc<str> = address.into();
         let (connections, incoming) = mpsc::channel(BACKLOG_MAX);
@@ -79,8 +79,7 @@ impl Network {
         Arc::new(Node { network: self.clone(), address, incoming: Mutex::new(Some(incoming)) })
     }
 
-    /// Shows `watcher` all that goes through the network from now on: sender, receiver, and what became of it. There is
-    /// one watcher; those who come later see nothing.
+    /// Reports all further traffic to `watcher`: sender, receiver and outcome. Only the first watcher is installed.
     pub fn watch(&self, watcher: impl Fn(&str, &str, Passage) + Send + Sync + 'static) {
         let _ = self.1.set(Box::new(watcher));
     }
@@ -96,30 +95,30 @@ impl Network {
         self.pipes(a, b).iter().for_each(|pipe| pipe.end(End::Cut));
     }
 
-    /// Refuses new connections from `from` to `to`, or lets them in again. Those that are there stay.
+    /// Starts or stops refusing new connections from `from` to `to`. Existing connections stay open.
     pub fn refuse(&self, from: &str, to: &str, refuses: bool) {
         self.change(from, to, |link| link.refuses = refuses);
     }
 
-    /// Holds everything back between two nodes, as if a cable were pulled; or lets it through again, in order.
+    /// Partitions two nodes by holding back all traffic, or heals the partition and delivers that traffic in order.
     pub fn part(&self, a: &str, b: &str, parted: bool) {
         self.mute(a, b, parted);
         self.mute(b, a, parted);
     }
 
-    /// The same for what `from` says to `to` alone.
+    /// Like [`Network::part`], but only for traffic from `from` to `to`.
     pub fn mute(&self, from: &str, to: &str, muted: bool) {
         self.change(from, to, |link| link.silent = muted);
         self.pipes(from, to).iter().for_each(|pipe| pipe.wake());
     }
 
-    /// How long bytes take from now on, in both directions.
+    /// Sets the latency between two nodes, in both directions.
     pub fn delay(&self, a: &str, b: &str, delay: Duration) {
         self.change(a, b, |link| link.delay = delay);
         self.change(b, a, |link| link.delay = delay);
     }
 
-    /// The node at `address` dies: its connections break and new ones are refused, until there is another.
+    /// Kills the node at `address`. Its connections break, and new ones are refused until a node replaces it.
     pub fn kill(&self, address: &str) {
         let mut state = lock(&self.0);
         state.nodes.remove(address);
@@ -173,7 +172,7 @@ impl Transport for Node {
         };
         if link.silent {
             self.network.saw(&self.address, &to, Passage::Refused);
-            // Whoever connects has a limit of his own.
+            // Hang: the caller has its own connect timeout.
             std::future::pending::<()>().await;
         }
         tokio::time::sleep(link.delay).await;
@@ -197,7 +196,7 @@ impl Incoming for Listener {
     async fn accept(&mut self) -> io::Result<Accepted> {
         match self.0.recv().await {
             Some(connection) => Ok(connection),
-            // Another has taken the address, or the node was killed: nothing comes any more.
+            // The node was replaced or killed, so no more connections arrive.
             None => std::future::pending().await,
         }
     }
@@ -214,7 +213,7 @@ struct Pipe {
 
 #[derive(Default)]
 struct InFlight {
-    /// With the instant at which they arrive.
+    /// Each chunk with its arrival time.
     chunks: VecDeque<(Instant, Bytes)>,
     bytes: usize,
     end: Option<End>,
@@ -224,7 +223,7 @@ struct InFlight {
 
 #[derive(Clone, Copy, PartialEq)]
 enum End {
-    /// One side closed it: what is under way still arrives.
+    /// One side closed it. Bytes in flight still arrive.
     Closed,
     /// It broke.
     Cut,
@@ -354,7 +353,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_watcher_sees_what_becomes_of_bytes_and_connections() {
+    async fn a_watcher_sees_traffic_outcomes() {
         let (network, seen) = (Network::default(), Arc::new(Mutex::new(Vec::new())));
         network.watch({
             let seen = Arc::clone(&seen);

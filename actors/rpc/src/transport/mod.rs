@@ -1,4 +1,4 @@
-//! How nodes reach each other: connections that carry bytes, whatever is below them.
+//! The transport between nodes: byte streams over TCP or in memory.
 
 mod memory;
 mod tcp;
@@ -16,17 +16,17 @@ use tonic::transport::server::Connected;
 pub use memory::{Network, Passage};
 pub use tcp::{NodeTls, Tcp};
 
-/// Connects to other nodes and takes their connections.
+/// Connects to other nodes and accepts their connections.
 #[async_trait]
 pub trait Transport: Send + Sync + 'static {
     /// Connects to a node at its internal address, `host:port`.
     ///
     /// # Errors
     ///
-    /// Nobody listens there, or it cannot be reached.
+    /// The connection is refused or the node is unreachable.
     async fn connect(&self, address: &str) -> io::Result<Connection>;
 
-    /// Begins to take connections to this node. Called once, on the thread that takes them.
+    /// Starts listening. Called once, on the thread that accepts connections.
     ///
     /// # Errors
     ///
@@ -34,21 +34,21 @@ pub trait Transport: Send + Sync + 'static {
     fn listen(&self) -> io::Result<Box<dyn Incoming>>;
 }
 
-/// Connections that others make to this node.
+/// Incoming connections.
 #[async_trait]
 pub trait Incoming: Send {
-    /// The next one.
+    /// Accepts the next connection.
     ///
     /// # Errors
     ///
-    /// It was not accepted; others may be.
+    /// This connection could not be accepted. Later ones may succeed.
     async fn accept(&mut self) -> io::Result<Accepted>;
 }
 
 /// A connection that was accepted and is opened on the thread that serves it.
 pub type Accepted = Box<dyn FnOnce() -> io::Result<Connection> + Send>;
 
-/// Two streams of bytes.
+/// A bidirectional byte stream.
 pub struct Connection(Box<dyn Io>);
 
 trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -56,7 +56,7 @@ trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 
 impl Connection {
-    /// Whatever carries bytes both ways.
+    /// Wraps any bidirectional byte stream.
     pub fn new(io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Self {
         Self(Box::new(io))
     }

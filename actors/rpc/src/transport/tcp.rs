@@ -14,34 +14,34 @@ use tokio::{net::TcpStream, time::Instant};
 
 use super::{Accepted, Connection, Incoming, Transport};
 
-/// Wait after the operating system refused a connection (out of descriptors) before the next is accepted.
+/// Delay before retrying after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// How often it is said that somebody was not let in.
+/// Minimum interval between warnings about failed TLS handshakes.
 const REFUSALS_INTERVAL: Duration = Duration::from_secs(60);
 
-/// How nodes know each other.
+/// TLS settings for connections between nodes.
 #[derive(Clone, Debug, Default)]
 pub struct NodeTls {
-    /// Of the connections that others make.
+    /// For incoming connections.
     pub server: Option<Arc<ServerSide>>,
-    /// Of the connections to others.
+    /// For outgoing connections.
     pub client: Option<Arc<ClientSide>>,
-    /// Nodes that speak no TLS yet are connected to all the same.
+    /// Fall back to plaintext for nodes that do not use TLS yet.
     pub plain_too: bool,
 }
 
-/// TCP. Names are resolved anew for every connection.
+/// The TCP transport. Host names are resolved for every connection.
 #[derive(Debug)]
 pub struct Tcp {
-    /// Until somebody listens. It must close with him: whoever connects to a node that stops is to be refused, not
-    /// to wait for it.
+    /// Held until `listen` takes it. The socket must close with the accept loop, so that connections to a stopping node
+    /// are refused instead of hanging.
     listener: Mutex<Option<TcpListener>>,
     tls: NodeTls,
 }
 
 impl Tcp {
-    /// Takes connections from `listener`.
+    /// Accepts connections from `listener`.
     pub fn new(listener: TcpListener, tls: NodeTls) -> Self {
         Self { listener: Mutex::new(Some(listener)), tls }
     }
@@ -71,7 +71,7 @@ struct Listener {
     said: Said,
 }
 
-/// When it was last said that somebody was not let in.
+/// When a failed handshake was last logged.
 type Said = Arc<Mutex<Option<Instant>>>;
 
 #[async_trait]
@@ -108,7 +108,7 @@ async fn shake(
         let mut said = lock(&said);
         if said_something && said.is_none_or(|at| at.elapsed() >= REFUSALS_INTERVAL) {
             *said = Some(Instant::now());
-            tracing::warn!(peer = %address.ip(), reason, "somebody who is no node of this cluster, or has no TLS with it, was not let in");
+            tracing::warn!(peer = %address.ip(), reason, "rejected a peer: not a cluster node, or TLS mismatch");
         }
         io::Error::new(io::ErrorKind::ConnectionAborted, reason)
     })

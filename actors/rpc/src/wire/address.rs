@@ -1,4 +1,4 @@
-//! Names of executions and task queues as they travel.
+//! Wire format of execution and task queue names.
 
 use perdure_kernel::{Archetype, BusinessKey, ExecutionKey, NamespaceId, ServiceError, ServiceResult};
 use perdure_proto::peer::{Execution, Queue};
@@ -17,7 +17,7 @@ impl From<&Address> for Execution {
     }
 }
 
-/// The execution that a caller on another node means.
+/// Decodes an execution address.
 pub(crate) fn execution(encoded: Execution) -> ServiceResult<Address> {
     let archetype = u16::try_from(encoded.archetype).map_err(|_| ServiceError::internal("no such archetype"))?;
     let key = BusinessKey {
@@ -28,7 +28,7 @@ pub(crate) fn execution(encoded: Execution) -> ServiceResult<Address> {
     Ok(Address::new(key, &encoded.run_id))
 }
 
-/// A run that must be named.
+/// Decodes a required run.
 pub(super) fn run(encoded: Option<Execution>) -> ServiceResult<ExecutionKey> {
     let Address { key, run_id } = execution(encoded.ok_or_else(|| missing("run"))?)?;
     Ok(ExecutionKey { business: key, run_id })
@@ -55,7 +55,7 @@ impl From<&QueueName> for Queue {
     }
 }
 
-/// The queue that a caller on another node means.
+/// Decodes a task queue name.
 pub(crate) fn queue(encoded: Option<Queue>) -> ServiceResult<QueueName> {
     let encoded = encoded.ok_or_else(|| missing("task queue"))?;
     let types = [TaskType::Workflow, TaskType::Activity];

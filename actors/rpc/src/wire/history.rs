@@ -1,4 +1,4 @@
-//! Forms of what history shards are asked, where it is no message of the public API.
+//! Wire format of history calls that are not public API messages.
 
 use std::{any::Any, sync::Arc, time::Duration};
 
@@ -103,7 +103,7 @@ impl Wire for UpdateWithStart {
     }
 }
 
-/// Requests with a token: both sides are messages.
+/// Implements [`Wire`] for requests with a token, where both token and request are protobuf messages.
 macro_rules! with_token {
     ($($token:ty, $request:ty => $encoded:ident, $wrap:expr, $unwrap:expr;)*) => {
         $(impl Wire for WithToken<$token, $request> {
@@ -150,7 +150,7 @@ impl Wire for WithToken<tokens::ActivityTask, ActivityOutcome> {
     }
 }
 
-/// A poller took a task of either kind.
+/// Implements [`Wire`] for workflow and activity task starts.
 macro_rules! task_start {
     ($($start:ident => $encoded:ident;)*) => {
         $(impl Wire for $start {
@@ -292,7 +292,7 @@ impl Wire for ParentClosed {
     }
 }
 
-/// Requests that say all by their number.
+/// Implements [`Wire`] for requests without fields.
 macro_rules! nothing_more {
     ($($request:ident),*) => {
         $(impl Wire for $request {
@@ -353,12 +353,12 @@ impl Wire for ShardDescription {
     }
 }
 
-/// A count as it travels.
+/// Encodes a count.
 pub(super) fn wide(count: usize) -> u64 {
     u64::try_from(count).unwrap_or(u64::MAX)
 }
 
-/// A count as it arrives.
+/// Decodes a count.
 pub(super) fn count(wide: u64) -> usize {
     usize::try_from(wide).unwrap_or(usize::MAX)
 }

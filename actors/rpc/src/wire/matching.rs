@@ -1,4 +1,4 @@
-//! Forms of what task queues are asked.
+//! Wire format of matching calls.
 
 use std::{sync::Arc, time::Duration};
 
@@ -96,7 +96,7 @@ impl Wire for AnswerQuery {
     }
 }
 
-/// Requests that name a queue and say all by their number.
+/// Implements [`Wire`] for requests whose only field is the queue.
 macro_rules! queue_alone {
     ($($request:ident),*) => {
         $(impl Wire for $request {

@@ -1,7 +1,7 @@
-//! The protobuf forms of calls and their answers.
+//! The protobuf wire format of calls and responses.
 //!
-//! A call to an owner on this node is never encoded. One that leaves is split ([`Packed`]): its request travels,
-//! and whoever waits for the answer stays, with the permit.
+//! A call to a local owner is never encoded. A call to another node is split ([`Packed`]): the request is sent, while
+//! the response channel and the permit stay on this node.
 
 pub(crate) mod address;
 mod history;
@@ -22,34 +22,34 @@ use prost::Message;
 
 use crate::{Ask, Caller};
 
-/// What some forms need beside the value itself.
+/// Context that some values need for encoding and decoding.
 #[derive(Clone)]
 pub struct Codec {
-    /// Knows the inputs and replies of archetypes.
+    /// Encodes the inputs and replies of archetypes.
     pub archetypes: Arc<Registry>,
-    /// The archetype of the execution that is asked.
+    /// The target execution's archetype.
     pub archetype: Archetype,
-    /// The present instant: instants travel as the time left until them, since clocks differ.
+    /// The current time. Deadlines are encoded as time remaining, because clocks differ between nodes.
     pub now: Timestamp,
 }
 
-/// A value that has a protobuf form. Messages are their own form.
+/// A value with a protobuf wire format. A protobuf message is its own wire format.
 pub trait Wire: Sized + Send + 'static {
-    /// The message that travels.
+    /// The protobuf message.
     type Encoded: Message + Default + fmt::Debug;
 
-    /// The value as it travels.
+    /// Encodes the value.
     ///
     /// # Errors
     ///
-    /// An archetype's value that cannot leave its node.
+    /// The value belongs to an archetype that cannot encode it.
     fn into_wire(self, codec: &Codec) -> ServiceResult<Self::Encoded>;
 
-    /// The value that has arrived.
+    /// Decodes the value.
     ///
     /// # Errors
     ///
-    /// Something is missing in it, or unknown to this release.
+    /// A field is missing, or has a value that this release does not know.
     fn from_wire(encoded: Self::Encoded, codec: &Codec) -> ServiceResult<Self>;
 }
 
@@ -65,7 +65,7 @@ impl<M: Message + Default + fmt::Debug + 'static> Wire for M {
     }
 }
 
-/// Gives boxes the forms of what is in them. Not for all types at once: a box of a message is a message.
+/// Implements [`Wire`] for boxed types. A blanket impl would conflict, because a boxed message is itself a message.
 macro_rules! boxed {
     ($($type:ty),* $(,)?) => {
         $(impl $crate::wire::Wire for Box<$type> {
@@ -83,58 +83,60 @@ macro_rules! boxed {
 }
 use boxed;
 
-/// What must be there, and is not.
+/// The error for a missing required field.
 fn missing(what: &'static str) -> ServiceError {
     ServiceError::internal(format!("a call from another node came without its {what}"))
 }
 
-/// The refusal of a call that only later releases know.
+/// The error for a call that only later releases support.
 pub(crate) fn unknown(set: &str, number: u32) -> ServiceError {
-    let text = format!("this node does not know {set} number {number}: it is of an earlier release than the caller's");
+    let text = format!("this node does not know {set} number {number}: it runs an earlier release than the caller");
     ServiceError::new(ErrorKind::Unimplemented, text)
 }
 
-/// Which calls may be made again.
+/// Decides which calls are safe to retry.
 pub trait Idempotency: Sized {
-    /// Whether the call may be made again when it is not known what became of it: it changes nothing, or carries
-    /// an identity by which its receiver recognises it.
+    /// Returns true if the call may be retried after an unknown outcome: it changes nothing, or it carries an identity
+    /// by which the receiver deduplicates it.
     fn repeats(&self, codec: &Codec) -> bool;
 
-    /// The call as it is made again. Its caller hears `unknown` in place of a refusal that its first try may have caused.
+    /// Prepares the call for a retry. The caller gets `unknown` instead of any error that the first attempt may have
+    /// caused.
     #[must_use]
     fn repeated(self, _unknown: fn() -> ServiceError) -> Self {
         self
     }
 }
 
-/// A set of calls that may leave the node. Made by the macro `calls`.
+/// A set of calls that can be sent to another node. Implemented by the `calls` macro.
 pub trait Calls: Idempotency + Send + 'static {
-    /// The service that is asked.
+    /// The target service.
     const SERVICE: &'static str;
 
-    /// What metrics call each of them.
+    /// The `operation` metric labels of all calls in the set.
     const OPERATIONS: &'static [&'static str];
 
-    /// What metrics call this one.
+    /// The `operation` metric label of this call.
     fn operation(&self) -> &'static str;
 
-    /// Who asks.
+    /// The caller's context.
     fn caller(&self) -> &Caller;
 
-    /// Answers with a refusal.
+    /// Responds with an error.
     fn refuse(self, error: ServiceError);
 
-    /// Whether nobody waits for the answer any more.
+    /// Returns true if the caller no longer waits for the response.
     fn is_abandoned(&self) -> bool;
 
-    /// Splits the call. `None`: it has no form, and was answered so.
+    /// Encodes the call. On failure, responds with the error and returns `None`.
     fn pack(self, codec: &Codec) -> Option<Packed<Self>>;
 
-    /// A call from another node, and the encoded answer to wait for. Dropping that cancels the call.
+    /// Decodes a call from another node and returns it with the future of its encoded response. Dropping the future
+    /// cancels the call.
     ///
     /// # Errors
     ///
-    /// This release does not know the number, or the request is damaged.
+    /// This release does not know the call number, or the request is malformed.
     fn unpack(
         number: u32,
         request: Bytes,
@@ -143,45 +145,45 @@ pub trait Calls: Idempotency + Send + 'static {
         codec: Codec,
     ) -> ServiceResult<(Self, Outcome)>;
 
-    /// Shows every call's number, name and types.
+    /// Visits every call's number, name and types.
     #[cfg(test)]
     fn visit_calls<V: tests::WireVisitor>(visitor: &mut V);
 }
 
-/// The encoded answer of a call that came from another node, and the care that it arrives there.
+/// The future of an encoded response to another node, with the [`Delivery`] that acknowledges it.
 pub type Outcome = Pin<Box<dyn Future<Output = (ServiceResult<Bytes>, Delivery)> + Send>>;
 
-/// A call that leaves its node.
+/// A call encoded for another node.
 pub struct Packed<S> {
     /// Its number among the calls of its set.
     pub number: u32,
     /// The encoded request.
     pub request: Bytes,
-    /// Who asks.
+    /// The caller's context.
     pub caller: Caller,
-    /// Held until the answer is here.
+    /// Held until the response arrives.
     pub permit: Option<Permit>,
-    /// Who waits for the answer.
+    /// The response channel.
     pub remote_caller: Box<dyn RemoteCaller<S>>,
 }
 
 impl<S> Packed<S> {
-    /// The call as it was. `None`: it was answered with an error.
+    /// Decodes the original call. On failure, responds with the error and returns `None`.
     pub(crate) fn restore(self, codec: &Codec) -> Option<S> {
         let Self { request, caller, permit, remote_caller, .. } = self;
         remote_caller.restore(request, caller, permit, codec)
     }
 }
 
-/// Whoever waits for the answer of a call that is under way elsewhere.
+/// The response channel of a call in flight to another node.
 pub trait RemoteCaller<S>: Send {
-    /// Hands the answer over, with the care that it arrives.
+    /// Decodes the response and passes it to the caller, with its [`Delivery`].
     fn answer(self: Box<Self>, answer: ServiceResult<Bytes>, delivery: Delivery, codec: &Codec);
 
-    /// Has `told` called when the asker goes away; at once if it has gone.
+    /// Calls `told` when the caller stops waiting, or immediately if it already has.
     fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>);
 
-    /// Makes the call anew.
+    /// Rebuilds the call for a retry.
     fn restore(self: Box<Self>, request: Bytes, caller: Caller, permit: Option<Permit>, codec: &Codec) -> Option<S>;
 }
 
@@ -199,7 +201,7 @@ where
     fn answer(self: Box<Self>, answer: ServiceResult<Bytes>, delivery: Delivery, codec: &Codec) {
         match answer.and_then(|bytes| read(bytes, codec)) {
             Ok(answer) => self.reply.deliver(Ok(answer), delivery),
-            // Whatever it was, it has not arrived.
+            // Dropping `delivery` reports the response as lost.
             Err(error) => self.reply.send(Err(error)),
         }
     }

@@ -1,4 +1,4 @@
-//! Refusals as they travel: whole, so that a client is told the same wherever the owner is.
+//! Wire format of errors. It is lossless, so a client gets the same error from a local or a remote owner.
 
 use perdure_kernel::{ErrorKind, ServiceError};
 use perdure_proto::{
@@ -9,7 +9,7 @@ use perdure_proto::{
     },
 };
 
-/// The form of a refusal.
+/// Encodes an error.
 pub(crate) fn to_wire(error: ServiceError) -> Refusal {
     let ServiceError { kind, message } = error;
     let mut encoded = Refusal { message: message.into_owned(), ..Refusal::default() };
@@ -70,7 +70,7 @@ pub(crate) fn to_wire(error: ServiceError) -> Refusal {
     encoded
 }
 
-/// The refusal that arrived. A kind of a later release is taken for an internal error.
+/// Decodes an error. A kind from a later release becomes an internal error.
 pub(crate) fn from_wire(encoded: Refusal) -> ServiceError {
     let kind = match encoded.kind() {
         Kind::Unspecified | Kind::Internal => ErrorKind::Internal,

@@ -1,4 +1,4 @@
-//! Which calls may be made again when a connection broke before their answer.
+//! Which calls are safe to retry when the connection broke before the response arrived.
 
 use perdure_kernel::{ErrorKind, ServiceError};
 use perdure_proto::api::{
@@ -13,18 +13,18 @@ impl Idempotency for HistoryCall {
     fn repeats(&self, codec: &Codec) -> bool {
         match self {
             Self::Act(ask) => codec.repeats(&ask.request.input),
-            // Recognised by their request ids.
+            // Deduplicated by request id.
             Self::StartWorkflow(ask) => !ask.request.request_id.is_empty(),
-            // Its request id names the signal: where the open run is to make way, the first one's would.
+            // The request id only deduplicates the signal: a retry could terminate the run of the first attempt.
             Self::SignalWithStart(ask) => !ask.request.request_id.is_empty() && !replaces_open_run(&ask.request),
             Self::Signal(ask) => !ask.request.request_id.is_empty(),
             Self::RequestCancel(ask) => !ask.request.request_id.is_empty(),
             Self::Reset(ask) => !ask.request.request_id.is_empty(),
             Self::Pause(ask) => !ask.request.request_id.is_empty(),
             Self::Unpause(ask) => !ask.request.request_id.is_empty(),
-            // Recognised by the update's id.
+            // Deduplicated by update id.
             Self::UpdateWorkflow(_) | Self::UpdateWithStart(_) | Self::PollUpdate(_) => true,
-            // Their tokens, or what they name, are recognised.
+            // Deduplicated by token, or by the task or event that they name.
             Self::WorkflowTaskCompleted(_)
             | Self::WorkflowTaskFailed(_)
             | Self::ActivityOutcome(_)
@@ -37,7 +37,7 @@ impl Idempotency for HistoryCall {
             | Self::CancelExternal(_)
             | Self::ChildClosed(_)
             | Self::ParentClosed(_) => true,
-            // The second time they find everything as the first one left it.
+            // Idempotent: a second attempt changes nothing.
             Self::UpdateOptions(_)
             | Self::PauseActivity(_)
             | Self::UnpauseActivity(_)
@@ -47,7 +47,7 @@ impl Idempotency for HistoryCall {
             | Self::RepairRun(_)
             | Self::AwaitHandOver(_)
             | Self::TakeOver(_) => true,
-            // They change nothing.
+            // Read-only.
             Self::DescribeWorkflow(_)
             | Self::ReadHistory(_)
             | Self::ReadHistoryReverse(_)
@@ -56,15 +56,16 @@ impl Idempotency for HistoryCall {
             | Self::PollTimeSkipping(_)
             | Self::AwaitsWorker(_)
             | Self::DescribeShard(_) => true,
-            // The second time they would be told that there is nothing any more, or begin an attempt anew.
+            // A retry would fail with "not found", or would restart an activity attempt.
             Self::Terminate(_) | Self::Delete(_) | Self::ResetActivity(_) => false,
-            // Two workers would get it.
+            // A retry would deliver the task to two workers.
             Self::ReturnTask(_) => false,
         }
     }
 
     fn repeated(self, unknown: fn() -> ServiceError) -> Self {
-        // Only the run that took one of these knows its request id, and the workflow may have ended in a later run since.
+        // Only the run that applied the call knows its request id, and the workflow may since have closed in a later
+        // run.
         if !matches!(self, Self::Signal(_) | Self::RequestCancel(_) | Self::Pause(_) | Self::Unpause(_)) {
             return self;
         }
@@ -84,7 +85,7 @@ fn replaces_open_run(request: &SignalWithStartWorkflowExecutionRequest) -> bool 
 impl Idempotency for MatchingCall {
     fn repeats(&self, _codec: &Codec) -> bool {
         match self {
-            // A task that comes twice is started once: the shard knows.
+            // The shard starts a duplicated task only once.
             Self::AddTask(_) | Self::OfferTask(_) => true,
             Self::Query(_)
             | Self::PollWorkflowTask(_)
@@ -112,9 +113,9 @@ impl Idempotency for WorkersCall {
 impl Idempotency for NamespaceCall {
     fn repeats(&self, _codec: &Codec) -> bool {
         match self {
-            // The second time they find everything as the first one left it.
+            // Idempotent: a second attempt changes nothing.
             Self::Update(_) | Self::Deprecate(_) | Self::AddAttributes(_) | Self::RemoveAttributes(_) => true,
-            // The second time they would be told that the first one has done it.
+            // A retry would fail because the first attempt succeeded.
             Self::Register(_) | Self::Delete(_) | Self::CreateRule(_) | Self::DeleteRule(_) => false,
         }
     }

@@ -1,4 +1,4 @@
-//! Every call and every answer goes to its form and back without a loss, and forms stay what they were.
+//! Every call and response round-trips through its wire format, and the format stays compatible.
 
 #![allow(clippy::unwrap_used)]
 
@@ -27,7 +27,7 @@ use prost_types::{
 use super::{Calls, Codec, Wire, refusal};
 use crate::{Ask, HistoryCall, MatchingCall, NamespaceCall, WorkersCall};
 
-/// Sees every call of a set.
+/// Visits every call of a set.
 pub trait WireVisitor {
     fn visit<S: From<Ask<Q, R>>, Q: Wire, R: Wire>(&mut self, number: u32, name: &'static str);
 }
@@ -35,14 +35,14 @@ pub trait WireVisitor {
 /// Samples of each message.
 const SAMPLES: u64 = 60;
 
-/// Messages inside messages inside messages.
+/// Maximum nesting depth of sample messages.
 const DEPTH_MAX: u32 = 5;
 
-/// What archetypes' values hold in the samples.
+/// The message types used for archetype values in the samples.
 const INPUT: &str = ".perdure.peer.v1.ActivityInput";
 const REPLY: &str = ".perdure.peer.v1.ActivityReply";
 
-/// Makes messages of which it knows only the description.
+/// Generates sample messages from their descriptors.
 struct Sampler {
     messages: BTreeMap<String, DescriptorProto>,
     enums: BTreeMap<String, Vec<i32>>,
@@ -77,7 +77,7 @@ impl Sampler {
         self.random.below(bound)
     }
 
-    /// A message of that name, encoded. Messages of our own have all their parts, those of the API some of them.
+    /// Encodes a sample of the named message. Perdure's messages have all fields set, API messages only some.
     fn message(&mut self, name: &str, depth: u32) -> Vec<u8> {
         if name == ".google.protobuf.Timestamp" || name == ".google.protobuf.Duration" {
             return prost_types::Timestamp {
@@ -88,7 +88,7 @@ impl Sampler {
         }
         let message = self.messages.get(name).unwrap_or_else(|| panic!("no message {name}")).clone();
         let whole = name.starts_with(".perdure.peer.") || message.options.as_ref().is_some_and(|o| o.map_entry());
-        // One of each group of alternatives.
+        // Choose one field of each oneof.
         let chosen: BTreeMap<i32, i32> = (0..message.oneof_decl.len() as i32)
             .map(|group| {
                 let fields: Vec<i32> = (message.field.iter())
@@ -142,10 +142,10 @@ impl Sampler {
                 let value = values[self.random.below(values.len() as u64) as usize];
                 put(0, &varint(value as u64));
             }
-            // An alternative that says all by being there.
+            // A marker field in a oneof is always true.
             Type::Bool if field.oneof_index.is_some() => put(0, &varint(1)),
             Type::Bool => put(0, &varint(self.below(2))),
-            // The only number of ours that must be one of a few.
+            // The only integer field of ours with a restricted range.
             Type::Uint32 if field.name() == "task_type" => put(0, &varint(1 + self.below(2))),
             Type::Double | Type::Fixed64 | Type::Sfixed64 => put(1, &(self.below(1000) as f64).to_le_bytes()),
             Type::Float | Type::Fixed32 | Type::Sfixed32 => put(5, &(self.below(1000) as f32).to_le_bytes()),
@@ -215,7 +215,7 @@ impl WireVisitor for RoundTrips {
 }
 
 #[test]
-fn nothing_is_lost_on_the_way() {
+fn calls_round_trip() {
     let mut sent_calls = RoundTrips { sampler: Sampler::new(), codec: codec(), calls: 0 };
     HistoryCall::visit_calls(&mut sent_calls);
     MatchingCall::visit_calls(&mut sent_calls);
@@ -234,8 +234,8 @@ impl WireVisitor for Numbers {
     }
 }
 
-/// Nodes of neighbouring releases work side by side: what one says the other must understand. Lines may be added to
-/// `wire.txt`; one that is there is never changed.
+/// Nodes of adjacent releases run side by side and must understand each other. Lines may be added to `wire.txt`, but
+/// existing lines must never change.
 #[test]
 fn numbers_stay_what_they_are() {
     let mut lines = Vec::new();
@@ -265,7 +265,7 @@ fn numbers_stay_what_they_are() {
 }
 
 #[test]
-fn refusals_arrive_whole() {
+fn errors_round_trip() {
     let failure = || Some(Box::new(Failure { message: "no".to_owned(), ..Failure::default() }));
     let text = |text: &str| text.to_owned();
     let kinds = [

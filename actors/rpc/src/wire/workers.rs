@@ -1,4 +1,4 @@
-//! Forms of what the registry of workers is asked.
+//! Wire format of worker registry calls.
 
 use perdure_kernel::{NamespaceId, ServiceResult};
 use perdure_proto::{api::workflowservice as ws, peer};

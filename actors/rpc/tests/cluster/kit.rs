@@ -1,4 +1,4 @@
-//! Nodes of a cluster on a network in memory. The tests play the owners of shards and task queues.
+//! Cluster nodes on an in-memory network. The tests act as the owners of shards and task queues.
 
 use std::{
     future::Future,
@@ -25,7 +25,7 @@ use perdure_rpc::{
 };
 use perdure_runtime::{ActorRef, ActorSystem, Inbox, Recipient, TokioClock};
 
-/// Virtual time after which a test that waits is taken to wait for ever.
+/// Virtual time after which a test is considered hung.
 const TEST_TIME_MAX: Duration = Duration::from_secs(3600);
 
 const SHARDS: u32 = 64;
@@ -46,7 +46,7 @@ pub(crate) const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// A node: its clients, and what they are asked who own things on it.
+/// A node: its clients, and the inboxes of its owners.
 pub(crate) struct Node {
     pub(crate) address: Arc<str>,
     pub(crate) history: HistoryClient,
@@ -72,17 +72,17 @@ pub(crate) fn view(me: &str, members: &[&str]) -> View {
 }
 
 impl Node {
-    /// The node at `address`, which sees `members`.
+    /// Starts a node at `address` whose view contains `members`.
     pub(crate) fn start(network: &Network, address: &str, members: &[&str]) -> Self {
         Self::start_in("a cluster", network, address, members)
     }
 
-    /// A node of a cluster of another name.
+    /// Starts a node in the named cluster.
     pub(crate) fn start_in(cluster: &str, network: &Network, address: &str, members: &[&str]) -> Self {
         Self::start_over(network.node(address), cluster, address, members)
     }
 
-    /// A node with a transport of its own.
+    /// Starts a node on the given transport.
     pub(crate) fn start_over(transport: Arc<dyn Transport>, cluster: &str, address: &str, members: &[&str]) -> Self {
         // Clocks of nodes differ.
         let skew = secs(address.bytes().map(u64::from).sum::<u64>() * 60);
@@ -130,12 +130,12 @@ impl Node {
         }
     }
 
-    /// Another view comes into force.
+    /// Publishes a new view.
     pub(crate) fn sees(&self, members: &[&str]) {
         self.views.send(view(&self.address, members));
     }
 
-    /// Whether a task queue belongs to this node in the eyes of all.
+    /// Returns true if a view of `members` assigns the task queue to this node.
     pub(crate) fn owns(&self, queue: &QueueName, members: &[&str]) -> bool {
         queue_place(&view(&self.address, members), queue) == Place::Here
     }
@@ -158,7 +158,7 @@ impl Node {
         Caller { deadline: Some(self.now() + time), ..self.caller() }
     }
 
-    /// Signals a workflow; with `request_id` the signal can be made again.
+    /// Signals a workflow. A non-empty `request_id` makes the signal idempotent.
     pub(crate) fn signal(
         &self,
         id: &str,
@@ -199,7 +199,7 @@ pub(crate) fn workflow(id: &str) -> Address {
     Address::workflow(&NamespaceId::from(NAMESPACE), id, "")
 }
 
-/// A workflow id that the node at `owner` has, in the eyes of who sees `members`.
+/// A workflow id that a view of `members` assigns to the node at `owner`.
 pub(crate) fn id_at(owner: &str, members: &[&str]) -> String {
     let (map, view) = (ShardMap::uniform(SHARDS), view("", members));
     let owned = |id: &String| *view.shard_owner(map.shard_of(&workflow(id).key)).unwrap().address == *owner;
@@ -250,11 +250,11 @@ impl MatchingDirectory for Directory {
     }
 }
 
-/// What gossip hears.
+/// Records the events passed to gossip.
 #[derive(Default)]
 pub(crate) struct Gossip {
     pub(crate) packets: Mutex<Vec<Bytes>>,
-    /// Peers whose connections broke, as often as they did.
+    /// The peer of each broken connection.
     pub(crate) broken: Mutex<Vec<Arc<str>>>,
 }
 
@@ -268,7 +268,7 @@ impl GossipInlet for Gossip {
     }
 }
 
-/// One namespace: what is known of it here, and what the store has.
+/// One namespace: its cached and its stored snapshot.
 pub(crate) struct Namespaces {
     known: Mutex<Arc<Namespace>>,
     pub(crate) stored: Mutex<Arc<Namespace>>,
@@ -282,14 +282,14 @@ impl Default for Namespaces {
 }
 
 impl Namespaces {
-    /// Gives the namespace another name, in the store alone.
+    /// Renames the namespace in the store only.
     pub(crate) fn rename(&self, name: &str) {
         let mut stored = self.stored.lock().unwrap();
         *stored =
             Arc::new(Namespace { name: name.to_owned(), version: stored.version + 1, ..Namespace::clone(&stored) });
     }
 
-    /// Learns what is stored.
+    /// Refreshes the cache from the store.
     pub(crate) fn read(&self) -> Arc<Namespace> {
         let stored = Arc::clone(&self.stored.lock().unwrap());
         *self.known.lock().unwrap() = Arc::clone(&stored);

@@ -1,4 +1,4 @@
-//! Calls between nodes, in paused time: answers, refusals, deadlines, cancellations, moves and broken connections.
+//! Calls between nodes, in paused time: responses, errors, deadlines, cancellations, moves and broken connections.
 
 // Tests drive nodes from tasks of their own.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
@@ -39,13 +39,13 @@ fn two() -> (Network, Node, Node) {
     (network, a, b)
 }
 
-/// Long enough for whatever happens without a further cause.
+/// Waits long enough for work in flight to finish.
 async fn settle() {
     sleep(Duration::from_millis(50)).await;
 }
 
 #[test]
-fn an_owner_elsewhere_answers() {
+fn a_remote_owner_responds() {
     run(async {
         let (_network, a, mut b) = two();
         let id = id_at("b:1", &BOTH);
@@ -60,7 +60,7 @@ fn an_owner_elsewhere_answers() {
             signal.accept();
         });
         answer.unwrap();
-        // What is here stays here.
+        // A call to a local owner stays local.
         let mut a = a;
         let here = id_at("a:1", &BOTH);
         let client = a.history.clone();
@@ -78,7 +78,7 @@ fn an_owner_elsewhere_answers() {
 }
 
 #[test]
-fn a_refusal_arrives_whole() {
+fn an_error_arrives_intact() {
     run(async {
         let (_network, a, mut b) = two();
         let refusal = ServiceError::new(
@@ -93,7 +93,7 @@ fn a_refusal_arrives_whole() {
             b.signalled().await.ask.refuse(refusal.clone());
         });
         assert_eq!(answer.unwrap_err(), refusal);
-        // An owner that drops a request says that its outcome is not known.
+        // If the owner drops a request, the error says that the outcome is unknown.
         let (answer, ()) = tokio::join!(a.signal(&id_at("b:1", &BOTH), "", a.caller()), async {
             drop(b.signalled().await);
         });
@@ -102,7 +102,7 @@ fn a_refusal_arrives_whole() {
 }
 
 #[test]
-fn who_gives_up_cancels_at_the_owner() {
+fn cancellation_reaches_the_owner() {
     run(async {
         let (_network, a, mut b) = two();
         let id = id_at("b:1", &BOTH);
@@ -114,7 +114,7 @@ fn who_gives_up_cancels_at_the_owner() {
         drop(waiting);
         settle().await;
         assert!(signal.ask.reply.is_closed());
-        // The connection serves others as before.
+        // The connection still serves other calls.
         let (answer, ()) = tokio::join!(a.signal(&id, "r-2", a.caller()), async { b.signalled().await.accept() });
         answer.unwrap();
         assert_eq!(a.troubles(), 0);
@@ -144,7 +144,7 @@ fn a_moved_owner_is_followed() {
     run(async {
         let network = Network::default();
         let a = Node::start(&network, "a:1", &BOTH);
-        // It has heard of a third node that took the shard over.
+        // Node `b` knows of a third node that took the shard over.
         let _b = Node::start(&network, "b:1", &ALL);
         let mut c = Node::start(&network, "c:1", &ALL);
         let map = a.history.shard_map();
@@ -169,11 +169,11 @@ fn id_owner(shard: ShardId, members: &[&str]) -> &'static str {
 }
 
 #[test]
-fn two_that_name_each_other_end_in_a_refusal() {
+fn a_redirect_loop_ends_in_an_error() {
     run(async {
         let network = Network::default();
         let a = Node::start(&network, "a:1", &BOTH);
-        // To this one `a` is all there is.
+        // Node `b`'s view contains only `a`.
         let mut b = Node::start(&network, "b:1", &["a:1"]);
         let begun = Instant::now();
         let refused = a.signal(&id_at("b:1", &BOTH), "", a.caller()).await.unwrap_err();
@@ -191,7 +191,7 @@ fn two_that_name_each_other_end_in_a_refusal() {
 }
 
 #[test]
-fn what_was_not_sent_is_held_and_made_again() {
+fn an_unsent_call_is_retried() {
     run(async {
         let (network, a, mut b) = two();
         network.refuse("a:1", "b:1", true);
@@ -204,7 +204,7 @@ fn what_was_not_sent_is_held_and_made_again() {
         answer.unwrap();
         assert!(b.shards.try_next().is_none());
 
-        // Nobody waits for longer than he said, nor for ever.
+        // Retries end at the caller's deadline, and are bounded without one.
         network.cut("a:1", "b:1");
         network.refuse("a:1", "b:1", true);
         settle().await;
@@ -218,7 +218,7 @@ fn what_was_not_sent_is_held_and_made_again() {
 }
 
 #[test]
-fn what_was_sent_is_made_again_only_if_it_is_recognised() {
+fn a_sent_call_is_retried_only_if_idempotent() {
     run(async {
         let (network, a, mut b) = two();
         let id = id_at("b:1", &BOTH);
@@ -247,7 +247,7 @@ fn what_was_sent_is_made_again_only_if_it_is_recognised() {
 }
 
 #[test]
-fn a_signal_that_may_have_counted_is_not_said_to_have_come_too_late() {
+fn a_retried_signal_does_not_fail_with_not_found() {
     run(async {
         let (network, mut a, mut b) = two();
         let (id, too_late) = (id_at("b:1", &BOTH), || ServiceError::not_found("workflow execution already completed"));
@@ -260,7 +260,7 @@ fn a_signal_that_may_have_counted_is_not_said_to_have_come_too_late() {
             let _first = b.signalled().await;
             network.cut("a:1", "b:1");
             a.sees(&["a:1"]);
-            // As shards do, until they are sure of their leases.
+            // Shards hold errors back like this until they have checked their lease.
             a.signalled().await.ask.refusing_through(|error, refuse| refuse(error)).refuse(too_late());
         });
         let refused = answer.unwrap_err();
@@ -308,7 +308,7 @@ fn a_node_that_stops_ends_its_connections_without_a_fault() {
         assert!(b.system.shutdown(secs(5)).await.complete);
         settle().await;
         assert_eq!(a.troubles(), 0);
-        // Its calls wait for a view that knows better.
+        // Calls to the stopped node wait for an updated view.
         let mut a = a;
         let client = a.history.clone();
         let (caller, request) = (a.caller(), ws::DescribeWorkflowExecutionRequest::default());
@@ -326,7 +326,7 @@ fn a_node_that_stops_ends_its_connections_without_a_fault() {
 
 type TaskAnswer = Answer<ServiceResult<Box<ws::PollActivityTaskQueueResponse>>>;
 
-/// Polls at `a` and has the owner answer with something that must arrive. Gives the answer as it waits at `a`.
+/// Polls at `a` and has the owner respond with a tracked delivery. Returns the response, not yet taken, at `a`.
 async fn poll(a: &Node, owner: &mut Node, queue: &QueueName, told: &mpsc::Sender<DeliveryOutcome>) -> TaskAnswer {
     let (reply, answer) = Reply::channel();
     let request = Poll { queue: queue.clone(), request: Arc::default() };
@@ -340,7 +340,7 @@ async fn poll(a: &Node, owner: &mut Node, queue: &QueueName, told: &mpsc::Sender
 }
 
 #[test]
-fn the_owner_of_an_answer_that_must_arrive_hears_what_became_of_it() {
+fn the_owner_receives_the_delivery_outcome() {
     run(async {
         let (network, a, b) = two();
         let queue = QueueName::normal(&NamespaceId::from(NAMESPACE), "orders", TaskType::Activity);
@@ -351,7 +351,7 @@ fn the_owner_of_an_answer_that_must_arrive_hears_what_became_of_it() {
         answer.try_take().unwrap().unwrap().unwrap();
         settle().await;
         assert_eq!(delivery_outcomes.try_recv(), Ok(DeliveryOutcome::Arrived));
-        // Whoever asked goes away with the answer before him; or his node is cut off.
+        // The caller leaves without taking the response, or its node is cut off.
         drop(poll(&a, &mut b, &queue, &told).await);
         settle().await;
         assert_eq!(delivery_outcomes.try_recv(), Ok(DeliveryOutcome::Lost));
@@ -363,7 +363,7 @@ fn the_owner_of_an_answer_that_must_arrive_hears_what_became_of_it() {
 }
 
 #[test]
-fn a_member_that_has_gone_still_hears_that_its_task_arrived() {
+fn a_departed_member_still_receives_delivery_reports() {
     run(async {
         let (_network, a, b) = two();
         let queue = QueueName::normal(&NamespaceId::from(NAMESPACE), "orders", TaskType::Activity);
@@ -379,7 +379,7 @@ fn a_member_that_has_gone_still_hears_that_its_task_arrived() {
 }
 
 #[test]
-fn a_member_that_has_gone_is_let_go_after_its_last_answer() {
+fn a_departed_member_is_disconnected_after_its_last_response() {
     run(async {
         let (_network, a, mut b) = two();
         let (answer, ()) = tokio::join!(a.signal(&id_at("b:1", &BOTH), "", a.caller()), async {
@@ -435,7 +435,7 @@ fn an_older_snapshot_of_a_namespace_is_refreshed() {
 }
 
 #[test]
-fn what_the_frontend_takes_and_gives_fits() {
+fn the_largest_frontend_messages_fit() {
     run(async {
         let (_network, a, mut b) = two();
         let id = id_at("b:1", &BOTH);
@@ -520,7 +520,7 @@ fn activities_workers_and_shards_are_asked_from_anywhere() {
         for client in clients {
             let caller = here.caller();
             let (answer, ()) = tokio::join!(client.ask_workers(&namespace_id, caller, question(), None), async {
-                // Both find the one that has it.
+                // Both nodes reach the owner.
                 let call = tokio::select! {
                     call = here.workers.next() => call,
                     call = there.workers.next() => call,
@@ -535,7 +535,7 @@ fn activities_workers_and_shards_are_asked_from_anywhere() {
     });
 }
 
-/// Who changed a namespace can count on it that the others know, and is not held up for ever by one that does not answer.
+/// After a namespace change the other nodes know of it. An unresponsive node delays the change only for a bounded time.
 #[test]
 fn a_change_of_a_namespace_is_known_everywhere() {
     run(async {
@@ -547,7 +547,7 @@ fn a_change_of_a_namespace_is_known_everywhere() {
         a.peer_client.tell_of_namespace(&id, 1, secs(2)).await;
         assert_eq!(known(&b), "orders");
 
-        // One that cannot be reached holds the others up for as long as was said, or until it is gone.
+        // An unreachable node delays the notification until the limit, or until it leaves the view.
         network.kill("b:1");
         let begun = Instant::now();
         a.peer_client.tell_of_namespace(&id, 2, secs(2)).await;
@@ -561,7 +561,7 @@ fn a_change_of_a_namespace_is_known_everywhere() {
 }
 
 #[test]
-fn nodes_tell_of_themselves() {
+fn nodes_describe_themselves() {
     run(async {
         let (network, a, _b) = two();
         for address in BOTH {

@@ -1,4 +1,4 @@
-//! Gossip with nodes of the first release, which say and hear each packet in a call of its own.
+//! Gossip with nodes of the first release, which use one unary call per packet.
 
 use std::{
     pin::Pin,
@@ -20,7 +20,7 @@ use crate::{
     settle,
 };
 
-/// What such a node has heard.
+/// A node of the first release, and the packets that it received.
 #[derive(Clone, Default)]
 struct Released(Arc<Mutex<Vec<Bytes>>>);
 
@@ -43,7 +43,7 @@ impl Peer for Released {
 }
 
 #[test]
-fn a_node_of_the_first_release_hears_each_packet() {
+fn a_node_of_the_first_release_receives_each_packet() {
     run(async {
         let network = Network::default();
         let (a, released) = (Node::start(&network, "a:1", &BOTH), Released::default());
@@ -63,7 +63,7 @@ fn a_node_of_the_first_release_hears_each_packet() {
 }
 
 #[test]
-fn a_node_of_the_first_release_is_heard() {
+fn packets_from_the_first_release_are_received() {
     run(async {
         let a = Node::start(&Network::default(), "a:1", &BOTH);
         let packet =

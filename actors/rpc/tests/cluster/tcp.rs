@@ -1,4 +1,4 @@
-//! The same over real sockets, in real time.
+//! Calls between nodes over real sockets, in real time.
 
 use std::{
     net::{TcpListener, TcpStream},
