@@ -1,4 +1,4 @@
-//! What a message costs: `cargo run --profile quick -p perdure-runtime --example tell_rate`.
+//! Measures the cost of a message: `cargo run --profile quick -p perdure-runtime --example tell_rate`.
 #![allow(missing_docs, clippy::unwrap_used)]
 
 use std::{sync::Arc, time::Instant};
@@ -15,7 +15,7 @@ enum Msg {
         done: Reply<()>,
     },
     Nothing,
-    /// Back and forth with the other.
+    /// Ping-pong with another actor.
     Ball {
         left: u64,
         to: ActorRef<Msg>,

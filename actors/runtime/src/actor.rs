@@ -1,4 +1,4 @@
-//! What an actor is.
+//! The [`Actor`] trait.
 
 use crate::Ctx;
 
@@ -7,7 +7,7 @@ use crate::Ctx;
 /// Handlers are synchronous and short: they never block and never wait. Whatever waits is handed to
 /// [`Ctx::spawn_io`]. The actor itself need not be `Send`: its factory builds it on the thread it lives on.
 pub trait Actor: Sized + 'static {
-    /// What it can be told. Usually an enum; a request carries its [`crate::Reply`].
+    /// The message type. Usually an enum; a request carries its [`crate::Reply`].
     type Msg: Send + 'static;
 
     /// The kind of actor in metrics and logs, for example `"shard"`.
@@ -22,8 +22,8 @@ pub trait Actor: Sized + 'static {
     /// The actor's one timer fired; it is disarmed now. See [`Ctx::set_timer`].
     fn timer(&mut self, _ctx: &mut Ctx<Self>) {}
 
-    /// The actor is asked to stop, once. It either lets go at once, or goes on handling messages and calls
-    /// [`Ctx::stop`] when its last IO is back.
+    /// Called once when the actor is asked to stop. The actor either stops immediately, or keeps handling messages and
+    /// calls [`Ctx::stop`] when its last IO has completed.
     fn drain(&mut self, _ctx: &mut Ctx<Self>) -> Drained {
         Drained::Now
     }

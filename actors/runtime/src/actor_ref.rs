@@ -1,4 +1,4 @@
-//! Names of actors, and what can be done with a name.
+//! References to actors.
 
 use std::{fmt, future::Future, sync::Arc};
 
@@ -6,10 +6,10 @@ use tokio::sync::mpsc;
 
 use crate::latch::Latch;
 
-/// The message of a refused [`ActorRef::tell`], handed back.
+/// The error of [`ActorRef::tell`], which returns the rejected message.
 ///
-/// The actor is being restarted, or has ended ([`ActorRef::status`] says which). No part of the message was
-/// acted upon, so it may be sent again anywhere.
+/// The actor is restarting or has ended ([`ActorRef::status`] says which). The message had no effect, so it is safe to
+/// resend to any actor.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Gone<M>(pub M);
 
@@ -27,12 +27,12 @@ impl<M> fmt::Display for Gone<M> {
 
 impl<M> std::error::Error for Gone<M> {}
 
-/// Where an actor is in its life.
+/// An actor's lifecycle state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
     /// It accepts messages.
     Running,
-    /// It panicked and waits for its restart, or it is handling its last messages. Messages are refused.
+    /// It panicked and is waiting to restart, or it is handling its last messages. New messages are rejected.
     Interrupted,
     /// It stopped, or could not be started, and never comes back.
     Stopped,
@@ -40,11 +40,11 @@ pub enum Status {
     Escalated,
 }
 
-/// What stands behind an [`ActorRef`].
+/// The implementation behind an [`ActorRef`].
 pub(crate) trait Mail<M>: Send + Sync {
     fn tell(&self, msg: M) -> Result<(), Gone<M>>;
     fn tell_last(&self, msg: M);
-    /// Accepts first and makes the message then, so that a refusal does not consume what it is made of.
+    /// Builds the message only after it is accepted, so that a rejection does not consume its inputs.
     fn tell_with(&self, make: &mut dyn FnMut() -> Option<M>) -> bool;
     fn depth(&self) -> usize;
     fn status(&self) -> Status;
@@ -53,7 +53,7 @@ pub(crate) trait Mail<M>: Send + Sync {
     fn ended(&self) -> Arc<Latch>;
 }
 
-/// The name of an actor that takes messages `M`. Cheap to clone; valid across restarts.
+/// A reference to an actor with message type `M`. Cheap to clone; valid across restarts.
 pub struct ActorRef<M> {
     mail: Arc<dyn Mail<M>>,
 }
@@ -75,8 +75,8 @@ impl<M: Send + 'static> ActorRef<M> {
         Self { mail }
     }
 
-    /// Puts a message into the actor's mailbox. Never blocks. The mailbox has no bound of its own: whoever
-    /// lets work in holds a [`crate::Permit`] for it.
+    /// Puts a message into the actor's mailbox. Never blocks. The mailbox is unbounded: the code that admits work must
+    /// hold a [`crate::Permit`] for it.
     ///
     /// # Errors
     ///
@@ -85,8 +85,8 @@ impl<M: Send + 'static> ActorRef<M> {
         self.mail.tell(msg)
     }
 
-    /// Tells the actor something upon which it will stop. It is not restarted from now on, since a new incarnation would
-    /// not know; one that is waiting for its restart ends at once.
+    /// Sends a message that makes the actor stop, and disables restarts, because a new incarnation would not have seen
+    /// the message. An actor that is waiting to restart ends immediately.
     pub fn tell_last(&self, msg: M) {
         self.mail.tell_last(msg);
     }
@@ -104,7 +104,7 @@ impl<M: Send + 'static> ActorRef<M> {
         }
     }
 
-    /// Where the actor is in its life.
+    /// The actor's lifecycle state.
     pub fn status(&self) -> Status {
         self.mail.status()
     }
@@ -125,12 +125,12 @@ impl<M: Send + 'static> ActorRef<M> {
         self.mail.drain();
     }
 
-    /// Resolves when the actor has ended for good.
+    /// Resolves when the actor has ended permanently.
     pub fn ended(&self) -> impl Future<Output = ()> + Send + 'static {
         self.mail.ended().wait()
     }
 
-    /// A name for the part of this actor's messages that can be made from `N`.
+    /// A reference that accepts only `N`, and converts it to this actor's message type.
     pub fn recipient<N>(&self) -> Recipient<N>
     where
         N: Send + 'static,
@@ -139,8 +139,8 @@ impl<M: Send + 'static> ActorRef<M> {
         Recipient::new(Arc::new(self.clone()))
     }
 
-    /// A name with no actor behind it: what it is told comes out of the [`Inbox`]. For tests of the actors
-    /// that talk to it, and for callers that are tasks rather than actors.
+    /// Creates a reference without an actor: its messages are read from the [`Inbox`]. Used to mock actors in tests,
+    /// and by callers that are tasks instead of actors.
     pub fn inbox(name: impl Into<String>) -> (Self, Inbox<M>) {
         let (sender, messages) = mpsc::unbounded_channel();
         let ended = Arc::new(Latch::default());
@@ -149,7 +149,7 @@ impl<M: Send + 'static> ActorRef<M> {
     }
 }
 
-/// Takes messages of one kind for an actor that may take others too. Cheap to clone.
+/// A reference to an actor that accepts one subset of its messages. Cheap to clone.
 pub struct Recipient<N> {
     tell: Arc<dyn Tell<N>>,
 }
@@ -198,7 +198,7 @@ where
     }
 }
 
-/// The receiving end of [`ActorRef::inbox`]. When it is dropped its name has [`Status::Stopped`].
+/// The receiving end of [`ActorRef::inbox`]. After it is dropped, the reference has [`Status::Stopped`].
 #[derive(Debug)]
 pub struct Inbox<M> {
     messages: mpsc::UnboundedReceiver<M>,
@@ -206,7 +206,7 @@ pub struct Inbox<M> {
 }
 
 impl<M> Inbox<M> {
-    /// The next message; `None` when every name for this inbox is dropped.
+    /// The next message; `None` once every reference to this inbox is dropped.
     pub async fn next(&mut self) -> Option<M> {
         self.messages.recv().await
     }

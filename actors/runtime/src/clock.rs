@@ -1,4 +1,4 @@
-//! Clocks that run.
+//! Clock implementations.
 
 use std::{
     sync::atomic::{AtomicI64, Ordering},
@@ -24,8 +24,8 @@ fn wall() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, nanos)
 }
 
-/// The machine's clock, for production. Follows the wall clock forward and never goes back: where the wall
-/// clock is set back this one goes on from where it was, and knows how far it is ahead.
+/// The system clock, for production. It follows the wall clock forward and never goes back. If the wall clock is set
+/// back, this clock continues from where it was and tracks how far ahead it is.
 #[derive(Debug)]
 pub struct SystemClock {
     origin: Instant,
@@ -33,7 +33,7 @@ pub struct SystemClock {
     base: AtomicI64,
     /// When the two were last compared, in nanoseconds after `origin`.
     compared: AtomicI64,
-    /// How far the wall clock was behind then, if it had been set back.
+    /// How far the wall clock was behind at that comparison, if it had been set back.
     ahead: AtomicI64,
 }
 
@@ -62,8 +62,8 @@ impl Clock for SystemClock {
         if elapsed.saturating_sub(compared) >= nanos(COMPARE_EVERY)
             && self.compared.compare_exchange(compared, elapsed, Ordering::Relaxed, Ordering::Relaxed).is_ok()
         {
-            // The wall clock is read first: being interrupted in between then makes the base too small,
-            // which is harmless, and never too large, which would stay.
+            // Read the wall clock first. Preemption between the two reads then makes the base too small, which is
+            // harmless. A base that is too large would never be corrected.
             let wall = wall();
             let base = wall.saturating_sub(nanos(self.origin.elapsed()));
             let ahead = self.base.load(Ordering::Acquire).saturating_sub(base);
@@ -90,12 +90,12 @@ pub struct TokioClock {
 }
 
 impl TokioClock {
-    /// A clock that shows `base` now.
+    /// Creates a clock that starts at `base`.
     pub fn new(base: Timestamp) -> Self {
         Self { origin: tokio::time::Instant::now(), base, ahead: AtomicI64::new(0) }
     }
 
-    /// As if the machine's clock were so far behind from now on.
+    /// Simulates the wall clock being set back by `by`.
     pub fn set_back(&self, by: Duration) {
         self.ahead.store(nanos(by), Ordering::SeqCst);
     }
@@ -134,7 +134,7 @@ mod tests {
         assert!(clock.now() >= ahead);
         assert!(clock.time_of_day().as_nanos().abs_diff(real) < 1_000_000_000);
 
-        // As if it had been set right again.
+        // As if it had been corrected.
         clock.base.store(real, Ordering::Release);
         clock.compared.store(-nanos(COMPARE_EVERY), Ordering::Release);
         assert!(clock.now().as_nanos().abs_diff(real) < 1_000_000_000);

@@ -1,4 +1,4 @@
-//! What an actor's handlers can do besides changing their state.
+//! The context passed to an actor's handlers.
 
 use std::{future::Future, panic::AssertUnwindSafe, rc::Rc, sync::Arc, time::Duration};
 
@@ -16,7 +16,7 @@ use crate::{
     turns,
 };
 
-/// The world of one incarnation of an actor, as its handlers see it.
+/// Gives the handlers of one incarnation access to the clock, the timer, IO and the actor system.
 pub struct Ctx<A: Actor> {
     pub(crate) slot: Arc<Slot<A>>,
     pub(crate) life: Arc<Life<A>>,
@@ -39,49 +39,49 @@ impl<A: Actor> Ctx<A> {
         Self { slot, life, handling: 0, system, thread, timer: None, io: Rc::default() }
     }
 
-    /// This actor's own name; stays valid across restarts.
+    /// A reference to this actor; stays valid across restarts.
     pub fn myself(&self) -> ActorRef<A::Msg> {
         ActorRef::new(Arc::clone(&self.slot) as _)
     }
 
-    /// The name of this incarnation alone, for answers to what it has asked: the next one counts from the beginning, and
-    /// would take them for answers to questions of its own.
+    /// A reference to this incarnation only, for responses to its requests. The next incarnation restarts its counters
+    /// and would mistake those responses for its own.
     pub fn incarnation(&self) -> Recipient<A::Msg> {
         Recipient::new(Arc::clone(&self.life) as _)
     }
 
-    /// The present instant by the system's clock.
+    /// The current time on the system's monotonic clock.
     pub fn now(&self) -> Timestamp {
         self.system.clock().now()
     }
 
-    /// The time of day by the system's clock, which goes back where the machine's is set back.
+    /// The wall-clock time, which goes back if the machine's clock is set back.
     pub fn time_of_day(&self) -> Timestamp {
         self.system.clock().time_of_day()
     }
 
-    /// The present instant or the time of day, whichever is ahead: nothing has fired that was due later.
+    /// The later of the monotonic and the wall-clock time. No timer due after it has fired.
     pub fn latest(&self) -> Timestamp {
         let now = self.now();
         now.max(self.to_time_of_day(now))
     }
 
-    /// An instant of [`Self::now`], in the time of day.
+    /// Converts an instant of [`Self::now`] to wall-clock time.
     pub fn to_time_of_day(&self, at: Timestamp) -> Timestamp {
         self.system.clock().to_time_of_day(at)
     }
 
-    /// When [`Self::now`] will show a time of day.
+    /// Converts a wall-clock time to an instant of [`Self::now`].
     pub fn at_time_of_day(&self, time_of_day: Timestamp) -> Timestamp {
         self.system.clock().at_time_of_day(time_of_day)
     }
 
-    /// How far [`Self::now`] is ahead of the time of day.
+    /// How far [`Self::now`] is ahead of the wall clock.
     pub fn ahead(&self) -> Duration {
         self.system.clock().ahead()
     }
 
-    /// The present instant of tokio's clock, for measuring spans.
+    /// The current instant of tokio's clock, for measuring durations.
     pub fn instant(&self) -> Instant {
         Instant::now()
     }
@@ -91,7 +91,7 @@ impl<A: Actor> Ctx<A> {
         &self.system
     }
 
-    /// Where this actor lives: children spawned with it share the thread.
+    /// This actor's placement. Children spawned with it share the thread.
     pub fn placement(&self) -> Placement {
         Placement::Thread(self.thread)
     }
@@ -101,11 +101,10 @@ impl<A: Actor> Ctx<A> {
         self.life.gate.depth()
     }
 
-    /// Makes [`Actor::timer`] be called at `at` or as soon as possible after it (resolution one millisecond).
+    /// Schedules [`Actor::timer`] for `at`, or as soon as possible after it. The resolution is one millisecond.
     ///
-    /// There is one timer. Set several times it keeps the earliest instant, so that a handler may set it
-    /// without knowing what others wait for; `timer` then sets the next one. To move it to a later instant,
-    /// clear it first.
+    /// An actor has one timer. If it is set several times it keeps the earliest instant, so a handler can set it
+    /// without knowing the other deadlines; `timer` then sets the next one. To postpone it, clear it first.
     pub fn set_timer(&mut self, at: Timestamp) {
         let (life, clock) = (&self.life, self.system.clock());
         self.timer
@@ -128,11 +127,11 @@ impl<A: Actor> Ctx<A> {
         self.timer.as_ref().and_then(Timer::due)
     }
 
-    /// Runs a future beside the actor, on the same thread; what it gives comes back as a message. The
-    /// message is delivered even after [`Ctx::stop`], as long as the actor has others to handle.
+    /// Runs a future on the actor's thread and delivers its output as a message. The message is delivered even after
+    /// [`Ctx::stop`], as long as the actor has others to handle.
     ///
-    /// The future is dropped when this incarnation ends. When it panics the actor fails as if its own
-    /// handler had panicked.
+    /// The future is dropped when this incarnation ends. If it panics, the actor fails as if its own handler had
+    /// panicked.
     pub fn spawn_io<F>(&mut self, future: F, message: impl FnOnce(F::Output) -> A::Msg + 'static)
     where
         F: Future + 'static,
@@ -155,8 +154,8 @@ impl<A: Actor> Ctx<A> {
         self.io.in_flight()
     }
 
-    /// A reply for a question to another actor: the answer comes to this actor as a message, `None` when the
-    /// other dropped the question. It comes after a restart too; [`Ctx::incarnation`] is for those that must not.
+    /// Creates a reply for a request to another actor. The response arrives as a message, with `None` if the request
+    /// was dropped. It is delivered even after a restart; use [`Ctx::incarnation`] if it must not be.
     pub fn reply<T: Send + 'static>(&self, message: impl FnOnce(Option<T>) -> A::Msg + Send + 'static) -> Reply<T> {
         let myself = self.myself();
         Reply::callback(move |answer| {
@@ -165,14 +164,14 @@ impl<A: Actor> Ctx<A> {
         })
     }
 
-    /// Ends the actor for good: no message is accepted from now on, those accepted before are still handled,
-    /// then the state is dropped and IO in flight with it. It is not restarted.
+    /// Stops the actor permanently. New messages are rejected and accepted ones are still handled. Then the state and
+    /// any IO in flight are dropped. The actor is not restarted.
     pub fn stop(&mut self) {
         self.life.gate.close();
     }
 
-    /// Ends the actor only if no message is waiting; false, and nothing changed, if one is. After `true`
-    /// there is no other message to come. For actors that leave when they are idle.
+    /// Stops the actor only if its mailbox is empty; otherwise returns false and changes nothing. After `true` no
+    /// further message arrives. For actors that stop when idle.
     pub fn try_passivate(&mut self) -> bool {
         self.life.gate.close_at(self.handling)
     }
@@ -181,7 +180,7 @@ impl<A: Actor> Ctx<A> {
         self.timer.as_ref().is_some_and(Timer::take_fired)
     }
 
-    /// Ends what the incarnation has running.
+    /// Closes the mailbox and cancels the incarnation's timer and IO.
     pub(crate) fn close(&mut self) {
         self.life.gate.close();
         self.timer = None;

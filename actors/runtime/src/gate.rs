@@ -1,4 +1,4 @@
-//! The count of accepted messages and whether more are accepted, in one word.
+//! A mailbox's message count and closed flag, in one atomic word.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -1,4 +1,4 @@
-//! The actix actor that carries one of ours, and its guard against panics.
+//! The actix actor that hosts an [`Actor`] and catches its panics.
 
 use std::{
     cell::Cell,
@@ -15,14 +15,14 @@ use metrics::{Gauge, Histogram};
 
 use crate::{Actor, Ctx, Drained, Turns, panic_text};
 
-/// After this many messages an actor lets its thread's other actors have a turn. actix itself would go on
-/// until the mailbox is empty.
+/// An actor yields to the others on its thread after this many messages. actix alone would run it until its mailbox is
+/// empty.
 const MESSAGES_PER_TURN: u32 = 128;
 
 /// One message in this many is timed, and the depth gauge is brought up to date with it.
 const SAMPLE: u32 = 64;
 
-/// What travels through an actix mailbox.
+/// The message type of the actix mailbox.
 pub(crate) enum Envelope<M> {
     Message(M),
     Timer,
@@ -51,7 +51,7 @@ pub(crate) struct Host<A: Actor> {
     drain_asked: bool,
     handled: u32,
     meter: Meter,
-    /// Says in a simulation when the actor panics.
+    /// In a simulation, decides when to inject a panic.
     turns: Option<Turns>,
 }
 
@@ -61,20 +61,20 @@ impl<A: Actor> Host<A> {
         Self { actor: Some(actor), ctx, end, drain_asked: false, handled: 0, meter: Meter::new(A::KIND), turns }
     }
 
-    /// Runs the actor's `started`. False when the incarnation has ended with that.
+    /// Runs the actor's `started`. Returns false if that ended the incarnation.
     ///
-    /// Not actix's hook of that name: a context that is dropped before its first turn would call it outside
+    /// This does not use actix's `started` hook: a context dropped before its first poll would call the hook outside
     /// the runtime.
     pub(crate) fn start(&mut self) -> bool {
         let ran = self.guarded(A::started);
         self.settle(ran).is_none()
     }
 
-    /// Runs a piece of the actor; a panic comes out as its text.
+    /// Runs actor code. Returns the panic message if it panics.
     fn guarded(&mut self, run: impl FnOnce(&mut A, &mut Ctx<A>)) -> Result<(), String> {
         let Some(actor) = self.actor.as_mut() else { return Ok(()) };
         let ctx = &mut self.ctx;
-        // The state is dropped, not used, after a panic: nobody sees it half changed.
+        // The state is dropped after a panic, so a partial update is never observed.
         catch_unwind(AssertUnwindSafe(|| run(actor, ctx))).map_err(|panic| panic_text(panic.as_ref()))
     }
 
@@ -107,7 +107,7 @@ impl<A: Actor> Host<A> {
         })
     }
 
-    /// Ends the incarnation if its time has come.
+    /// Ends the incarnation if it panicked, or if its mailbox is closed and empty.
     fn settle(&mut self, ran: Result<(), String>) -> Option<()> {
         match ran {
             Ok(()) if !self.ctx.life.gate.is_finished() => return None,
@@ -168,7 +168,7 @@ impl<A: Actor> Drop for Host<A> {
     }
 }
 
-/// Gives the thread away once.
+/// Yields to the executor once.
 #[derive(Default)]
 struct Turn(bool);
 
@@ -184,7 +184,7 @@ impl Future for Turn {
     }
 }
 
-/// An incarnation's share in the metrics of its kind.
+/// An incarnation's contribution to the metrics of its kind.
 struct Meter {
     depth: Gauge,
     seconds: Histogram,

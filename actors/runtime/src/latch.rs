@@ -1,7 +1,7 @@
 //! Waiting for a flag or for a change.
 //!
-//! Waiters wake in the order in which they came. Those of tokio's `watch` wake in a random order that only an unstable
-//! build of tokio can seed, so a simulation that used it would not repeat.
+//! Waiters wake in FIFO order. tokio's `watch` wakes them in a random order that only an unstable build of tokio can
+//! seed, which would make simulations non-deterministic.
 
 use std::{
     future::Future,
@@ -13,7 +13,7 @@ use std::{
 
 use tokio::sync::Notify;
 
-/// A number that only grows.
+/// A monotonic counter.
 #[derive(Debug, Default)]
 struct Counter {
     value: AtomicU64,
@@ -30,7 +30,7 @@ impl Counter {
         self.raised.notify_waiters();
     }
 
-    /// The value, once it is above `seen`.
+    /// Waits until the value exceeds `seen`, and returns it.
     async fn above(&self, seen: u64) -> u64 {
         loop {
             // Made before the value is read, or a raise in between would be missed.
@@ -88,7 +88,7 @@ impl Drop for StopSignal {
     }
 }
 
-/// Tells its clones that some shared state has changed. Each remembers which changes it has waited for.
+/// Notifies its clones that some shared state has changed. Each clone tracks the changes that it has seen.
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
     count: Arc<Counter>,

@@ -1,27 +1,27 @@
-//! Supervised actors: the only crate that names actix.
+//! Supervised actors. This is the only crate that depends on actix.
 //!
-//! An [`Actor`] is a value with a message type and short, synchronous handlers. It is spawned through an
-//! [`ActorSystem`], the one spawn seam: production runs actors on a fixed set of threads
-//! ([`ActorSystem::threads`]), tests run the same actors on the current `LocalSet` under paused time
-//! ([`ActorSystem::local`]), and simulations there in an order of their own ([`ActorSystem::simulated`]).
+//! An [`Actor`] is a value with a message type and short, synchronous handlers. Every actor is spawned through an
+//! [`ActorSystem`]. Production runs actors on a fixed set of threads ([`ActorSystem::threads`]). Tests run the same
+//! actors on the current `LocalSet` under paused time ([`ActorSystem::local`]). Simulations do the same with a seeded
+//! task order ([`ActorSystem::simulated`]).
 //!
-//! What the crate guarantees:
+//! Guarantees:
 //!
-//! - **One at a time.** An actor's handlers never overlap. IO runs in tasks beside the actor and comes back
-//!   as a message ([`Ctx::spawn_io`]).
-//! - **A panic stays in its actor.** The state is dropped, never reused; replies it held answer "dropped";
-//!   the supervisor builds a new actor from the factory after a backoff, and escalates when restarts come
-//!   too often ([`Supervision`]).
-//! - **An [`ActorRef`] outlives restarts.** It names a slot, not an incarnation. While the actor is being
-//!   restarted its messages are refused with [`Gone`], which hands the message back: a caller answers
-//!   `UNAVAILABLE` and the client retries. Nothing queues without bound behind a failing actor.
-//! - **An accepted message is handled, or its actor panicked.** After [`Ctx::stop`] new messages are
-//!   refused, those accepted before are still handled, then the actor ends.
-//! - **Mailboxes do not bound load.** [`Permits`] do: take one before you tell.
+//! - **One at a time.** An actor's handlers never overlap. IO runs in separate tasks and its result arrives as a
+//!   message ([`Ctx::spawn_io`]).
+//! - **Panics are isolated.** The actor's state is dropped, never reused, and the replies it held resolve as dropped.
+//!   The supervisor builds a new actor from the factory after a backoff, and escalates if restarts are too frequent
+//!   ([`Supervision`]).
+//! - **An [`ActorRef`] outlives restarts.** It refers to a slot, not an incarnation. During a restart, messages are
+//!   rejected with [`Gone`], which returns the message: the caller responds `UNAVAILABLE` and the client retries.
+//!   Nothing queues without bound behind a failing actor.
+//! - **An accepted message is handled, unless its actor panics.** After [`Ctx::stop`], new messages are rejected,
+//!   accepted ones are still handled, and then the actor ends.
+//! - **Mailboxes are unbounded.** [`Permits`] provide admission control: acquire one before sending.
 //!
-//! Metrics: `actor_mailbox_depth` (gauge, messages), `actor_handling_seconds` (histogram, one message in
-//! 64), `actor_restarts_total`, `actor_count` (gauge), each with the label `kind`; `permits_refused_total` with the
-//! label `name`; and `invariants_broken_total` with the label `invariant` ([`ActorSystem::report_violation`]).
+//! Metrics: `actor_mailbox_depth` (gauge, messages), `actor_handling_seconds` (histogram, one message in 64),
+//! `actor_restarts_total`, `actor_count` (gauge), each with the label `kind`; `permits_refused_total` with the label
+//! `name`; and `invariants_broken_total` with the label `invariant` ([`ActorSystem::report_violation`]).
 
 mod actor;
 mod actor_ref;
@@ -60,18 +60,18 @@ pub use task::Task;
 pub use turns::Turns;
 pub use violations::{Violation, Violations};
 
-/// A lock that outlives a panic of its holder, for sections that leave whole values behind wherever they stop.
+/// Locks a mutex, ignoring poisoning. Only for critical sections that leave the value consistent wherever they panic.
 pub fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
-/// What a panic said, for logs and escalations.
+/// The message of a panic, for logs and escalations.
 pub fn panic_text(payload: &(dyn std::any::Any + Send)) -> String {
     if let Some(text) = payload.downcast_ref::<&str>() {
         (*text).to_owned()
     } else if let Some(text) = payload.downcast_ref::<String>() {
         text.clone()
     } else {
-        "a panic without a text".to_owned()
+        "a panic without a message".to_owned()
     }
 }

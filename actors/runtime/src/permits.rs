@@ -1,4 +1,4 @@
-//! Admission: how much work may be inside at one time.
+//! Admission control: limits on the work in flight.
 
 use std::{
     fmt,
@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-/// A named, bounded count of things in progress. Cheap to clone; clones share the count.
+/// A named, non-blocking semaphore. Cheap to clone; clones share the count.
 #[derive(Clone)]
 pub struct Permits(Arc<Inner>);
 
@@ -20,17 +20,17 @@ struct Inner {
 }
 
 impl Permits {
-    /// At most `limit` permits at one time. `name` labels the metric of refusals.
+    /// Allows at most `limit` permits at a time. `name` labels the metric that counts rejections.
     pub fn new(name: &'static str, limit: usize) -> Self {
         Self(Arc::new(Inner { name, limit: AtomicUsize::new(limit), in_use: AtomicUsize::new(0) }))
     }
 
-    /// A permit, or `None` when the limit is reached: the caller is told `RESOURCE_EXHAUSTED`.
+    /// Acquires a permit. `None` means the limit is reached, and the caller should get `RESOURCE_EXHAUSTED`.
     pub fn try_acquire(&self) -> Option<Permit> {
         self.take(1).then(|| Permit(Arc::clone(&self.0)))
     }
 
-    /// So many permits at once: for bytes.
+    /// Acquires `count` permits at once, for byte budgets.
     pub fn try_acquire_many(&self, count: usize) -> Option<PermitMany> {
         self.take(count).then(|| PermitMany { of: Arc::clone(&self.0), count })
     }
@@ -46,22 +46,22 @@ impl Permits {
         taken.is_ok()
     }
 
-    /// Permits out at this moment.
+    /// The number of permits currently held.
     pub fn in_use(&self) -> usize {
         self.0.in_use.load(Ordering::Acquire)
     }
 
-    /// The most permits that may be out at one time.
+    /// The maximum number of permits held at a time.
     pub fn limit(&self) -> usize {
         self.0.limit.load(Ordering::Relaxed)
     }
 
-    /// Changes the limit. Permits that are out stay valid, also beyond a lower limit.
+    /// Changes the limit. Permits already held stay valid, even above a lower limit.
     pub fn set_limit(&self, limit: usize) {
         self.0.limit.store(limit, Ordering::Relaxed);
     }
 
-    /// The name given at the start.
+    /// The name passed to [`Permits::new`].
     pub fn name(&self) -> &'static str {
         self.0.name
     }
@@ -73,7 +73,7 @@ impl fmt::Debug for Permits {
     }
 }
 
-/// Leave to be inside; given back when dropped. Travels with the work it admits.
+/// One permit, released on drop. It moves with the work that it admits.
 #[must_use = "a permit that is dropped at once admits nothing"]
 pub struct Permit(Arc<Inner>);
 
@@ -89,7 +89,7 @@ impl Drop for Permit {
     }
 }
 
-/// Several permits, given back together when dropped.
+/// Several permits, released together on drop.
 #[derive(Debug)]
 #[must_use = "a permit that is dropped at once admits nothing"]
 pub struct PermitMany {

@@ -8,20 +8,20 @@ use std::{
 
 use crate::{ActorRef, Gone};
 
-/// How many old entries one miss looks at for dead ones: the work of a miss stays constant however many
-/// entries there are, and every entry is looked at while the registry fills.
+/// Entries that each miss scans for ended actors. A miss takes constant time whatever the registry's size, and every
+/// entry is scanned as the registry fills.
 const SWEEP: usize = 8;
 
 /// The registry is full of live actors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RegistryFull {
-    /// The most entries it holds.
+    /// The maximum number of entries.
     pub limit: usize,
 }
 
 impl fmt::Display for RegistryFull {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} actors are running, the most there may be", self.limit)
+        write!(f, "{} actors are running, which is the limit", self.limit)
     }
 }
 
@@ -39,7 +39,7 @@ pub enum TellError<M> {
 /// Actors by key, spawned when first needed and forgotten when they have ended. Belongs to one owner.
 pub struct Registry<K, M> {
     actors: HashMap<K, ActorRef<M>>,
-    /// The keys of `actors` in the order in which they are looked at for dead ones.
+    /// The keys of `actors`, in sweep order.
     round: VecDeque<K>,
     limit: usize,
 }
@@ -77,8 +77,8 @@ where
         Ok(actor)
     }
 
-    /// Tells the actor of `key`, which is spawned if need be. An actor that ended since it was last looked
-    /// at is replaced and the message goes to the new one.
+    /// Sends a message to the actor of `key`, spawning it if necessary. If the actor ends concurrently, it is replaced
+    /// and the message goes to the new one.
     ///
     /// # Errors
     ///
@@ -98,7 +98,7 @@ where
         self.actors.get(key).filter(|actor| !actor.has_ended())
     }
 
-    /// The entries, in an order that is the same in equal runs; some may have ended.
+    /// The entries, in a deterministic order. Some may have ended.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &ActorRef<M>)> {
         self.round.iter().filter_map(|key| self.actors.get_key_value(key))
     }

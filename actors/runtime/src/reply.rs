@@ -1,4 +1,4 @@
-//! One-shot answers.
+//! One-shot response channels.
 
 use std::{
     fmt,
@@ -11,21 +11,21 @@ use std::{
 
 use crate::lock;
 
-/// The question was dropped without an answer: the actor that held it panicked, ended, or was given away.
-/// Whether state changed is unknown.
+/// The request was dropped without a response: the actor that held it panicked, ended or lost ownership. The request
+/// may or may not have been applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplyDropped;
 
 impl fmt::Display for ReplyDropped {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the question was dropped without an answer")
+        f.write_str("the request was dropped without a response")
     }
 }
 
 impl std::error::Error for ReplyDropped {}
 
-/// The right to answer a question once. Travels inside the message that asks. Dropped unanswered it tells
-/// the asker so.
+/// The sending half of a one-shot response channel, carried in the request message. Dropping it without a response
+/// notifies the caller.
 pub struct Reply<T> {
     route: Option<Route<T>>,
 }
@@ -43,7 +43,7 @@ struct Through<T> {
     reply: Reply<T>,
 }
 
-/// Sees an answer; `None`: there is none.
+/// Observes a response; `None` if the reply was dropped.
 type Seen<T> = Box<dyn FnOnce(Option<&mut T>) + Send>;
 
 /// See [`Reply::watched`].
@@ -61,26 +61,26 @@ enum State<T> {
     },
     /// `None`: dropped without an answer.
     Answered(Option<T>, Delivery),
-    /// The asker went away, or has its answer.
+    /// The caller stopped waiting, or has taken the response.
     Closed,
 }
 
-/// Calls back with what became of an answer: it has arrived, or this was dropped before anybody said so. Travels
-/// beside an answer that must not get lost.
+/// Tracks the delivery of a response that must not be lost silently, and moves with that response. It calls back with
+/// `Arrived` when acknowledged, or with `Lost` if it is dropped first.
 #[must_use = "dropping it says that the answer got lost"]
 pub struct Delivery(Option<Box<dyn FnOnce(DeliveryOutcome) + Send>>);
 
-/// What became of an answer.
+/// Whether a response was delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeliveryOutcome {
-    /// Whoever it was for has it.
+    /// The recipient has the response.
     Arrived,
-    /// It did not get there.
+    /// The response was not delivered.
     Lost,
 }
 
 impl Delivery {
-    /// Has `lost` called if the answer does not arrive.
+    /// Calls `lost` if the response is not delivered.
     pub fn new(lost: impl FnOnce() + Send + 'static) -> Self {
         Self::telling(|delivery_outcome| {
             if delivery_outcome == DeliveryOutcome::Lost {
@@ -89,22 +89,22 @@ impl Delivery {
         })
     }
 
-    /// Has `told` called with what becomes of the answer.
+    /// Calls `told` with the delivery outcome.
     pub fn telling(told: impl FnOnce(DeliveryOutcome) + Send + 'static) -> Self {
         Self(Some(Box::new(told)))
     }
 
-    /// Of an answer that may get lost.
+    /// An untracked delivery, for a response that may be lost.
     pub fn careless() -> Self {
         Self(None)
     }
 
-    /// Whether anybody wants to know.
+    /// Returns true if the delivery is tracked.
     pub fn matters(&self) -> bool {
         self.0.is_some()
     }
 
-    /// The answer has arrived.
+    /// Acknowledges the delivery.
     pub fn arrived(mut self) {
         if let Some(told) = self.0.take() {
             told(DeliveryOutcome::Arrived);
@@ -127,7 +127,7 @@ impl fmt::Debug for Delivery {
 }
 
 impl<T> Reply<T> {
-    /// A reply and the future of its answer. Dropping the future is how an asker goes away.
+    /// Creates a reply and the future of its response. Dropping the future cancels the request.
     pub fn channel() -> (Self, Answer<T>) {
         let state = Arc::new(Mutex::new(State::Open { waker: None, on_closed: None, hurried: false }));
         (Self { route: Some(Route::Channel(Arc::clone(&state))) }, Answer { state })
@@ -139,8 +139,8 @@ impl<T> Reply<T> {
         Self { route: Some(Route::Callback(Box::new(answered))) }
     }
 
-    /// Has `taker` get the answer in the asker's place, on the answering thread, and with it the reply by which the
-    /// asker hears what he shall hear. A second call replaces the first.
+    /// Intercepts the response. `taker` runs on the responding thread and receives the response and the reply that
+    /// leads to the caller. A second call replaces the first interceptor.
     #[must_use]
     pub fn through(mut self, taker: impl FnOnce(Self, T, Delivery) + Send + 'static) -> Self {
         let reply = match self.route.take() {
@@ -150,12 +150,12 @@ impl<T> Reply<T> {
         Self { route: Some(Route::Through(Box::new(Through { taker: Box::new(taker), reply }))) }
     }
 
-    /// Has `seen` see what the asker hears, and change it if need be, on the answering thread; `None` when the reply is
-    /// dropped unanswered.
+    /// Lets `seen` observe or modify the response that the caller receives. It runs on the responding thread, and gets
+    /// `None` if the reply is dropped without a response.
     #[must_use]
     pub fn watched(mut self, seen: impl FnOnce(Option<&mut T>) + Send + 'static) -> Self {
         let route = match self.route.take() {
-            // Whoever gets the answer in the asker's place may be replaced.
+            // Keep the interceptor outermost, so that it can still be replaced.
             Some(Route::Through(through)) => {
                 let Through { taker, reply } = *through;
                 Route::Through(Box::new(Through { taker, reply: reply.watched(seen) }))
@@ -165,22 +165,21 @@ impl<T> Reply<T> {
         Self { route: Some(route) }
     }
 
-    /// A reply nobody waits for.
+    /// A reply that discards its response.
     pub fn ignored() -> Self {
         Self::callback(|_| {})
     }
 
-    /// Answers. An asker that went away is not told.
+    /// Sends the response. It is discarded if the caller has stopped waiting.
     pub fn send(self, answer: T) {
         let _ = self.offer(answer);
     }
 
-    /// Answers, or gives the answer back when the asker went away. `Ok` does not promise that the asker
-    /// looks at it.
+    /// Sends the response. `Ok` does not guarantee that the caller reads it.
     ///
     /// # Errors
     ///
-    /// The answer itself.
+    /// Returns the response if the caller has stopped waiting.
     pub fn offer(mut self, answer: T) -> Result<(), T> {
         match self.route.take() {
             Some(route) => route.answer(Some(answer), Delivery::careless()).map_or(Ok(()), Err),
@@ -188,15 +187,15 @@ impl<T> Reply<T> {
         }
     }
 
-    /// Answers with something that must not get lost: `delivery` hears of it when the asker has gone, or goes
-    /// without having taken the answer.
+    /// Sends a tracked response. `delivery` reports it as lost if the caller has stopped waiting, or stops before
+    /// taking it.
     pub fn deliver(mut self, answer: T, delivery: Delivery) {
         if let Some(route) = self.route.take() {
             route.answer(Some(answer), delivery);
         }
     }
 
-    /// Whether the asker went away.
+    /// Returns true if the caller has stopped waiting.
     pub fn is_closed(&self) -> bool {
         match &self.route {
             Some(Route::Channel(state)) => matches!(*lock(state), State::Closed),
@@ -206,9 +205,9 @@ impl<T> Reply<T> {
         }
     }
 
-    /// Has `told` called once when the asker goes away before the answer, or is in a hurry ([`Answer::hurry`]), on
-    /// the asker's thread; at once if that was so before. Costs one allocation and no task: usually `told` tells an
-    /// actor to drop what it holds. A second call replaces the first.
+    /// Calls `told` once, on the caller's thread, when the caller stops waiting or calls [`Answer::hurry`] before the
+    /// response. If that has already happened, calls it immediately. Costs one allocation and no task; `told` usually
+    /// tells an actor to drop the request. A second call replaces the first callback.
     pub fn on_closed(&self, told: impl FnOnce() + Send + 'static) {
         let state = match &self.route {
             Some(Route::Channel(state)) => state,
@@ -229,7 +228,7 @@ impl<T> Reply<T> {
 }
 
 impl<T> Route<T> {
-    /// Gives the answer back when nobody is there.
+    /// Returns the response if the caller has stopped waiting.
     fn answer(self, mut answer: Option<T>, delivery: Delivery) -> Option<T> {
         match self {
             Self::Channel(state) => {
@@ -237,7 +236,7 @@ impl<T> Route<T> {
                 match std::mem::replace(&mut *guard, State::Closed) {
                     State::Open { waker, on_closed, .. } => {
                         *guard = State::Answered(answer, delivery);
-                        // Both run or drop code of others: not under the lock.
+                        // Both steps run foreign code, so release the lock first.
                         drop(guard);
                         drop(on_closed);
                         if let Some(waker) = waker {
@@ -304,14 +303,14 @@ pub struct Answer<T> {
 }
 
 impl<T> Answer<T> {
-    /// The answer if it is already here; `None` while it is not. After an answer was taken: dropped.
+    /// Takes the response without waiting; `None` if it has not arrived. Once taken, later calls report it as dropped.
     pub fn try_take(&mut self) -> Option<Result<T, ReplyDropped>> {
         let taken = Self::take(&mut lock(&self.state));
         taken.map(Self::accept)
     }
 
-    /// Says that the asker would rather be done: whoever holds the question is told as if the asker had gone, and
-    /// may answer at once with what there is. The answer is still to be waited for.
+    /// Requests an early response. The holder of the reply is notified as if the caller had stopped waiting, and may
+    /// respond immediately with what it has. The caller must still await the response.
     pub fn hurry(&self) {
         let told = match &mut *lock(&self.state) {
             State::Open { on_closed, hurried, .. } => {
@@ -325,7 +324,7 @@ impl<T> Answer<T> {
         }
     }
 
-    /// The answer together with the care for it: it counts as lost until [`Delivery::arrived`].
+    /// Also yields the response's [`Delivery`]. The response counts as lost until [`Delivery::arrived`] is called.
     pub fn with_delivery(self) -> WithDelivery<T> {
         WithDelivery(self)
     }
@@ -459,14 +458,14 @@ mod tests {
         drop(answer);
         assert!(reply.is_closed());
         assert_eq!(told.load(Ordering::SeqCst), 1);
-        // Gone already: told at once.
+        // Already closed: the callback runs immediately.
         reply.on_closed(count(&told));
         assert_eq!(told.load(Ordering::SeqCst), 2);
         assert_eq!(reply.offer(5), Err(5));
     }
 
     #[tokio::test]
-    async fn an_answer_goes_through_whoever_is_in_between() {
+    async fn a_response_passes_through_the_interceptor() {
         let (reply, answer) = Reply::channel();
         reply.through(|reply, answer: u8, delivery| reply.deliver(answer + 1, delivery)).send(1);
         assert_eq!(answer.await, Ok(2));
@@ -478,14 +477,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_watches_sees_what_the_asker_hears() {
+    async fn an_observer_sees_the_final_response() {
         let seen = Arc::new(Mutex::new(Vec::new()));
         let watched = |reply: Reply<u8>| {
             let seen = Arc::clone(&seen);
             reply.watched(move |answer| lock(&seen).push(answer.copied()))
         };
         let (reply, answer) = Reply::channel();
-        // Whoever is in between may come before or after, and be replaced.
+        // An interceptor may be added before or after the observer, and may be replaced.
         let reply = reply.through(|_, _, _| panic!("replaced"));
         watched(reply).through(|reply, answer, delivery| reply.deliver(answer + 1, delivery)).send(1);
         assert_eq!(answer.await, Ok(2));
@@ -499,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_in_time_tells_nobody() {
+    fn a_response_disarms_on_closed() {
         let told = Arc::new(AtomicUsize::new(0));
         let (reply, mut answer) = Reply::channel();
         reply.on_closed({
@@ -516,7 +515,7 @@ mod tests {
     }
 
     #[test]
-    fn what_must_not_get_lost_is_told_of_when_it_does() {
+    fn a_lost_delivery_is_reported() {
         let lost = Arc::new(AtomicUsize::new(0));
         let care = || {
             let lost = Arc::clone(&lost);
@@ -530,17 +529,17 @@ mod tests {
         assert_eq!(answer.try_take(), Some(Ok(1)));
         drop(answer);
         assert_eq!(lost.load(Ordering::SeqCst), 0);
-        // The asker had gone.
+        // The caller had already left.
         let (reply, answer) = Reply::channel();
         drop(answer);
         reply.deliver(1, care());
         assert_eq!(lost.load(Ordering::SeqCst), 1);
-        // The asker goes with the answer on its way.
+        // The caller leaves without taking the response.
         let (reply, answer) = Reply::channel();
         reply.deliver(1, care());
         drop(answer);
         assert_eq!(lost.load(Ordering::SeqCst), 2);
-        // The asker passes the care on.
+        // The caller takes over the delivery.
         let (reply, answer) = Reply::channel();
         reply.deliver(1, care());
         let (taken, delivery) = answer.with_delivery().now_or_never().unwrap();
@@ -550,7 +549,7 @@ mod tests {
     }
 
     #[test]
-    fn an_asker_in_a_hurry_still_gets_an_answer() {
+    fn a_response_still_arrives_after_hurry() {
         let told = Arc::new(AtomicUsize::new(0));
         let tell = || {
             let told = Arc::clone(&told);
@@ -562,7 +561,7 @@ mod tests {
         reply.on_closed(tell());
         answer.hurry();
         assert_eq!((told.load(Ordering::SeqCst), reply.is_closed()), (1, false));
-        // Who asks only now hears of it too.
+        // A callback registered after `hurry` runs too.
         reply.on_closed(tell());
         assert_eq!(told.load(Ordering::SeqCst), 2);
         reply.send(5);
@@ -570,7 +569,7 @@ mod tests {
     }
 
     #[test]
-    fn callbacks_hear_of_both_ends() {
+    fn callbacks_run_on_response_and_on_drop() {
         let heard = Arc::new(Mutex::new(Vec::new()));
         let callback = || {
             let heard = Arc::clone(&heard);

@@ -1,4 +1,4 @@
-//! Who is alive, by the order in which they are to stop.
+//! The live actors and tasks, in shutdown order.
 
 use std::{
     collections::BTreeMap,
@@ -10,8 +10,8 @@ use tokio::sync::Notify;
 
 use crate::{lock, slot::Stop};
 
-/// The actors and tasks of one system, ordered by birth so that equal runs stop equally. Locked at their
-/// birth and death only.
+/// The actors and tasks of one system, in spawn order so that shutdown is deterministic. Locked only when one starts or
+/// ends.
 #[derive(Default)]
 pub(crate) struct Roster {
     state: Mutex<State>,
@@ -28,7 +28,7 @@ struct State {
     closed_from: Option<u32>,
 }
 
-/// One actor's line.
+/// One actor's registration.
 pub(crate) struct Entry {
     roster: Arc<Roster>,
     actor: Arc<dyn Stop>,
@@ -54,7 +54,7 @@ impl Entry {
 }
 
 impl Roster {
-    /// Enters an actor; `None` when its stage is being stopped.
+    /// Registers an actor; `None` if its stage is being stopped.
     pub(crate) fn enter(self: &Arc<Self>, stage: u32, actor: Arc<dyn Stop>) -> Option<Entry> {
         let mut state = lock(&self.state);
         if state.closed_from.is_some_and(|closed| stage >= closed) {
@@ -66,7 +66,7 @@ impl Roster {
         Some(Entry { roster: Arc::clone(self), actor, stage, id })
     }
 
-    /// Enters a task; `None` when everything is being stopped.
+    /// Registers a task; `None` if everything is being stopped.
     pub(crate) fn enter_task(&self, task: AbortHandle) -> Option<u64> {
         let mut state = lock(&self.state);
         if state.closed_from == Some(0) {
@@ -103,12 +103,12 @@ impl Roster {
         highest
     }
 
-    /// Those alive in a stage.
+    /// The live actors of a stage.
     pub(crate) fn members(&self, stage: u32) -> Vec<Arc<dyn Stop>> {
         lock(&self.state).stages.get(&stage).map_or_else(Vec::new, |actors| actors.values().cloned().collect())
     }
 
-    /// Closes every stage and returns whoever is alive, in stopping order.
+    /// Closes every stage and returns the live actors, in shutdown order.
     pub(crate) fn close_all(&self) -> Vec<Arc<dyn Stop>> {
         let mut state = lock(&self.state);
         state.closed_from = Some(0);
@@ -119,7 +119,7 @@ impl Roster {
         lock(&self.state).stages.values().map(BTreeMap::len).sum()
     }
 
-    /// Resolves when nobody is left in `stage` or, with `None`, anywhere.
+    /// Resolves when no actor is left in `stage` or, with `None`, in any stage.
     pub(crate) async fn emptied(&self, stage: Option<u32>) {
         let empty = |state: &State| stage.map_or(state.stages.is_empty(), |stage| !state.stages.contains_key(&stage));
         self.until(empty).await;

@@ -1,4 +1,4 @@
-//! The clock of a test server, which skips the time in which nothing happens.
+//! The time-skipping clock of a test server.
 
 use std::{
     fmt,
@@ -20,11 +20,10 @@ use crate::lock;
 /// The longest uninterrupted wait of a sleeper, as of an actor's timer.
 const LONGEST_SLEEP: Duration = Duration::from_secs(600);
 
-/// A clock whose time of day jumps to whatever is waited for as soon as nothing is under way. Cheap to clone; clones are
-/// one clock.
+/// A clock whose wall-clock time jumps to the next deadline as soon as no work is in flight. Cheap to clone; clones
+/// share the clock.
 ///
-/// What [`Clock::now`] shows never jumps: polls, leases and timeouts of the server itself last as long as they do
-/// elsewhere.
+/// [`Clock::now`] never jumps, so the server's own polls, leases and timeouts keep their real durations.
 #[derive(Clone)]
 pub struct TimeSkipper(Arc<Inner>);
 
@@ -32,14 +31,14 @@ struct Inner {
     clock: Arc<dyn Clock>,
     skipped: AtomicI64,
     machine: Mutex<TimeSkipping>,
-    /// Told whenever the clock has jumped.
+    /// Callbacks run after every jump.
     followers: Mutex<Vec<Box<dyn Fn() + Send + Sync>>>,
-    /// Sleepers look again.
+    /// Wakes sleepers to recheck their deadlines.
     woken: Notify,
 }
 
 impl TimeSkipper {
-    /// Skips time of `clock`, once as many locks were given back as there are.
+    /// Wraps `clock`. Time skipping starts once all `locks` initial locks are released.
     pub fn new(clock: Arc<dyn Clock>, locks: u64) -> Self {
         Self(Arc::new(Inner {
             clock,
@@ -50,43 +49,44 @@ impl TimeSkipper {
         }))
     }
 
-    /// Has `told` called after every jump. Whoever waits for a time of day has to look at the clock again.
+    /// Calls `told` after every jump, so that code waiting for a wall-clock time can recheck the clock.
     pub fn on_jump(&self, told: impl Fn() + Send + Sync + 'static) {
         lock(&self.0.followers).push(Box::new(told));
     }
 
-    /// Takes a lock: from now on time goes on as it does.
+    /// Takes a lock. While any lock is held, time passes normally.
     pub fn lock(&self) {
         lock(&self.0.machine).lock();
     }
 
-    /// Gives a lock back.
+    /// Releases a lock.
     ///
     /// # Errors
     ///
-    /// None is held.
+    /// No lock is held.
     pub fn unlock(&self) -> Result<(), NotLocked> {
         self.change(TimeSkipping::unlock)
     }
 
-    /// Notes what each of them has pending, all at once.
+    /// Records the pending work of several parties atomically.
     pub fn note(&self, pending: impl IntoIterator<Item = (Party, Pending)>) {
         self.change(|machine| pending.into_iter().for_each(|(party, pending)| machine.note(party, pending)));
     }
 
-    /// Keeps the clock from jumping until the errand is dropped.
+    /// Keeps the clock from jumping until the returned guard is dropped.
     pub fn hold(&self) -> ClockHold {
         lock(&self.0.machine).begin_call();
         ClockHold(self.clone())
     }
 
-    /// Sleeps until a time of day.
+    /// Sleeps until a wall-clock time.
     pub async fn sleep_until(&self, until: Timestamp) {
         let id = self.change(|machine| machine.sleep(until, false));
         self.slept(until, id).await;
     }
 
-    /// Gives a lock back, sleeps, and has the lock again at that very instant. Who goes away in his sleep has it too.
+    /// Releases a lock, sleeps, and retakes the lock at the instant the sleep ends. The lock is also retaken if the
+    /// future is dropped.
     ///
     /// # Errors
     ///
@@ -102,7 +102,7 @@ impl TimeSkipper {
         let sleeper = Sleeper { time: self, until, id };
         loop {
             let mut woken = std::pin::pin!(self.0.woken.notified());
-            // From here on no call is missed.
+            // From here on, no notification is missed.
             woken.as_mut().enable();
             self.change(|_| {});
             if !lock(&self.0.machine).sleeps(until, id) {
@@ -118,7 +118,7 @@ impl TimeSkipper {
         drop(sleeper);
     }
 
-    /// Changes what the clock depends on, and lets it jump if it may.
+    /// Applies `change` to the state machine, then jumps the clock if allowed.
     fn change<T>(&self, change: impl FnOnce(&mut TimeSkipping) -> T) -> T {
         let (mut jumped, mut woke) = (false, false);
         let changed = {
@@ -128,13 +128,13 @@ impl TimeSkipper {
             let now = self.time_of_day();
             if let Some(target) = machine.jump(now) {
                 self.0.skipped.fetch_add(target.nanos_since(now), Ordering::AcqRel);
-                // Whoever locks as he wakes does so before anybody else can move the clock on.
+                // Sleepers that relock on waking do so here, before the clock can jump again.
                 woke |= machine.wake(target);
                 jumped = true;
             }
             changed
         };
-        // They may look at the clock: not under the lock.
+        // The callbacks may read the clock, so run them outside the lock.
         if jumped {
             lock(&self.0.followers).iter().for_each(|told| told());
         }
@@ -161,7 +161,7 @@ impl fmt::Debug for TimeSkipper {
     }
 }
 
-/// Something that the clock waits for. See [`TimeSkipper::hold`].
+/// A guard that keeps the clock from jumping. See [`TimeSkipper::hold`].
 #[derive(Debug)]
 #[must_use = "the clock goes on when it is dropped"]
 pub struct ClockHold(TimeSkipper);
@@ -172,7 +172,7 @@ impl Drop for ClockHold {
     }
 }
 
-/// Forgets somebody who sleeps, however his sleep ends.
+/// Deregisters a sleeper on drop, however its sleep ends.
 struct Sleeper<'a> {
     time: &'a TimeSkipper,
     until: Timestamp,
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_year_takes_no_time_when_nothing_is_under_way() {
+    async fn a_year_takes_no_time_when_idle() {
         let (time, began) = (skipper(0), Instant::now());
         let jumps = Arc::new(AtomicUsize::new(0));
         time.on_jump({
@@ -226,12 +226,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn locked_time_goes_on_as_it_does() {
+    async fn locked_time_passes_normally() {
         let (time, began) = (skipper(1), Instant::now());
         time.sleep_until(START + Duration::from_secs(5000)).await;
         assert_eq!(began.elapsed(), Duration::from_secs(5000));
         assert_eq!(time.skipped(), Duration::ZERO);
-        // Somebody unlocks while another sleeps.
+        // Unlock while a sleep is in progress.
         let (slept, ()) = tokio::join!(time.sleep_until(time.time_of_day() + YEAR), async {
             sleep(Duration::from_secs(10)).await;
             time.unlock().unwrap();
@@ -249,7 +249,7 @@ mod tests {
         assert_eq!(time.time_of_day(), START + YEAR * 2);
         assert_eq!(time.unlock_with_sleep(YEAR).await, Err(NotLocked));
 
-        // Another one holds a lock: it takes as long as it takes. Who goes away has his lock back.
+        // With another lock held, the sleep takes real time. A cancelled sleep retakes its lock.
         let (time, began) = (skipper(2), Instant::now());
         time.unlock_with_sleep(Duration::from_secs(60)).await.unwrap();
         assert_eq!(began.elapsed(), Duration::from_secs(60));
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_clock_waits_for_what_is_under_way() {
+    async fn the_clock_waits_for_work_in_flight() {
         let time = skipper(0);
         let hold = time.hold();
         time.note([(run(), Pending::Time(START + YEAR))]);

@@ -1,4 +1,4 @@
-//! The place an [`crate::ActorRef`] points at: it stays while incarnations of the actor come and go.
+//! The slot that an [`crate::ActorRef`] points to. It outlives the actor's incarnations.
 
 use std::sync::{
     Arc,
@@ -17,19 +17,19 @@ use crate::{
     latch::Latch,
 };
 
-/// One incarnation's mailbox, as its senders see it.
+/// The sending side of one incarnation's mailbox.
 pub(crate) struct Life<A: Actor> {
     pub(crate) gate: Gate,
     addr: Addr<Host<A>>,
 }
 
-/// One incarnation's mailbox, as its context sees it.
+/// The receiving side of one incarnation's mailbox.
 pub(crate) type Messages<A> = channel::AddressReceiver<Host<A>>;
 
 impl<A: Actor> Life<A> {
     pub(crate) fn new() -> (Arc<Self>, Messages<A>) {
-        // Capacity 0 is actix's "unbounded". Any other makes each clone of the address one message larger
-        // and refuses in between; load is bounded by permits instead.
+        // Capacity 0 means unbounded in actix. With any other capacity, each clone of the address adds room for one
+        // message and excess sends are rejected. Permits bound the load instead.
         let (sender, messages) = channel::channel(0);
         (Arc::new(Self { gate: Gate::default(), addr: Addr::new(sender) }), messages)
     }
@@ -48,13 +48,13 @@ impl<A: Actor> Life<A> {
         }
     }
 
-    /// Output of the actor's own IO: comes in even after the gate is closed. Lost when the actor is gone.
+    /// Delivers the output of the actor's own IO, even after the gate is closed. Lost if the actor is gone.
     pub(crate) fn deliver_from_inside(&self, msg: A::Msg) {
         self.gate.enter_from_inside();
         let _ = self.deliver(msg);
     }
 
-    /// An order of the runtime; not counted. Lost when the actor is gone.
+    /// Sends a runtime control message, which the gate does not count. Lost if the actor is gone.
     pub(crate) fn order(&self, envelope: Envelope<A::Msg>) {
         let _ = self.addr.try_send(envelope);
     }
@@ -101,13 +101,13 @@ impl<A: Actor> Slot<A> {
     /// Opens the slot for a new incarnation.
     pub(crate) fn open(&self, life: &Arc<Life<A>>) {
         self.life.store(Some(Arc::clone(life)));
-        // A drain that came during the backoff found nobody to ask.
+        // A drain requested during the backoff had no incarnation to go to.
         if self.is_draining() {
             life.order(Envelope::Drain);
         }
     }
 
-    /// Refuses messages until the next [`Slot::open`].
+    /// Rejects messages until the next [`Slot::open`].
     pub(crate) fn shut(&self) {
         if let Some(life) = self.life.swap(None) {
             life.gate.close();
@@ -198,7 +198,7 @@ impl<A: Actor> Mail<A::Msg> for Slot<A> {
     }
 }
 
-/// An actor as shutdown sees it.
+/// The type-erased interface through which shutdown stops an actor.
 pub(crate) trait Stop: Send + Sync {
     fn name(&self) -> &str;
     fn drain(&self);

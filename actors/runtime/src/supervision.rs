@@ -1,4 +1,4 @@
-//! Who restarts an actor, how often, and what happens when that does not help.
+//! Supervision: restarts with backoff, and escalation when restarts do not help.
 
 use std::{
     cell::Cell,
@@ -23,13 +23,13 @@ use crate::{
 /// How an actor that panicked is restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RestartPolicy {
-    /// The wait before a first restart; doubled for every other restart within `window`.
+    /// The backoff before the first restart. It doubles with each further restart within `window`.
     pub initial_backoff: Duration,
-    /// The longest wait.
+    /// The maximum backoff.
     pub max_backoff: Duration,
     /// More panics than this within `window` escalate.
     pub max_restarts: usize,
-    /// How long a restart is remembered.
+    /// The sliding window in which restarts are counted.
     pub window: Duration,
 }
 
@@ -46,8 +46,8 @@ impl Default for RestartPolicy {
 }
 
 impl RestartPolicy {
-    /// The wait before the next restart, or `None` to escalate. `restarts` holds those remembered; it never
-    /// holds more than `max_restarts`.
+    /// The backoff before the next restart, or `None` to escalate. `restarts` holds the restart times within the
+    /// window, at most `max_restarts`.
     fn next(&self, restarts: &mut VecDeque<Instant>, now: Instant) -> Option<Duration> {
         while restarts.front().is_some_and(|at| now.duration_since(*at) > self.window) {
             restarts.pop_front();
@@ -69,19 +69,19 @@ pub struct Escalation {
     pub kind: &'static str,
     /// The name in its [`Supervision`].
     pub name: String,
-    /// What the last panic said.
+    /// The message of the last panic.
     pub reason: String,
     /// Restarts within the window of its policy.
     pub restarts: usize,
 }
 
-/// How one actor is looked after.
+/// The supervision settings of one actor.
 #[derive(Clone)]
 pub struct Supervision {
     /// Names the actor in logs, escalations and the report of a shutdown.
     pub name: String,
-    /// The place in the order of stopping: higher stages stop first. What an actor calls upon while it
-    /// drains belongs to a lower stage.
+    /// The shutdown order: higher stages stop first. Anything that an actor calls while draining must have a lower
+    /// stage.
     pub stage: u32,
     /// How it is restarted.
     pub restart: RestartPolicy,
@@ -95,14 +95,14 @@ impl Supervision {
         Self { name: name.into(), stage, restart: RestartPolicy::default(), on_escalate: Arc::new(|_| {}) }
     }
 
-    /// With another policy.
+    /// Sets the restart policy.
     #[must_use]
     pub fn restart(mut self, policy: RestartPolicy) -> Self {
         self.restart = policy;
         self
     }
 
-    /// With something to do when restarts do not help.
+    /// Sets the escalation callback.
     #[must_use]
     pub fn on_escalate(mut self, escalate: impl Fn(Escalation) + Send + Sync + 'static) -> Self {
         self.on_escalate = Arc::new(escalate);
@@ -116,7 +116,7 @@ impl fmt::Debug for Supervision {
     }
 }
 
-/// All that one actor's supervisor holds. Dropping it, wherever that happens, is the actor's end.
+/// The state of one actor's supervisor. Dropping it, on any path, marks the actor as ended.
 pub(crate) struct Supervised<A: Actor, F> {
     pub(crate) slot: Arc<Slot<A>>,
     pub(crate) factory: F,
@@ -156,7 +156,7 @@ where
             charge.slot.set_escalated();
             let escalation = Escalation { kind: A::KIND, name: name.to_owned(), reason, restarts: restarts.len() };
             let escalate = Arc::clone(&charge.on_escalate);
-            // The callback finds the actor ended.
+            // Mark the actor as ended before the callback runs.
             drop(charge);
             if catch_unwind(AssertUnwindSafe(|| escalate(escalation))).is_err() {
                 tracing::error!(kind = A::KIND, "an escalation panicked");
@@ -171,7 +171,7 @@ where
     }
 }
 
-/// One incarnation. The first has its mailbox since it was spawned; a later one gets a new one.
+/// Runs one incarnation. The first uses the mailbox created at spawn; each later one gets a new mailbox.
 async fn live<A, F>(charge: &mut Supervised<A, F>, given: Option<(Arc<Life<A>>, Messages<A>)>) -> End
 where
     A: Actor,
@@ -213,7 +213,7 @@ mod tests {
         assert_eq!(next(1), Some(Duration::from_millis(200)));
         assert_eq!(next(2), Some(Duration::from_millis(300)));
         assert_eq!(next(3), None);
-        // The first is forgotten; two are left.
+        // The first restart has left the window; two remain.
         assert_eq!(next(11), Some(Duration::from_millis(300)));
         assert_eq!(next(60), Some(Duration::from_millis(100)));
     }

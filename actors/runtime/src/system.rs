@@ -1,4 +1,4 @@
-//! The one spawn seam.
+//! The actor system, through which all actors and tasks are spawned.
 
 use std::{
     fmt,
@@ -27,14 +27,13 @@ use crate::{
     turns,
 };
 
-/// How long a shutdown waits, beyond its deadline, for what it has told to end at once.
+/// How long a shutdown waits beyond its deadline for killed actors to end.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// How long a shutdown waits, once all actors have ended, for tasks to end by themselves: the last answers
-/// are still on their way through them.
+/// How long a shutdown waits for tasks after all actors have ended. The tasks may still be sending the last responses.
 const TASKS_GRACE: Duration = Duration::from_secs(1);
 
-/// Something to do on an actor thread. Only spawns.
+/// A closure to run on an actor thread. It must only spawn.
 pub(crate) type Job = Box<dyn FnOnce() + Send>;
 
 /// Which thread an actor lives on. It stays there for its life.
@@ -46,9 +45,9 @@ pub enum Placement {
     Thread(usize),
 }
 
-/// Where actors live. Cheap to clone; clones name the same system. Holds no globals: a process may have many.
+/// Runs actors. Cheap to clone; clones share the system. It uses no globals, so a process may have several.
 ///
-/// A system of threads runs until [`ActorSystem::shutdown`], because its actors hold it.
+/// A threaded system runs until [`ActorSystem::shutdown`], because its actors keep it alive.
 #[derive(Clone)]
 pub struct ActorSystem(Arc<Inner>);
 
@@ -68,7 +67,7 @@ enum Worker {
 }
 
 impl Worker {
-    /// A job that cannot be done is dropped, which ends what it was to spawn.
+    /// A job that cannot run is dropped, which marks its actor or task as ended.
     fn run(&self, job: Job) {
         match self {
             Self::Arbiter(arbiter) => {
@@ -81,10 +80,10 @@ impl Worker {
     }
 }
 
-/// How a shutdown went.
+/// The result of a shutdown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ShutdownReport {
-    /// Names of the actors that had not ended at the deadline and were ended in the middle of their work.
+    /// Names of the actors that were still running at the deadline and were killed.
     pub abandoned: Vec<String>,
     /// Whether every actor and thread has ended; false when a handler or task does not return.
     pub complete: bool,
@@ -130,17 +129,17 @@ impl ActorSystem {
         Self(Arc::new(Inner { clock, workers, roster, stopping, threads, turns, violations }))
     }
 
-    /// The clock given at the start.
+    /// The system's clock.
     pub fn clock(&self) -> &Arc<dyn Clock> {
         &self.0.clock
     }
 
-    /// What was found broken since the start.
+    /// The invariant violations reported since the system started.
     pub fn violations(&self) -> &Violations {
         &self.0.violations
     }
 
-    /// The order of a simulation; `None` outside of one.
+    /// The scheduler of a simulation; `None` outside one.
     pub(crate) fn turns(&self) -> Option<&Turns> {
         self.0.turns.as_ref()
     }
@@ -167,11 +166,11 @@ impl ActorSystem {
         }
     }
 
-    /// Spawns a supervised actor. May be called from any thread. The name returned accepts messages at
-    /// once. `factory` builds the actor, on its own thread, now and after every panic: it must not rely on
-    /// what an earlier incarnation had in memory.
+    /// Spawns a supervised actor. May be called from any thread. The returned reference accepts messages immediately.
+    /// `factory` builds the actor on its own thread, initially and after every panic. It must not rely on the memory of
+    /// an earlier incarnation.
     ///
-    /// When the actor's stage is being stopped, or its thread is gone, the name has ended already.
+    /// If the actor's stage is being stopped or its thread is gone, the returned reference has already ended.
     pub fn spawn<A, F>(&self, placement: Placement, supervision: Supervision, factory: F) -> ActorRef<A::Msg>
     where
         A: Actor,
@@ -216,12 +215,12 @@ impl ActorSystem {
         Arc::clone(&self.0.stopping).wait()
     }
 
-    /// Stops everything in order. The actors of the highest stage are asked to drain
-    /// ([`Actor::drain`]); when they have ended, those of the next stage, and so on. Nothing can be spawned
-    /// in a stage that has been asked. Actors left at the deadline are ended before their next message.
-    /// Then tasks get a moment to end and are aborted, and threads are joined.
+    /// Stops everything in order. The actors of the highest stage are asked to drain ([`Actor::drain`]); when they have
+    /// ended, the next stage follows. Nothing can be spawned in a stage once it is draining. Actors left at the
+    /// deadline are killed before their next message. Tasks then get a grace period and are aborted, and threads are
+    /// joined.
     ///
-    /// Call it from outside the system's own threads. A second call finds nothing to do.
+    /// Call it from outside the system's own threads. A second call does nothing.
     pub async fn shutdown(&self, deadline: Duration) -> ShutdownReport {
         let inner = &self.0;
         let until = Instant::now() + deadline;
@@ -239,7 +238,7 @@ impl ActorSystem {
                 actor.kill();
             }
             if timeout(GRACE, inner.roster.emptied(Some(stage))).await.is_err() {
-                // A handler that does not return holds this stage; those below cannot wait for it.
+                // A stuck handler blocks this stage, and the lower stages cannot wait for it.
                 abandoned = self.give_up();
                 return ShutdownReport { abandoned, complete: false };
             }
@@ -256,7 +255,7 @@ impl ActorSystem {
         ShutdownReport { abandoned, complete: joined }
     }
 
-    /// Ends all that still can be ended, without waiting; returns the names of those alive.
+    /// Kills all actors and tasks without waiting. Returns the names of the actors that were alive.
     fn give_up(&self) -> Vec<String> {
         let left = self.0.roster.close_all();
         for actor in &left {

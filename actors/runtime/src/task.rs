@@ -1,4 +1,4 @@
-//! Tasks that are not actors: listeners and other shells.
+//! Tasks that are not actors, such as listeners.
 
 use std::{future::Future, panic::AssertUnwindSafe, sync::Arc};
 
@@ -38,7 +38,7 @@ impl Task {
     }
 }
 
-/// Leaves the roll and tells those who wait, wherever the task ends.
+/// Deregisters the task and wakes its waiters on drop, however the task ends.
 struct Finish {
     roster: Arc<Roster>,
     id: Option<u64>,

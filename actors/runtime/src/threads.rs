@@ -5,7 +5,7 @@ use std::{io, sync::mpsc, thread};
 use actix_rt::{Arbiter, ArbiterHandle, System};
 use tokio::sync::oneshot;
 
-/// Threads that are running, and the end of a rope to stop them by.
+/// The running threads, and the handle that stops them.
 pub(crate) struct Threads {
     system: System,
     keeper: thread::JoinHandle<()>,
@@ -17,8 +17,8 @@ fn runtime() -> io::Result<tokio::runtime::Runtime> {
 }
 
 impl Threads {
-    /// Starts `count` arbiters and one thread that keeps them: actix wants a system for its arbiters, and
-    /// arbiters are joined by the one that made them.
+    /// Starts `count` arbiters and one thread that owns them. actix requires a system for its arbiters, and an arbiter
+    /// is joined by the thread that created it.
     pub(crate) fn start(count: usize) -> io::Result<(Self, Vec<ArbiterHandle>)> {
         let (started, ready) = mpsc::channel();
         let (joined, all_joined) = oneshot::channel();
@@ -43,7 +43,7 @@ impl Threads {
             if started.send(Ok((System::current(), handles))).is_ok()
                 && let Err(error) = runner.run()
             {
-                tracing::error!(%error, "the keeper of the actor threads failed");
+                tracing::error!(%error, "the actix system thread failed");
             }
             for arbiter in &arbiters {
                 arbiter.stop();
@@ -56,7 +56,7 @@ impl Threads {
             let _ = joined.send(());
         })?;
         let (system, handles) =
-            ready.recv().map_err(|_| io::Error::other("the keeper of the actor threads did not start"))??;
+            ready.recv().map_err(|_| io::Error::other("the actix system thread did not start"))??;
         Ok((Self { system, keeper, all_joined }, handles))
     }
 
@@ -68,7 +68,7 @@ impl Threads {
     /// Stops the threads and waits for their end.
     pub(crate) async fn join(self) {
         self.stop();
-        // An error says the same: the keeper is gone.
+        // A receive error also means that the owning thread has ended.
         let _ = self.all_joined.await;
         let _ = self.keeper.join();
     }

@@ -33,9 +33,9 @@ pub(crate) struct Timer {
 #[derive(Default)]
 struct State {
     due: Cell<Option<Timestamp>>,
-    /// What the task sleeps towards; it wakes no later than this.
+    /// The deadline of the task's current sleep. The task wakes no later than this.
     asleep_until: Cell<Option<Timestamp>>,
-    /// Fired, but the actor has not come to it yet.
+    /// The timer has fired, but the actor has not handled it yet.
     fired: Cell<bool>,
     waker: RefCell<Option<Waker>>,
 }
@@ -48,14 +48,14 @@ impl Timer {
         Self { state, task }
     }
 
-    /// The earliest of the instants set since it last fired or was cleared.
+    /// Arms the timer. It keeps the earliest instant set since it last fired or was cleared.
     pub(crate) fn set(&self, at: Timestamp) {
         let state = &self.state;
         if state.fired.get() || state.due.get().is_some_and(|due| due <= at) {
             return;
         }
         state.due.set(Some(at));
-        // A task that sleeps towards an earlier instant finds the new one when it wakes.
+        // If the task sleeps until an earlier instant, it sees the new deadline when it wakes.
         if state.asleep_until.get().is_none_or(|until| at < until)
             && let Some(waker) = state.waker.take()
         {

@@ -1,4 +1,4 @@
-//! Who runs next in a simulation, and who panics.
+//! Seeded task scheduling and panic injection for simulations.
 
 use std::{
     future::{Future, poll_fn},
@@ -13,14 +13,14 @@ use std::{
 use perdure_kernel::{Random, random::SplitMix};
 use tokio::task::JoinHandle;
 
-/// Of so many tasks that could run one lets the others go first.
+/// A runnable task yields with a probability of one in this number.
 const GIVES_WAY: u64 = 4;
 
-/// Nobody panics.
+/// No panic is scheduled.
 const NEVER: u64 = u64::MAX;
 
-/// The order of a simulated system, drawn from a seed: whenever a task could run, others may go first. Cheap to clone;
-/// clones draw from the same numbers.
+/// The seeded scheduler of a simulated system: a runnable task may yield to others first. Cheap to clone; clones share
+/// the random sequence.
 #[derive(Clone, Debug)]
 pub struct Turns(Arc<Inner>);
 
@@ -32,17 +32,17 @@ struct Inner {
 }
 
 impl Turns {
-    /// An order that is fully determined by `seed`, for tasks that do the same.
+    /// Creates a scheduler. For the same tasks, `seed` fully determines the order.
     pub fn new(seed: u64) -> Self {
         Self(Arc::new(Inner { seed: AtomicU64::new(seed), panics_after: AtomicU64::new(NEVER) }))
     }
 
-    /// Has the actor panic that gets the message after so many others, wherever it is in the system.
+    /// Injects a panic: after `messages` more messages in the whole system, the actor that gets the next one panics.
     pub fn panic_after(&self, messages: u64) {
         self.0.panics_after.store(messages, Ordering::Relaxed);
     }
 
-    /// Whether the actor panics that has handled a message.
+    /// Counts a handled message. Returns true if its actor must panic.
     pub(crate) fn panics(&self) -> bool {
         let left = self.0.panics_after.load(Ordering::Relaxed);
         if left != NEVER {
@@ -52,7 +52,7 @@ impl Turns {
     }
 
     fn gives_way(&self) -> bool {
-        // All of it is on one thread.
+        // A simulation runs on one thread, so load and store need not be atomic together.
         let mut random = SplitMix::new(self.0.seed.load(Ordering::Relaxed));
         let drawn = random.next_u64();
         self.0.seed.store(drawn, Ordering::Relaxed);

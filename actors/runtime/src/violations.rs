@@ -1,4 +1,4 @@
-//! Promises that a node found broken: counted, logged and kept, for whoever looks into the node.
+//! Invariant violations that a node detected. They are counted, logged and kept for inspection.
 
 use std::{
     collections::BTreeMap,
@@ -13,28 +13,28 @@ use perdure_kernel::{
 
 use crate::{ActorSystem, lock};
 
-/// What was found of one promise.
+/// The violations of one invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// How often it was found broken.
+    /// The number of violations.
     pub count: u64,
-    /// What was found last.
+    /// The most recent violation.
     pub last: InvariantViolation,
-    /// When that was.
+    /// When it was detected.
     pub at: Timestamp,
 }
 
-/// What was found, by promise: as many entries as there are promises, at most. Clones share them.
+/// Violations, with at most one entry per invariant. Clones share the entries.
 #[derive(Clone, Default)]
 pub struct Violations(Arc<Mutex<BTreeMap<Invariant, Violation>>>);
 
 impl Violations {
-    /// All of them.
+    /// Returns all entries.
     pub fn all(&self) -> Vec<Violation> {
         lock(&self.0).values().cloned().collect()
     }
 
-    /// Gives whether it is news: not what was found last.
+    /// Records a violation. Returns true unless the invariant's previous violation had the same subject.
     fn add(&self, broken: InvariantViolation, at: Timestamp) -> bool {
         let mut all = lock(&self.0);
         match all.get_mut(&broken.invariant) {
@@ -58,13 +58,13 @@ impl fmt::Debug for Violations {
 }
 
 impl ActorSystem {
-    /// Something was found that must never be. What is found again right away is counted, and not logged again.
+    /// Reports an invariant violation. Consecutive violations for the same subject are counted but logged only once.
     pub fn report_violation(&self, broken: InvariantViolation) {
         let InvariantViolation { invariant, about, found } = &broken;
         metrics::counter!("invariants_broken_total", "invariant" => invariant.name()).increment(1);
         let (invariant, about, found) = (invariant.name(), about.clone(), found.clone());
         if self.violations().add(broken, self.clock().now()) {
-            tracing::error!(invariant, about, found, "a promise was found broken: see docs/operations.md");
+            tracing::error!(invariant, about, found, "an invariant was violated: see docs/operations.md");
         }
     }
 }
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_promise_is_kept_with_what_was_found_last() {
+    fn each_invariant_keeps_its_latest_violation() {
         let violations = Violations::default();
         let broken =
             |invariant, about: &str| InvariantViolation { invariant, about: about.to_owned(), found: "gap".to_owned() };

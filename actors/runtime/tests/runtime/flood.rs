@@ -1,4 +1,4 @@
-//! Load beyond the limit is refused, not stored.
+//! Load beyond the limit is rejected, not queued.
 
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ async fn flood(system: ActorSystem) {
         }
     }
     assert!(refused > 0 && admitted >= LIMIT);
-    // Afterwards all is as before.
+    // Afterwards all permits are released.
     while permits.in_use() > 0 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }

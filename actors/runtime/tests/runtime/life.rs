@@ -1,4 +1,4 @@
-//! Messages, IO, replies and the end of an actor that nothing goes wrong with.
+//! Messages, IO, replies and stopping, without failures.
 
 use std::{
     cell::Cell,
@@ -109,13 +109,13 @@ async fn ask<T>(actor: &ActorRef<Msg>, question: impl FnOnce(Reply<T>) -> Msg) -
 
 async fn talks(system: ActorSystem) {
     let (one, two) = (counter(&system, 0), counter(&system, 1));
-    // Told before they could start.
+    // Sent before the actors could start.
     for number in 0..1000 {
         one.tell(Msg::Add(number)).unwrap();
     }
     one.recipient::<Bonus>().tell(Bonus(500)).unwrap();
     assert_eq!(ask(&one, Msg::Get).await, 500_000);
-    // The answer leaves inside the handler; the message is counted until the handler is through.
+    // The response is sent inside the handler, but the message is counted until the handler returns.
     while one.depth() > 0 {
         tokio::task::yield_now().await;
     }
@@ -190,7 +190,7 @@ fn a_question_to_a_dead_actor_is_answered_dropped() {
     });
 }
 
-/// Tells itself forever.
+/// Sends itself messages forever.
 struct Busy(Arc<AtomicBool>);
 
 impl Actor for Busy {

@@ -1,4 +1,4 @@
-//! The promises of the runtime, kept by the same actors on threads and on one `LocalSet` in paused time.
+//! Tests the runtime's guarantees with the same actors on threads and on one `LocalSet` in paused time.
 #![allow(clippy::unwrap_used)]
 
 mod flood;

@@ -1,4 +1,4 @@
-//! Actors on demand, which leave whenever they are idle.
+//! Actors that are spawned on demand and passivate when idle.
 
 use std::sync::{
     Arc,
@@ -65,7 +65,7 @@ async fn race(system: ActorSystem) {
             tokio::task::yield_now().await;
         }
     }
-    // Accepted is handled, though every child left as often as it could.
+    // Every accepted message is handled, although each child passivated whenever it could.
     while tally.handled.load(Ordering::SeqCst) < MESSAGES || system.actor_count() > 0 {
         tokio::task::yield_now().await;
     }

@@ -1,4 +1,4 @@
-//! The ordered end of a system.
+//! Ordered shutdown.
 
 use std::{
     sync::{Arc, Mutex},
@@ -13,7 +13,7 @@ use crate::{local, place, threaded};
 type Log = Arc<Mutex<Vec<String>>>;
 
 enum Msg {
-    /// Something that takes a while, then is stored below and answered.
+    /// Work that takes a while, is then stored by the lower-stage actor, and is answered.
     Work(Duration, Reply<()>),
     Written(Reply<()>),
     Below(Option<()>, Reply<()>),
@@ -117,7 +117,7 @@ async fn drains(system: ActorSystem) {
         log,
         ["frontend drains 1", "frontend ends", "history drains 0", "history ends", "store drains 0", "store ends"]
     );
-    // What is stopped stays so.
+    // Stopped actors stay stopped, and no new ones start.
     assert_eq!(store.status(), Status::Stopped);
     let late = node(&system, &Log::default(), "late", 1, None);
     assert!(late.has_ended());

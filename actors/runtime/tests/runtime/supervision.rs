@@ -70,7 +70,7 @@ fn fragile(system: &ActorSystem, number: usize) -> ActorRef<Msg> {
     system.spawn(place(number), supervision, Fragile::default)
 }
 
-/// Tells until it is accepted: for an actor that is being restarted.
+/// Resends a message until a restarting actor accepts it.
 async fn insist(actor: &ActorRef<Msg>, mut msg: Msg) {
     while let Err(Gone(back)) = actor.tell(msg) {
         assert!(!actor.has_ended());
@@ -90,7 +90,7 @@ async fn isolated(system: ActorSystem) {
         others.iter().for_each(|other| other.tell(Msg::Add).unwrap());
         assert_eq!(kept.await, Err(ReplyDropped));
     }
-    // Nothing of what it was comes back.
+    // No state survives the restart.
     while !bomb.is_alive() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -132,7 +132,7 @@ fn what_is_meant_for_one_incarnation_does_not_reach_the_next() {
     });
 }
 
-/// Panics as it starts, until it was built often enough.
+/// Panics on start until it has been built `well_from` times.
 struct Stillborn {
     birth: usize,
     well_from: usize,
@@ -250,14 +250,14 @@ fn survives_a_factory_that_panics() {
 }
 
 #[test]
-fn who_panics_over_its_last_message_is_not_restarted() {
+fn a_panic_on_the_last_message_does_not_restart() {
     local(async |system| {
         let slow = RestartPolicy { initial_backoff: Duration::from_secs(1), ..quick() };
         let spawn = || system.spawn(place(0), Supervision::new("leaving", 1).restart(slow), Fragile::default);
         let leaving = spawn();
         leaving.tell_last(Msg::Panic);
         leaving.ended().await;
-        // Nor is one that waits for its restart.
+        // An actor that is waiting to restart is not restarted either.
         let interrupted = spawn();
         interrupted.tell(Msg::Panic).unwrap();
         while interrupted.is_alive() {

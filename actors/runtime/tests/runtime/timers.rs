@@ -8,7 +8,7 @@ use perdure_runtime::{Actor, ActorRef, ActorSystem, Ctx, Reply, Supervision};
 use crate::{START, local, place, threaded};
 
 enum Msg {
-    /// After so many milliseconds.
+    /// Sets the timer this many milliseconds ahead.
     Set(u64),
     Clear,
     /// Sets a due timer and clears it before it can be handled.
@@ -71,7 +71,7 @@ fn sleeper(system: &ActorSystem) -> ActorRef<Msg> {
     system.spawn(place(0), Supervision::new("sleeper", 1), Sleeper::default)
 }
 
-/// The milliseconds after the start at which the timer has fired, once all has come to rest.
+/// The times at which the timer fired, in milliseconds after the start, once the actor is idle.
 async fn fired(actor: &ActorRef<Msg>) -> Vec<u128> {
     let (reply, answer) = Reply::channel();
     actor.tell(Msg::Fired(reply)).unwrap();
@@ -92,7 +92,7 @@ fn the_earliest_wins() {
         let actor = sleeper(&system);
         tell(&actor, [Msg::Set(50), Msg::Set(20), Msg::Set(90)]);
         sleep(10).await;
-        // Earlier than the one it sleeps towards.
+        // Earlier than the current deadline.
         tell(&actor, [Msg::Set(5)]);
         sleep(1000).await;
         // The others were the same timer.
