@@ -1,4 +1,4 @@
-//! The actor that runs the gossip machine and watches the table of members.
+//! The actor that runs the gossip state machine and polls the member table.
 
 use std::{
     collections::BTreeSet,
@@ -28,28 +28,28 @@ use crate::{
     table::{self, Own, Reading, Row, Table},
 };
 
-/// How often a node writes its row and reads the others', and how much longer it may take over it.
+/// Interval and jitter of a round, in which a node rewrites its own row (its heartbeat) and reads the others.
 pub(crate) const ROUND_EVERY: Duration = Duration::from_secs(10);
 pub(crate) const ROUND_JITTER: Duration = Duration::from_secs(2);
 
-/// How soon it looks again after its start, and when a member is lost that did not leave: it may be itself that is cut
-/// off.
+/// Delay and jitter of an early round. One follows startup, and one follows the loss of a member that did not leave,
+/// because this node may be the one that is partitioned.
 const LOOK_AFTER: Duration = Duration::from_millis(200);
 const LOOK_JITTER: Duration = Duration::from_millis(800);
 
-/// How often it looks again soon after its start: of nodes that start together one may have missed another, or its packet.
+/// Early rounds after startup. Nodes that start together may miss each other's rows or packets.
 const LOOKS_AT_START: u32 = 3;
 
-/// The wait before an actor that was restarted tries again to read the table.
+/// Delay before a restarted actor retries reading the table.
 const ENTER_AGAIN: Duration = Duration::from_secs(1);
 
-/// What outlives an incarnation of the actor.
+/// State that survives restarts of the actor.
 pub(crate) struct Shared {
     options: Options,
     probe: Option<TlsProbe>,
     views: ViewsSender,
     problems: Arc<ArcSwap<Vec<Problem>>>,
-    /// Whether the node has joined and not left: a restarted actor does so again.
+    /// True if the node has joined and not left. A restarted actor then rejoins.
     takes_part: AtomicBool,
     incarnations: AtomicU64,
 }
@@ -67,20 +67,20 @@ impl Shared {
 
 pub(crate) enum Msg {
     Join(Reply<ServiceResult<()>>),
-    /// The table was entered and read.
+    /// The node has written its row and read the table.
     Entered(StoreResult<(Member, Reading)>),
     Packet(Bytes),
-    /// The table was read for these packets of unknown nodes.
+    /// The table was read to verify the unknown senders of these packets.
     Checked(Vec<Held>, StoreResult<Vec<Row>>),
     InvariantViolation(Arc<str>),
-    /// The TLS probe of an address is over.
+    /// The TLS probe of an address finished.
     Probed(Arc<str>, Option<String>),
-    /// The table was read while the node joins.
+    /// The table was read while joining.
     Watched(StoreResult<Vec<Row>>),
-    /// A round is over.
+    /// A round finished.
     Read(StoreResult<Reading>),
     Leave(Reply<()>),
-    /// The own row is gone, or could not be removed.
+    /// The attempt to delete this node's row finished.
     Removed,
 }
 
@@ -88,45 +88,45 @@ pub(crate) struct MemberActor {
     shared: Arc<Shared>,
     random: SplitMix,
     problems: Problems,
-    /// Those who wait for this node to have joined.
+    /// Callers waiting for the join to complete.
     joining: Vec<Reply<ServiceResult<()>>>,
     entering: bool,
-    /// Set once the table was entered.
+    /// Set once the node has written its row.
     inside: Option<Inside>,
     ending: bool,
 }
 
-/// A node that is in the table.
+/// The state of a node that has a row in the table.
 struct Inside {
     me: Arc<Member>,
     gossip: Gossip,
-    /// How often this node's leases may have been lost unnoticed: the others took it for dead, or the database changed.
+    /// How many times this node may have lost its leases unnoticed: it was declared dead, or the database changed.
     deaths: u64,
-    /// The database server, as last read.
+    /// The database server's identity, as last read.
     server: Option<String>,
     table: Table,
     admission: Admission,
     own: Own,
     stage: Stage,
-    /// A store call is under way.
+    /// A store call is in flight.
     busy: bool,
     /// When the next regular round is due, and the next early one.
     round_at: Timestamp,
     look_at: Option<Timestamp>,
-    /// Early rounds that are still to come because the node has just started.
+    /// Early rounds remaining after startup.
     looks_left: u32,
-    /// Whether the round under way is a regular one.
+    /// Whether the current round is a regular one.
     regular: bool,
     /// Nodes to which connections broke or were refused since the last regular round.
     refused: BTreeSet<Arc<str>>,
-    /// Of those.
+    /// TLS probes of the nodes in `refused`.
     probes: Probes,
 }
 
 enum Stage {
     Joining(Joining),
     Joined,
-    /// Owns nothing any more. The row is to be removed, or was.
+    /// The node owns nothing. Its row has been or will be deleted.
     Left {
         removed: bool,
     },
@@ -175,7 +175,7 @@ impl MemberActor {
         let (me, reading) = match result {
             Ok(entered) => entered,
             Err(error) => {
-                let refusal = ServiceError::unavailable(format!("the table of members cannot be used: {error}"));
+                let refusal = ServiceError::unavailable(format!("the member table cannot be used: {error}"));
                 for waiting in self.joining.drain(..) {
                     waiting.send(Err(refusal.clone()));
                 }
@@ -208,7 +208,7 @@ impl MemberActor {
         self.has_joined(ctx);
     }
 
-    /// Has an early round come, unless one is to come already.
+    /// Schedules an early round, unless one is already scheduled.
     fn look_soon(&mut self, now: Timestamp) {
         let at = now + self.jittered(LOOK_AFTER, LOOK_JITTER);
         if let Some(inside) = &mut self.inside {
@@ -223,7 +223,7 @@ impl MemberActor {
         }
     }
 
-    /// Ends the wait for others once it makes no sense any more.
+    /// Advances the join: keeps waiting, reads the table, completes it or rejects it.
     fn has_joined(&mut self, ctx: &mut Ctx<Self>) {
         let Some(inside) = &mut self.inside else { return };
         let Stage::Joining(joining) = &mut inside.stage else { return };
@@ -233,7 +233,7 @@ impl MemberActor {
                 let store = Arc::clone(&self.shared.options.store);
                 ctx.spawn_io(async move { table::read(&store).await }, Msg::Watched);
             }
-            // A restarted actor is part of a node that runs already, and has no start to fail.
+            // A restarted actor belongs to a running node, so there is no startup to fail.
             Verdict::Reject(problem) if !self.joining.is_empty() => self.reject(&problem, ctx),
             Verdict::Join | Verdict::Reject(_) => {
                 inside.stage = Stage::Joined;
@@ -246,7 +246,7 @@ impl MemberActor {
         }
     }
 
-    /// Fails the start of this node.
+    /// Fails this node's startup.
     fn reject(&mut self, problem: &Problem, ctx: &mut Ctx<Self>) {
         self.leave(ctx);
         for waiting in self.joining.drain(..) {
@@ -291,12 +291,12 @@ impl MemberActor {
         self.has_joined(ctx);
     }
 
-    /// Passes a packet on to gossip, or holds it if it is of an unknown node.
+    /// Passes a packet to gossip, or holds it if its sender is unknown.
     fn receive(&mut self, packet: Bytes, ctx: &mut Ctx<Self>) {
         let Some(inside) = &mut self.inside else { return };
         let is_known = |sender: &Member| sender.address == inside.me.address || inside.gossip.knows(sender);
         match gossip::parties(&self.shared.options.cluster, &packet).filter(|(sender, _)| !is_known(sender)) {
-            // A copy has the sender's row too. What shows that it uses this database is that it knows of this very process.
+            // A database copy has the sender's row too. Only knowing our generation proves that it uses this database.
             Some((_, receiver)) if receiver.generation != inside.me.generation => {}
             Some((sender, _)) if !inside.table.has(&sender) => inside.admission.hold(sender, packet),
             Some(_) | None => self.tell(Input::Packet(packet), ctx.now()),
@@ -322,7 +322,7 @@ impl MemberActor {
         self.check_senders(ctx);
     }
 
-    /// Lets the gossip machine know, and does what it wants.
+    /// Feeds an input to the gossip state machine and executes its outputs.
     fn tell(&mut self, input: Input, now: Timestamp) {
         let Some(inside) = &mut self.inside else { return };
         let before = inside.gossip.members().to_vec();
@@ -347,7 +347,7 @@ impl MemberActor {
                 if inside.gossip.has_left(member) {
                     tracing::info!(peer, "a node has left the cluster");
                 } else if !matches!(inside.stage, Stage::Left { .. }) {
-                    // A node that stops closes its port first, and then hears nobody answer.
+                    // A stopping node closes its port first and then gets no responses, so it does not warn.
                     tracing::warn!(peer, "a node was lost without notice: it was killed, has crashed or is cut off");
                 }
             }
@@ -358,7 +358,7 @@ impl MemberActor {
         }
     }
 
-    /// Shows the rest of the node who is there.
+    /// Publishes the membership view to the rest of the node.
     fn publish(&self) {
         let Some(inside) = self.inside.as_ref().filter(|inside| !matches!(inside.stage, Stage::Joining(_))) else {
             return;
@@ -386,7 +386,7 @@ impl MemberActor {
         self.shared.views.send(view);
     }
 
-    /// Takes in what the table says.
+    /// Applies a read of the table.
     fn take_in(&mut self, reading: Reading, now: Timestamp) {
         let Some(inside) = &mut self.inside else { return };
         let Reading { beat, rows, server } = reading;
@@ -394,7 +394,7 @@ impl MemberActor {
             tracing::error!(before = inside.server, now = server, "{}", Problem::DatabaseChanged);
             self.problems.show_for_a_while(Problem::DatabaseChanged);
             inside.server = server;
-            // The store has revoked all leases. A new view has shards and queues check theirs, and so reload.
+            // The store has revoked all leases. The new view makes shards and queues check their leases and reload.
             inside.deaths += 1;
         }
         let (own, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.member.address == inside.me.address);
@@ -411,7 +411,7 @@ impl MemberActor {
         self.publish();
     }
 
-    /// Begins a round when one is due.
+    /// Starts a round if one is due.
     fn round(&mut self, ctx: &mut Ctx<Self>) {
         let now = ctx.now();
         let next = now + self.jittered(ROUND_EVERY, ROUND_JITTER);
@@ -478,7 +478,7 @@ impl MemberActor {
             }
         }
         if taken {
-            // Whatever is sent to this node goes to the other.
+            // Packets for this node go to the other node at its address.
         } else if inside.gossip.members().len() == 1 && !apart.is_empty() {
             let answered = apart.iter().any(|other| !inside.refused.contains(other));
             found.push(Problem::Alone { address: Arc::clone(address), others: apart, answered });
@@ -487,7 +487,7 @@ impl MemberActor {
         }
         let others = inside.gossip.members().iter().map(|member| &member.address);
         found.extend(others.filter_map(|other| Problem::clock(other, inside.gossip.behind(other)?)));
-        // Of the side that goes on: who is cut off is told so above.
+        // Check the winning side's view. A partitioned node has reported its own problem above.
         let view = self.shared.views.current();
         let is_missing = |service: &Service| !view.members().iter().any(|member| member.runs(*service));
         if !view.members().is_empty() {
@@ -512,8 +512,7 @@ impl MemberActor {
         self.take_out(ctx);
     }
 
-    /// Removes the own row of a node that has left, once nothing writes it any more, and ends the actor of one that
-    /// ends.
+    /// After the node has left, deletes its row once no write is in flight. Stops the actor if it is draining.
     fn take_out(&mut self, ctx: &mut Ctx<Self>) {
         let Some(inside) = &mut self.inside else { return };
         if inside.busy {

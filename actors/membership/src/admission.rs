@@ -1,8 +1,8 @@
-//! Nodes cooperate only if they use the same live database.
+//! Admits only nodes that use the same live database.
 //!
-//! A copy of a database has the cluster's id and the rows of its members, so a node that is started on it finds them. But it
-//! has written its own row, with a fresh generation, into the copy alone. Packets of an unknown node therefore wait until the
-//! table has been read again, and are dropped unless that shows the node.
+//! A copy of a database has the cluster's id and its member rows, so a node started on the copy finds the live nodes.
+//! But that node has written its own row, with a new generation, only to the copy. Packets from an unknown node are
+//! therefore held until the table has been reread, and are dropped unless it contains the node.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,16 +11,16 @@ use perdure_membership::Member;
 
 use crate::table::Row;
 
-/// Packets that wait for a reading; more are lost, and their senders repeat them.
+/// Maximum packets held for a table read. Further packets are dropped, and their senders resend them.
 const HELD_MAX: usize = 256;
 
-/// Senders that are remembered as missing from the table.
+/// Maximum senders remembered as missing from the table.
 const MISSING_MAX: usize = 64;
 
-/// A packet, and who sent it.
+/// A packet and its sender.
 pub(crate) type Held = (Arc<Member>, Bytes);
 
-/// Packets of nodes that are not known yet.
+/// Holds the packets of unknown nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
     held: Vec<Held>,
@@ -29,7 +29,7 @@ pub(crate) struct Admission {
     missing: BTreeMap<Arc<str>, u64>,
 }
 
-/// What a reading says of the packets that came before it began.
+/// The result of a table read for the packets that arrived before it began.
 #[derive(Debug, Default)]
 pub(crate) struct Verdicts {
     pub(crate) admitted: Vec<Bytes>,
@@ -44,7 +44,7 @@ impl Admission {
         }
     }
 
-    /// The packets for which a reading is to begin now, if one is.
+    /// Returns the packets to verify if a table read should start now.
     pub(crate) fn begin_reading(&mut self) -> Option<Vec<Held>> {
         if self.reading || self.held.is_empty() {
             return None;
@@ -61,7 +61,7 @@ impl Admission {
         for (sender, packet) in packets {
             match rows.iter().find(|row| row.member.address == sender.address).map(|row| row.member.generation) {
                 Some(generation) if generation == sender.generation => verdicts.admitted.push(packet),
-                // A late packet of an earlier process at that address.
+                // A late packet from an earlier process at that address.
                 Some(generation) if generation > sender.generation => {}
                 Some(_) | None => drop(missing.insert(Arc::clone(&sender.address), sender.generation)),
             }
@@ -70,7 +70,7 @@ impl Admission {
             self.missing.clear();
         }
         for (address, generation) in missing {
-            // Once may be the last packet of a node that has left and removed its row.
+            // Report only on the second miss: the first may be the last packet of a node that left and deleted its row.
             if self.missing.insert(Arc::clone(&address), generation) == Some(generation) {
                 verdicts.foreign.push(address);
             }

@@ -1,8 +1,8 @@
-//! When a node that starts may take shards.
+//! Decides when a starting node may take shards.
 //!
-//! It waits for the nodes in the member table, and goes on alone if they are down. One that TLS keeps it from may be down too
-//! (its address has gone to another process), or may use another database (a restore drill). Only a row that is rewritten
-//! proves that it runs on this database; then the newcomer is rejected before it takes anything.
+//! The node waits for the nodes in the member table, and continues alone if they are down. A node with which TLS fails
+//! may also be down (another process has its address), or may use another database (a restore drill). Only a rewritten
+//! row proves that it runs on this database. In that case the new node is rejected before it takes anything.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,16 +19,16 @@ use crate::{
     table::Row,
 };
 
-/// How long a node that starts waits for an answer of those in the table.
+/// How long a starting node waits for a response from the nodes in the table.
 const JOIN_WITHIN: Duration = Duration::from_secs(2);
 
 /// Within this time every running node has read the table and rewritten its row.
 const ROUND_WITHIN: Duration = ROUND_EVERY.saturating_add(ROUND_JITTER).saturating_add(JOIN_WITHIN);
 
-/// Pause between two readings of the table while rows are watched.
+/// Interval between table reads while watching rows.
 const READ_EVERY: Duration = Duration::from_secs(1);
 
-/// What the TLS probe has found out about the addresses to which connections failed.
+/// TLS probe results for the addresses to which connections failed.
 #[derive(Debug, Default)]
 pub(crate) struct Probes {
     pub(crate) in_flight: BTreeSet<Arc<str>>,
@@ -46,21 +46,21 @@ pub(crate) enum Verdict {
     Reject(Problem),
 }
 
-/// A node's wait for the others.
+/// The state of a node that is waiting to join.
 #[derive(Debug)]
 pub(crate) struct Joining {
     began: Timestamp,
-    /// The others' rows as they were first read.
+    /// The other nodes' rows as first read.
     rows: BTreeMap<Arc<str>, Row>,
-    /// Those of them that may still answer.
+    /// The nodes that may still respond.
     awaited: BTreeSet<Arc<str>>,
-    /// Those that were seen to be rewritten by a node that has joined.
+    /// The nodes that have joined and were seen to rewrite their rows.
     running: BTreeSet<Arc<str>>,
-    /// The end of the wait for answers.
+    /// The deadline for responses.
     until: Timestamp,
     /// When the table may be read next; `None` while it is being read.
     read_at: Option<Timestamp>,
-    /// Whether a reading that began after [`ROUND_WITHIN`] has succeeded.
+    /// Whether a read that began after [`ROUND_WITHIN`] has succeeded.
     has_watched_enough: bool,
     read_began: Timestamp,
     decided_at: Timestamp,
@@ -68,7 +68,7 @@ pub(crate) struct Joining {
 
 impl Joining {
     pub(crate) fn new(others: Vec<Row>, now: Timestamp) -> Self {
-        // Nodes that let anybody in are not told of this one, and find its row in their next round.
+        // Nodes that do not check their peers are not contacted. They find this node's row in their next round.
         let all_check = others.iter().all(|row| row.checks_peers);
         let awaited = others.iter().filter(|row| all_check || !row.checks_peers);
         Self {
@@ -77,7 +77,7 @@ impl Joining {
             rows: others.into_iter().map(|row| (Arc::clone(&row.member.address), row)).collect(),
             running: BTreeSet::new(),
             until: now + if all_check { JOIN_WITHIN } else { ROUND_WITHIN },
-            // Not before: a node that can be reached has answered by then.
+            // Any reachable node has responded by then.
             read_at: Some(now + JOIN_WITHIN),
             has_watched_enough: false,
             read_began: now,
@@ -104,13 +104,13 @@ impl Joining {
     pub(crate) fn decide(&mut self, heard: &[Arc<Member>], probes: &Probes, now: Timestamp) -> Verdict {
         self.decided_at = now;
         let is_heard = |address: &Arc<str>| heard.iter().any(|member| member.address == *address);
-        // An answer of another newcomer proves nothing: it may have the same wrong settings.
+        // A response from another new node proves nothing: it may have the same wrong settings.
         let has_joined =
             |address: &Arc<str>| self.running.contains(address) || self.rows.get(address).is_some_and(Row::has_joined);
         if self.awaited.iter().any(|address| is_heard(address) && has_joined(address)) {
             return Verdict::Join;
         }
-        // With a member of the running cluster on its side, it is the other node that has the wrong settings.
+        // If a member of the running cluster is reachable, then the other node has the wrong settings.
         let is_backed = heard.iter().any(|member| has_joined(&member.address));
         let mismatches =
             || probes.mismatches.iter().filter(|(address, _)| !is_backed && self.rows.contains_key(*address));

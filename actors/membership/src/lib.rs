@@ -1,14 +1,14 @@
-//! A node's part in its cluster.
+//! A node's cluster membership.
 //!
-//! [`Membership`] runs the gossip machine of `perdure-membership` and shows the rest of the node who is there
-//! ([`Membership::views`]). It finds the others through the database: each node keeps a row there that it rewrites
-//! every ten seconds, and reads those of all. Whether a node lives is seen by whether its row moves while one
-//! watches, never by comparing clocks.
+//! [`Membership`] runs the gossip state machine of `perdure-membership` and publishes the current members
+//! ([`Membership::views`]). Nodes discover each other through the member table in the database. Each node rewrites its
+//! own row every ten seconds as a heartbeat, and reads all rows. A node counts as alive if its row is seen to change;
+//! clocks are never compared.
 //!
-//! The table is read for as long as the node runs. So a node that found nobody when it started joins later by itself,
-//! and one that is cut off knows it: when the table shows that others live whom gossip does not reach, the larger of
-//! the sides goes on and the smaller one owns nothing. Whatever is not as it should be is logged once, and listed in
-//! [`Membership::problems`] for as long as it is so.
+//! A node reads the table for as long as it runs. So a node that found no peers at startup joins them later, and a node
+//! can detect a network partition: the table shows live nodes that gossip does not reach. The larger side of a
+//! partition continues, and the smaller side owns nothing. Each problem is logged once, and is listed in
+//! [`Membership::problems`] while it lasts.
 
 mod actor;
 mod admission;

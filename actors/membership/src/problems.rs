@@ -1,44 +1,44 @@
-//! What is not as it should be in the cluster, as far as this node sees it.
+//! Cluster problems, as seen by this node.
 
 use std::{fmt, mem, sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
 use perdure_membership::{Service, gossip::Refusal};
 
-/// A clock that is off by more than this is a problem.
+/// Clock skew above this is a problem.
 const CLOCK_OFF_MAX: Duration = Duration::from_secs(1);
 
-/// Rounds for which a refused packet is shown: gossip tells of it once.
+/// Rounds for which a rejected packet is listed as a problem. Gossip reports it only once.
 const SHOWN_FOR: u32 = 60;
 
-/// Refusals that are shown at a time.
+/// Maximum rejections listed at a time.
 const REFUSALS_MAX: usize = 64;
 
-/// Something that an operator should know of. Its text says what it is and what to look at.
+/// A problem that an operator should know about. Its message gives the diagnosis and what to check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Problem {
-    /// This node hears nobody, though the database shows that others live.
+    /// Gossip reaches no other node, although the database shows that others are alive.
     Alone {
-        /// The own internal address.
+        /// This node's internal address.
         address: Arc<str>,
-        /// Those others.
+        /// The addresses of the other nodes.
         others: Vec<Arc<str>>,
-        /// Connections to some of them are accepted. So it is they who do not reach this node.
+        /// True if some of them accept connections, which means that they cannot reach this node.
         answered: bool,
     },
-    /// The database shows that a node lives, and gossip does not reach it.
+    /// The database shows that a node is alive, but gossip does not reach it.
     Apart {
         /// Its internal address.
         address: Arc<str>,
     },
-    /// The database shows that a node lives, and TLS between it and this node fails.
+    /// The database shows that a node is alive, but TLS between it and this node fails.
     Tls {
         /// Its internal address.
         address: Arc<str>,
-        /// Why.
+        /// The TLS error.
         reason: String,
     },
-    /// A node wants in and does not answer at the internal address that it announces.
+    /// A node is trying to join but does not respond at the internal address that it announces.
     OutOfReach {
         /// That address.
         address: Arc<str>,
@@ -55,7 +55,7 @@ pub enum Problem {
         /// The id of its cluster.
         cluster: Arc<str>,
     },
-    /// A node wants in that is not in this database's table of members: it runs on a copy, or this node does.
+    /// A node that is not in this database's member table is trying to join. One of the two nodes runs on a copy.
     OtherDatabase {
         /// Its internal address.
         address: Arc<str>,
@@ -64,33 +64,33 @@ pub enum Problem {
     Clock {
         /// Its internal address.
         address: Arc<str>,
-        /// By how much.
+        /// The size of the skew.
         off: Duration,
         /// Whether it is behind.
         behind: bool,
     },
-    /// The table of members cannot be read or written.
+    /// The member table cannot be read or written.
     Database {
-        /// Why.
+        /// The store's error.
         error: String,
     },
-    /// The database is on another server than before, which may lack acknowledged writes.
+    /// The database server has changed, and the new one may lack acknowledged writes.
     DatabaseChanged,
     /// No node runs a service.
     Missing {
-        /// Which.
+        /// The service.
         service: Service,
     },
 }
 
 impl Problem {
-    /// A node's clock, if it is off by too much: nanoseconds behind this node's.
+    /// The problem for a node whose clock is `behind` nanoseconds behind this node's, if that exceeds the limit.
     pub(crate) fn clock(address: &Arc<str>, behind: i64) -> Option<Self> {
         let off = Duration::from_nanos(behind.unsigned_abs());
         (off > CLOCK_OFF_MAX).then(|| Self::Clock { address: Arc::clone(address), off, behind: behind > 0 })
     }
 
-    /// What it is about: a node, by its address, or a service.
+    /// The problem's subject: a node's address or a service.
     fn subject(&self) -> Option<&str> {
         match self {
             Self::Apart { address }
@@ -104,7 +104,7 @@ impl Problem {
         }
     }
 
-    /// Whether both are the same trouble, though perhaps not to the same extent.
+    /// Returns true if both have the same kind and subject. Their details may differ.
     fn is_same(&self, other: &Self) -> bool {
         mem::discriminant(self) == mem::discriminant(other) && self.subject() == other.subject()
     }
@@ -114,7 +114,7 @@ impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Alone { address, others, answered } => {
-                write!(f, "this node is alone, though the database shows that others live ({}): ", others.join(", "))?;
+                write!(f, "this node is alone, though the database shows others alive ({}): ", others.join(", "))?;
                 if *answered {
                     write!(f, "they can be reached, so they do not reach this node at {address}; ")?;
                     f.write_str("see global.membership.broadcastAddress and firewalls")
@@ -123,42 +123,42 @@ impl fmt::Display for Problem {
                 }
             }
             Self::Apart { address } => {
-                write!(f, "the node at {address} lives, by its row in the database, but cannot be reached there")
+                write!(f, "the node at {address} is alive according to the database, but cannot be reached")
             }
             Self::Tls { address, reason } => {
-                write!(f, "the node at {address} is running, but TLS keeps this node from it: {reason}; ")?;
+                write!(f, "the node at {address} is running, but the TLS handshake with it fails: {reason}; ")?;
                 f.write_str("compare global.tls.internode on both, and use allowPlaintext there to turn TLS on or off")
             }
             Self::OutOfReach { address } => {
-                write!(f, "a node wants to join that does not answer at the address that it announces, {address}; ")?;
+                write!(f, "a node is trying to join but does not answer at the address it announces, {address}; ")?;
                 f.write_str("see its global.membership.broadcastAddress and firewalls")
             }
             Self::AddressTaken { address } => {
                 write!(f, "another node announces this node's internal address, {address}; each needs its own")
             }
             Self::OtherCluster { address, cluster } => {
-                write!(f, "the node at {address} belongs to another cluster, {cluster}, and is not listened to; ")?;
-                f.write_str("do both use one address, or one table of members?")
+                write!(f, "the node at {address} belongs to another cluster, {cluster}, and is ignored; ")?;
+                f.write_str("check whether the clusters share an address or a member table")
             }
             Self::OtherDatabase { address } => {
-                write!(f, "the node at {address} has this cluster's id but uses another database, and is kept out; ")?;
+                write!(f, "the node at {address} has this cluster's id but uses another database, and is rejected; ")?;
                 f.write_str("that is expected of a restore drill, otherwise compare the nodes' datastores")
             }
             Self::Clock { address, off, behind } => {
                 let way = if *behind { "behind" } else { "ahead of" };
                 write!(f, "the clock of the node at {address} is {:.1} s {way} this node's", off.as_secs_f64())
             }
-            Self::Database { error } => write!(f, "the table of members cannot be used: {error}"),
+            Self::Database { error } => write!(f, "the member table cannot be used: {error}"),
             Self::DatabaseChanged => f.write_str(
                 "the database has been failed over, restarted or restored, and all shards and task queues reload; if it may \
                  lack acknowledged writes, run `perdure db check --repair`",
             ),
             Self::Missing { service } => {
                 let so = match service {
-                    Service::Frontend => "clients reach nobody",
-                    Service::History => "every workflow stands still",
+                    Service::Frontend => "clients cannot connect",
+                    Service::History => "every workflow is stalled",
                     Service::Matching => "workers get no tasks",
-                    Service::Worker => "nobody removes deleted namespaces or checks the database",
+                    Service::Worker => "namespace deletions and database checks do not run",
                 };
                 write!(f, "no node runs the service {service}, so {so}; start one that does")
             }
@@ -166,11 +166,11 @@ impl fmt::Display for Problem {
     }
 }
 
-/// The problems there are, shown to whoever asks, and logged once when they come and when they go.
+/// The current problems. Each is logged once when it appears and once when it is resolved.
 #[derive(Debug, Default)]
 pub(crate) struct Problems {
     shown: Arc<ArcSwap<Vec<Problem>>>,
-    /// What packets were refused for, and for how many rounds it is still shown.
+    /// Problems from one-off events, each with the number of rounds for which it stays listed.
     refusals: Vec<(Problem, u32)>,
 }
 
@@ -179,7 +179,7 @@ impl Problems {
         Self { shown, refusals: Vec::new() }
     }
 
-    /// Takes in that gossip refused a packet for this node at `me`.
+    /// Records that gossip rejected a packet. `me` is this node's address.
     pub(crate) fn refused(&mut self, me: &Arc<str>, refusal: Refusal) {
         let problem = match refusal {
             Refusal::Unreadable => {
@@ -192,7 +192,7 @@ impl Problems {
         self.show_for_a_while(problem);
     }
 
-    /// Takes in something that has happened once.
+    /// Lists a one-off event for [`SHOWN_FOR`] rounds.
     pub(crate) fn show_for_a_while(&mut self, problem: Problem) {
         self.refusals.retain(|(shown, _)| !shown.is_same(&problem));
         if self.refusals.len() < REFUSALS_MAX {
@@ -200,7 +200,7 @@ impl Problems {
         }
     }
 
-    /// Takes in all there is at the end of a round, refusals apart.
+    /// Replaces the problems at the end of a round. Unexpired one-off events are added to `now`.
     pub(crate) fn set(&mut self, mut now: Vec<Problem>) {
         for (problem, rounds) in &mut self.refusals {
             *rounds = rounds.saturating_sub(1);
@@ -212,10 +212,10 @@ impl Problems {
         let before = self.shown.load_full();
         let new = |problem: &&Problem, among: &[Problem]| !among.iter().any(|known| known.is_same(problem));
         for problem in now.iter().filter(|problem| new(problem, &before)) {
-            tracing::warn!(%problem, "the cluster is not as it should be");
+            tracing::warn!(%problem, "cluster problem detected");
         }
         for problem in before.iter().filter(|problem| new(problem, &now)) {
-            tracing::info!(%problem, "a problem of the cluster is over");
+            tracing::info!(%problem, "cluster problem resolved");
         }
         metrics::gauge!("membership_problems").set(now.len() as f64);
         self.shown.store(Arc::new(now));
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_refused_is_shown_for_a_while() {
+    fn a_rejection_is_listed_until_it_expires() {
         let mut problems = Problems::new(Arc::default());
         problems.refused(&"a:1".into(), Refusal::OtherCluster { address: "b:1".into(), cluster: "two".into() });
         problems.set(Vec::new());

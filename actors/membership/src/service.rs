@@ -1,4 +1,4 @@
-//! What the rest of the node holds.
+//! The handle through which the rest of the node uses membership.
 
 use std::{fmt, pin::Pin, sync::Arc};
 
@@ -15,28 +15,29 @@ use crate::{
     actor::{MemberActor, Msg, Shared},
 };
 
-/// Packets that wait to be read; more are lost.
+/// Maximum packets in the actor's mailbox. Further packets are dropped.
 const PACKETS_MAX: usize = 10_000;
 
-/// Finds out why a connection to an internal address has failed. It gives a reason only if a process listens there and TLS
-/// keeps the two apart, and it must bound its own time.
+/// Diagnoses a failed connection to an internal address. It returns a reason only if a process listens there and TLS
+/// fails. It must enforce its own timeout.
 pub type TlsProbe = Arc<dyn Fn(Arc<str>) -> Pin<Box<dyn Future<Output = Option<String>> + Send>> + Send + Sync>;
 
-/// What [`Membership`] is made of.
+/// Options for [`Membership`].
 pub struct Options {
-    /// The cluster's id. Nodes of others are not listened to.
+    /// The cluster id. Nodes of other clusters are ignored.
     pub cluster: Arc<str>,
-    /// This node. Its generation is raised if an earlier one at its address had a newer one.
+    /// This node. Its generation is raised if an earlier process at its address had a higher one.
     pub me: Member,
     /// The shards of the shard map.
     pub shards: Vec<ShardId>,
-    /// Where the table of members is.
+    /// The store that holds the member table.
     pub store: Arc<dyn ClusterStore>,
-    /// How packets get to other nodes.
+    /// The transport for gossip packets.
     pub wire: Arc<dyn GossipWire>,
-    /// When the actor is stopped: see [`Supervision::stage`]. Others need it to know whom to call, so it stops last.
+    /// The shutdown stage: see [`Supervision::stage`]. Other actors need the view to route calls, so this one stops
+    /// last.
     pub stage: u32,
-    /// Differs between processes.
+    /// The random seed. Must differ between processes.
     pub seed: u64,
 }
 
@@ -46,7 +47,7 @@ impl fmt::Debug for Options {
     }
 }
 
-/// This node's part in the cluster.
+/// This node's cluster membership.
 pub struct Membership {
     actor: ActorRef<Msg>,
     views: Views,
@@ -60,25 +61,26 @@ impl fmt::Debug for Membership {
 }
 
 impl Membership {
-    /// A node that takes no part yet. Connect [`Membership::inlet`] with the wire, and then [`Membership::join`].
+    /// Creates a node that has not joined yet. Connect [`Membership::inlet`] to the transport, then call
+    /// [`Membership::join`].
     ///
     /// # Errors
     ///
-    /// `INVALID_ARGUMENT`: the node's addresses cannot be addresses.
+    /// `INVALID_ARGUMENT` if one of the node's addresses is too long.
     pub fn new(system: &ActorSystem, options: Options) -> ServiceResult<Self> {
         Self::with_tls_probe(system, options, None)
     }
 
-    /// The same for a node that can tell a TLS mismatch from a peer that is down.
+    /// Like [`Membership::new`], with a probe that tells a TLS mismatch from a peer that is down.
     ///
     /// # Errors
     ///
     /// As for [`Membership::new`].
     pub fn with_tls_probe(system: &ActorSystem, options: Options, probe: Option<TlsProbe>) -> ServiceResult<Self> {
         if !options.me.fits() {
-            return Err(ServiceError::new(ErrorKind::InvalidArgument, "the node's address is too long to be one"));
+            return Err(ServiceError::new(ErrorKind::InvalidArgument, "the node's address is too long"));
         }
-        // Nobody owns anything until it is known who is there.
+        // Nothing has an owner until the members are known.
         let (sender, views) = Views::new(View::new(Arc::clone(&options.me.address), Vec::new(), &[]));
         let problems = Arc::<ArcSwap<Vec<Problem>>>::default();
         let supervision = Supervision::new("membership", options.stage);
@@ -87,14 +89,13 @@ impl Membership {
         Ok(Self { actor, views, problems })
     }
 
-    /// Enters the node into the table of members and joins those that are there. Returns when this node knows who owns
-    /// what: at once when nobody else is in the table, else when one of them has answered, or after two seconds (14 beside
-    /// nodes of the first release). From
-    /// then on others count on it.
+    /// Writes the node's row to the member table and joins the cluster. Returns once this node knows the owners:
+    /// immediately if the table has no other node, otherwise when one has responded or after two seconds (14 if some
+    /// run the first release). From then on other nodes route calls to this one.
     ///
     /// # Errors
     ///
-    /// The store fails; it may be tried again. `FAILED_PRECONDITION`: TLS keeps this node from a cluster that is running.
+    /// The store failed, and the call may be retried. `FAILED_PRECONDITION` if TLS with a running cluster fails.
     pub async fn join(&self) -> ServiceResult<()> {
         let (reply, joined) = Reply::channel();
         let gone = || ServiceError::unavailable("this node's membership has stopped");
@@ -102,27 +103,27 @@ impl Membership {
         joined.await.map_err(|_| gone())?
     }
 
-    /// Gives up everything that the node owns, and tells the others. It goes on to see who owns what, and can still be
-    /// reached, until its actor is stopped. Returns when all were told.
+    /// Releases everything that the node owns and notifies the other nodes. Returns once the notifications are sent.
+    /// The node keeps receiving views, and stays reachable, until its actor is stopped.
     pub async fn leave(&self) {
         let (reply, left) = Reply::channel();
         if self.actor.tell(Msg::Leave(reply)).is_ok() {
-            // An actor that panicked is out as well, when its connections break at the latest.
+            // If the actor panicked, the node still leaves, at the latest when its connections break.
             let _ = left.await;
         }
     }
 
-    /// Who is there, and who owns what.
+    /// The membership view: the members and what each owns.
     pub fn views(&self) -> Views {
         self.views.clone()
     }
 
-    /// Where connections tell of packets that came in, and of peers that went.
+    /// The sink for incoming packets and broken connections.
     pub fn inlet(&self) -> Arc<dyn GossipInlet> {
         Arc::new(Inlet(self.actor.clone()))
     }
 
-    /// What is not as it should be, as of the last round.
+    /// The cluster problems as of the last round.
     pub fn problems(&self) -> Vec<Problem> {
         self.problems.load().to_vec()
     }
@@ -140,7 +141,7 @@ impl GossipInlet for Inlet {
 
     fn broken(&self, address: &Arc<str>) {
         if self.0.depth() < PACKETS_MAX {
-            // Without it the loss is noticed later.
+            // If this hint is lost, the failure is only detected later.
             let _ = self.0.tell(Msg::InvariantViolation(Arc::clone(address)));
         }
     }

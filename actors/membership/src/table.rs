@@ -1,4 +1,4 @@
-//! The table of members in the database: a row for each node, and what can be seen by watching them.
+//! The member table in the database. Each node has a row, and changes to the row show that the node is alive.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -7,29 +7,29 @@ use perdure_persistence::{ClusterStore, StoreError, StoreErrorKind, StoreResult,
 use perdure_proto::records;
 use prost::Message;
 
-/// What the names of rows begin with; the node's address follows.
+/// Prefix of row names. The node's address follows it.
 const PREFIX: &str = "member/";
 
-/// Readings in which a row did not move, after which its node is taken for dead, and after which the row goes.
+/// Reads without a change after which a row's node is considered dead, and after which the row is deleted.
 const DEAD_AFTER: u32 = 3;
 const GONE_AFTER: u32 = 60;
 
-/// How often a node that starts tries to write its row while others write it too.
+/// Maximum attempts of a starting node to write its row when writes conflict.
 const ENTER_TRIES: u32 = 5;
 
-/// Rows that are removed at a time.
+/// Maximum rows deleted in one round.
 const REMOVED_MAX: usize = 16;
 
 /// A node's row.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Row {
     pub(crate) member: Arc<Member>,
-    /// The least address among the members that it sees: nodes that see each other have the same. Empty until it has
-    /// joined.
+    /// The lowest address among the members that the node sees, which identifies its side of a partition. Empty until
+    /// it has joined.
     pub(crate) side: Arc<str>,
-    /// Grows with every write: the node's pulse.
+    /// Incremented by every write, so it serves as the node's heartbeat.
     pub(crate) version: i64,
-    /// Whether its node keeps out those that use another database: see [`crate::admission`].
+    /// Whether the node rejects peers that use another database: see [`crate::admission`].
     pub(crate) checks_peers: bool,
 }
 
@@ -44,7 +44,7 @@ impl Row {
         let record = match records::Member::decode(stored.record) {
             Ok(record) => record,
             Err(error) => {
-                tracing::debug!(name = stored.name, %error, "a row in the table of members cannot be read");
+                tracing::debug!(name = stored.name, %error, "a row in the member table cannot be decoded");
                 return None;
             }
         };
@@ -78,20 +78,20 @@ fn name(address: &str) -> String {
     format!("{PREFIX}{address}")
 }
 
-/// One look at the table.
+/// One read of the table.
 #[derive(Debug)]
 pub(crate) struct Reading {
-    /// The version of the own row, if it was written; `None` also when somebody else had changed it.
+    /// The new version of this node's row; `None` if it was not written or the write conflicted.
     pub(crate) beat: Option<i64>,
-    /// Every row, the own one too.
+    /// All rows, including this node's.
     pub(crate) rows: Vec<Row>,
-    /// The database server, where the store can name it.
+    /// The database server's identity, if the store provides one.
     pub(crate) server: Option<String>,
 }
 
-/// Puts a node that starts into the table, in place of whoever was at its address, and gives it a generation that is
-/// newer than theirs, whatever its clock says. Reads the table after that: of two nodes that start at once, one sees
-/// the other.
+/// Writes a starting node's row, replacing any row at its address. The node gets a higher generation than that row's,
+/// whatever its clock says. The table is read afterwards, so of two nodes that start together at least one sees the
+/// other.
 pub(crate) async fn enter(store: Arc<dyn ClusterStore>, mut me: Member) -> StoreResult<(Member, Reading)> {
     let name = name(&me.address);
     let mut tries = 1;
@@ -105,7 +105,7 @@ pub(crate) async fn enter(store: Arc<dyn ClusterStore>, mut me: Member) -> Store
         }
         match store.put_cluster_record(&name, version, Row::record(&me, "").into()).await {
             Ok(version) => break version,
-            // Somebody else wrote in between: a node that ends, or one with the same address.
+            // A concurrent write, by a stopping node or by one with the same address.
             Err(error) if error.kind == StoreErrorKind::Conflict && tries < ENTER_TRIES => tries += 1,
             Err(error) => return Err(error),
         }
@@ -114,16 +114,16 @@ pub(crate) async fn enter(store: Arc<dyn ClusterStore>, mut me: Member) -> Store
     Ok((me, Reading { beat: Some(version), rows, server: store.server_identity().await? }))
 }
 
-/// What a node does with its own row when it reads the others.
+/// What a node does with its own row in a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Own {
-    /// Writes it. The version is that of the row now, `None` when there is none.
+    /// Rewrite it. Holds the row's current version, or `None` if there is no row.
     Beat(Option<i64>),
-    /// Leaves it to another node that has taken the address.
+    /// Leave it alone, because another node has taken the address.
     Taken,
 }
 
-/// Writes the own row, removes those in `gone`, and reads all.
+/// Writes this node's row, deletes the rows in `gone`, and reads all rows.
 pub(crate) async fn round(
     store: Arc<dyn ClusterStore>,
     me: Arc<Member>,
@@ -150,14 +150,14 @@ pub(crate) async fn read(store: &Arc<dyn ClusterStore>) -> StoreResult<Vec<Row>>
     Ok(rows.into_iter().filter_map(Row::read).collect())
 }
 
-/// Takes a node that leaves out of the table. A row that stays behind is removed by the others later.
+/// Deletes the row of a leaving node. If that fails, other nodes delete it later.
 pub(crate) async fn remove(store: Arc<dyn ClusterStore>, address: Arc<str>, version: i64) {
     if let Err(error) = unless_changed(store.delete_cluster_record(&name(&address), version).await) {
-        tracing::info!(%error, "this node's row stays in the table of members");
+        tracing::info!(%error, "failed to delete this node's row from the member table");
     }
 }
 
-/// `None` when the record was not as expected.
+/// Maps a version conflict to `None`.
 fn unless_changed<T>(result: StoreResult<T>) -> StoreResult<Option<T>> {
     match result {
         Ok(done) => Ok(Some(done)),
@@ -166,7 +166,7 @@ fn unless_changed<T>(result: StoreResult<T>) -> StoreResult<Option<T>> {
     }
 }
 
-/// What was seen of other nodes' rows.
+/// The observed state of the other nodes' rows.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     rows: BTreeMap<Arc<str>, Watched>,
@@ -175,11 +175,11 @@ pub(crate) struct Table {
 #[derive(Debug)]
 struct Watched {
     row: Row,
-    /// Regular readings since it moved last.
+    /// Regular reads since the row last changed.
     still: u32,
-    /// Its version when it was first read after gossip had lost its node, or had not found it yet.
+    /// The row's version at the first read since gossip lost its node, or before gossip found it.
     lost_at: Option<i64>,
-    /// Whether it was seen to move, which a row in a copy of the database never does.
+    /// Whether the row was seen to change, which never happens in a copy of the database.
     has_moved: bool,
 }
 
@@ -188,16 +188,16 @@ impl Watched {
         self.still >= DEAD_AFTER
     }
 
-    /// Whether it has moved while gossip did not know its node. A node that fails at every start moves it too, and does
-    /// not count.
+    /// Returns true if the row changed while gossip did not know its node. A crash-looping node that never joins also
+    /// changes its row, and does not count.
     fn is_apart(&self) -> bool {
         !self.is_dead() && self.row.has_joined() && self.lost_at.is_some_and(|version| version != self.row.version)
     }
 }
 
 impl Table {
-    /// Takes in a reading of the others' rows. `heard` tells whom gossip knows; a reading that is not `regular` came
-    /// early, so it does not count against rows that stand still.
+    /// Applies a read of the other nodes' rows. `heard` returns true for nodes that gossip knows. An early read (not
+    /// `regular`) does not count against unchanged rows.
     pub(crate) fn read(&mut self, rows: Vec<Row>, heard: impl Fn(&str) -> bool, regular: bool) {
         let mut before = std::mem::take(&mut self.rows);
         for row in rows {
@@ -217,33 +217,33 @@ impl Table {
         }
     }
 
-    /// Nodes that there may be, and that may be told of this one. One that lets anybody in must first have shown that it
-    /// writes to this database.
+    /// The gossip seeds: nodes that may be alive and are safe to contact. A node that does not check its peers must
+    /// first be seen writing to this database.
     pub(crate) fn seeds(&self) -> Vec<Arc<Member>> {
         let is_seed = |watched: &&Watched| !watched.is_dead() && (watched.row.checks_peers || watched.has_moved);
         self.rows.values().filter(is_seed).map(|watched| Arc::clone(&watched.row.member)).collect()
     }
 
-    /// Whether this very process had a row at the last reading.
+    /// Returns true if the last read had a row with this member's address and generation.
     pub(crate) fn has(&self, member: &Member) -> bool {
         self.rows.get(&member.address).is_some_and(|watched| watched.row.member.generation == member.generation)
     }
 
-    /// Rows that nobody has moved for ten minutes, by address, with their versions.
+    /// The addresses and versions of rows that have not changed for ten minutes.
     pub(crate) fn gone(&self) -> Vec<(Arc<str>, i64)> {
         let gone = self.rows.iter().filter(|(_, watched)| watched.still >= GONE_AFTER);
         gone.take(REMOVED_MAX).map(|(address, watched)| (Arc::clone(address), watched.row.version)).collect()
     }
 
-    /// Nodes that live though gossip does not reach them.
+    /// Nodes that are alive but that gossip does not reach.
     pub(crate) fn apart(&self) -> impl Iterator<Item = &Row> {
         self.rows.values().filter(|watched| watched.is_apart()).map(|watched| &watched.row)
     }
 
-    /// Who goes on when the cluster has fallen apart: the members of the largest side, and of two equal ones of that
-    /// with the least address. `None` when it is this node's own, whose members are `mine`.
+    /// The members of the side that continues during a partition: the largest side or, on a tie, the one with the
+    /// lowest address. `None` if that is this node's side, whose members are `mine`.
     ///
-    /// Nothing rests on it but peace: without it each side would take the other's shards, over and over.
+    /// Correctness does not depend on this. It only stops the sides from repeatedly stealing each other's shards.
     pub(crate) fn larger_side(&self, mine: &[Arc<Member>]) -> Option<Vec<Arc<Member>>> {
         let mut sides = BTreeMap::<&str, Vec<Arc<Member>>>::new();
         for row in self.apart() {
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_lives_while_it_moves() {
+    fn a_node_is_alive_while_its_row_changes() {
         let mut table = Table::default();
         for reading in 0..4 {
             table.read(vec![row("a", "a", reading), row("b", "a", 1)], |_| true, true);
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_lets_anybody_in_is_a_seed_once_its_row_has_moved() {
+    fn a_node_without_peer_checks_is_a_seed_once_its_row_changes() {
         let mut table = Table::default();
         for (version, seeds) in [(1, 0), (1, 0), (2, 1), (2, 1)] {
             table.read(vec![Row { checks_peers: false, ..row("a", "a", version) }], |_| false, false);
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_move_after_the_loss_proves_life() {
+    fn only_a_change_after_the_loss_proves_liveness() {
         let mut table = Table::default();
         table.read(vec![row("a", "a", 1)], |_| true, true);
         table.read(vec![row("a", "a", 2)], |_| false, false);
@@ -327,7 +327,7 @@ mod tests {
         assert_eq!(table.larger_side(&[row("b", "b", 1).member]), None);
     }
 
-    /// What each of some nodes concludes when they are parted into `sides`.
+    /// The winning side according to each of `sides`.
     fn winners(sides: &[&[&str]]) -> Vec<Option<Vec<Arc<str>>>> {
         let concludes = |own: &[&str]| {
             let mut table = Table::default();

@@ -1,4 +1,4 @@
-//! Several nodes over one memory store and a wire in memory, in paused time.
+//! Several nodes with one in-memory store and network, in paused time.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
@@ -44,7 +44,7 @@ fn a_node_alone_does_not_wait() {
     });
 }
 
-/// After a power cut the table is full of nodes that are not there.
+/// After a power failure the table is full of dead nodes.
 #[test]
 fn the_dead_in_the_table_are_not_waited_for_long() {
     run(async {
@@ -60,7 +60,7 @@ fn the_dead_in_the_table_are_not_waited_for_long() {
 }
 
 #[test]
-fn who_found_nobody_joins_later_by_itself() {
+fn a_node_that_found_no_peers_joins_later() {
     run(async {
         let mut cluster = Cluster::started(2).await;
         cluster.cut(2, Cut::Both);
@@ -73,7 +73,7 @@ fn who_found_nobody_joins_later_by_itself() {
 }
 
 #[test]
-fn first_words_that_were_lost_are_soon_said_again() {
+fn lost_announcements_are_resent_soon() {
     run(async {
         let mut cluster = Cluster::started(2).await;
         cluster.cut(2, Cut::Both);
@@ -98,7 +98,7 @@ fn a_killed_node_is_out_in_two_seconds_and_its_row_goes_later() {
 }
 
 #[test]
-fn who_leaves_owns_nothing_and_still_sees_who_does() {
+fn a_leaving_node_owns_nothing_and_still_gets_views() {
     run(async {
         let mut cluster = Cluster::started(3).await;
         cluster.leave(0).await;
@@ -114,12 +114,12 @@ fn who_leaves_owns_nothing_and_still_sees_who_does() {
 }
 
 #[test]
-fn one_that_is_cut_off_gives_way_and_says_so() {
+fn a_partitioned_node_yields_and_reports_it() {
     run(async {
         let cluster = Cluster::started(3).await;
         cluster.cut(0, Cut::Both);
         cluster.until(secs(2), |cluster| cluster.sees(1, &[1, 2]) && cluster.sees(2, &[1, 2])).await;
-        // It has the least address, and two others that live.
+        // The node has the lowest address, but the other side has two live nodes.
         cluster.until(secs(25), |cluster| cluster.sees(0, &[1, 2])).await;
         cluster.run(secs(60)).await;
         assert!(cluster.all_see(&[1, 2]), "and it stays so");
@@ -135,7 +135,7 @@ fn one_that_is_cut_off_gives_way_and_says_so() {
 }
 
 #[test]
-fn one_that_others_cannot_reach_is_told_so_and_so_are_they() {
+fn an_unreachable_node_is_reported_on_both_sides() {
     run(async {
         let mut cluster = Cluster::started(2).await;
         cluster.cut(2, Cut::In);
@@ -165,7 +165,7 @@ fn a_restart_gets_back_what_it_owned_though_its_clock_was_set_back() {
 }
 
 #[test]
-fn a_clock_that_is_off_is_told_by_all() {
+fn clock_skew_is_reported_by_all_nodes() {
     run(async {
         let mut cluster = Cluster::started(2).await;
         cluster.start_with_clock(2, 5).await.unwrap();
@@ -232,7 +232,7 @@ fn two_nodes_at_one_address_are_told_apart() {
     });
 }
 
-/// A store as others wrote it before there were clusters.
+/// A third-party store written before clusters existed.
 struct OneNode(MemoryStore);
 
 #[async_trait]
@@ -279,7 +279,7 @@ fn a_node_on_a_copy_of_the_database_stays_out() {
     }
 }
 
-/// They outnumber the live node, have lower addresses, and are started again and again.
+/// The new nodes outnumber the live node, have lower addresses, and are restarted repeatedly.
 #[test]
 fn newcomers_with_other_tls_settings_are_rejected_and_take_nothing() {
     run(async {

@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 
 pub(crate) const SHARDS: u32 = 1_024;
 
-/// What the TLS probe finds.
+/// The reason that the TLS probe returns.
 pub(crate) const MISMATCH: &str = "the settings differ";
 
 /// The wall clock when a test begins, in seconds since 1970.
@@ -44,13 +44,13 @@ pub(crate) fn run(test: impl Future<Output = ()>) {
     tokio::task::LocalSet::new().block_on(&runtime, test);
 }
 
-/// How a node is cut off.
+/// How a node is partitioned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cut {
     No,
-    /// Nobody reaches it.
+    /// Inbound traffic is blocked.
     In,
-    /// And it reaches nobody.
+    /// Traffic is blocked in both directions.
     Both,
 }
 
@@ -77,7 +77,7 @@ impl Network {
     }
 }
 
-/// What a process has of the world, until it is killed.
+/// A process's access to the network and the store, until it is killed.
 struct Process {
     address: Arc<str>,
     network: Arc<Network>,
@@ -194,7 +194,7 @@ impl Cluster {
         self.start_with_clock(node, 0).await
     }
 
-    /// Starts a node whose clock is ahead by so many seconds.
+    /// Starts a node whose clock is `ahead` seconds ahead.
     pub(crate) async fn start_with_clock(&mut self, node: usize, ahead: i64) -> ServiceResult<()> {
         self.launch(node, ahead);
         self.join(node).await
@@ -242,7 +242,7 @@ impl Cluster {
         self.nodes[&node].membership.join().await
     }
 
-    /// The process is gone from one instant to the next; connections to it break.
+    /// Kills the process. Connections to it break.
     pub(crate) fn kill(&mut self, node: usize) {
         self.nodes.remove(&node).unwrap().process.alive.store(false, Ordering::SeqCst);
         self.network.inlets.lock().unwrap().remove(&address(node));
@@ -251,7 +251,7 @@ impl Cluster {
         }
     }
 
-    /// Forgets a node that goes on to run.
+    /// Removes a node from the cluster's bookkeeping but keeps it running.
     pub(crate) fn take(&mut self, node: usize) -> Membership {
         self.nodes.remove(&node).unwrap().membership
     }
@@ -288,7 +288,7 @@ impl Cluster {
         self.calls.load(Ordering::SeqCst)
     }
 
-    /// Addresses in the table of members.
+    /// Addresses in the member table.
     pub(crate) async fn rows(&self) -> Vec<Arc<str>> {
         let rows = self.store.cluster_records("member/").await.unwrap();
         rows.iter().map(|row| row.name.trim_start_matches("member/").into()).collect()
