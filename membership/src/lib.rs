@@ -1,8 +1,8 @@
-//! Who is in the cluster, and who owns what.
+//! Cluster membership and the assignment of owners.
 //!
-//! A [`View`] is one picture of the cluster. Owners are a pure function of it, so nodes that see the same
-//! members agree without asking each other. Views of two nodes may differ for a while: nothing that must be
-//! true rests on them. Who may write is decided by the store (range ids), never here.
+//! A [`View`] is a snapshot of the members. Ownership is a pure function of the view, so nodes that see the same
+//! members agree without coordination. Views may differ between nodes for a while, so correctness never depends on
+//! them. The store decides which node may write, by fencing with range ids.
 
 pub mod gossip;
 pub mod member;

@@ -1,4 +1,4 @@
-//! What a node says of itself.
+//! The member record that a node advertises.
 
 use std::{fmt, sync::Arc};
 
@@ -11,7 +11,7 @@ pub enum Service {
     History,
     /// Owns task queues.
     Matching,
-    /// Does the server's own jobs.
+    /// Runs background jobs.
     Worker,
 }
 
@@ -29,7 +29,7 @@ impl Service {
         }
     }
 
-    /// Its place in a [`Services`]. Travels between nodes: never reuse one.
+    /// The service's bit in [`Services`]. It is part of the wire format: never reuse one.
     const fn bit(self) -> u8 {
         match self {
             Self::Frontend => 1,
@@ -51,34 +51,33 @@ impl fmt::Display for Service {
 pub struct Services(u8);
 
 impl Services {
-    /// Whatever there is: a node of a cluster that has no other kind.
+    /// All services.
     pub const fn all() -> Self {
         Self(Service::Frontend.bit() | Service::History.bit() | Service::Matching.bit() | Service::Worker.bit())
     }
 
-    /// Whether `service` is one of them.
+    /// Returns true if the set contains `service`.
     pub const fn contains(self, service: Service) -> bool {
         self.0 & service.bit() != 0
     }
 
-    /// These and `service`.
+    /// The set with `service` added.
     #[must_use]
     pub const fn with(self, service: Service) -> Self {
         Self(self.0 | service.bit())
     }
 
-    /// Each of them, in the order of [`Service::ALL`].
+    /// Iterates in the order of [`Service::ALL`].
     pub fn iter(self) -> impl Iterator<Item = Service> {
         Service::ALL.into_iter().filter(move |service| self.contains(*service))
     }
 
-    /// The set as it travels: a bit for each service.
+    /// The wire format: one bit per service.
     pub const fn bits(self) -> u8 {
         self.0
     }
 
-    /// The set that another node sent. Bits of services that this release does not know are kept, so that
-    /// what is told on is what was said.
+    /// Decodes a set from another node. Unknown bits are kept, so that gossip forwards them unchanged.
     pub const fn from_bits(bits: u8) -> Self {
         Self(bits)
     }
@@ -108,18 +107,18 @@ impl fmt::Debug for Services {
     }
 }
 
-/// The longest address, in bytes. A name of the DNS with a port has at most 259.
+/// Maximum bytes of an address. A DNS name with a port has at most 259.
 const ADDRESS_MAX: usize = 300;
 
-/// A node, as all others know it. Small: it is in every packet of gossip.
+/// A node as its peers know it. Keep it small: it is in every gossip packet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Member {
-    /// `host:port` at which other nodes reach it. Unique in the cluster, and what rings go by: a node that
-    /// starts again at the same address gets back what it owned.
+    /// `host:port` at which other nodes reach it. Unique in the cluster. Ownership is hashed by address, so a node that
+    /// restarts at the same address gets back what it owned.
     pub address: Arc<str>,
-    /// When it started, in milliseconds since 1970: of two members at one address the newer one is meant.
+    /// Its start time in milliseconds since 1970. Of two members at one address, the newer one wins.
     pub generation: u64,
-    /// What it runs.
+    /// The services that it runs.
     pub services: Services,
     /// `host:port` at which clients reach its frontend; empty without one.
     pub public: Arc<str>,
@@ -131,7 +130,7 @@ impl Member {
         self.services.contains(service)
     }
 
-    /// Whether its addresses can be addresses: others refuse to hear of longer ones than 300 bytes.
+    /// Returns true if both addresses are at most 300 bytes. Peers reject members with longer ones.
     pub fn fits(&self) -> bool {
         self.address.len().max(self.public.len()) <= ADDRESS_MAX
     }
@@ -157,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn services_of_later_releases_are_told_on_as_they_came() {
+    fn unknown_service_bits_are_preserved() {
         let newer = Services::from_bits(0x82);
         assert_eq!(newer.iter().collect::<Vec<_>>(), [Service::History]);
         assert_eq!(newer.bits(), 0x82);

@@ -1,12 +1,12 @@
-//! Rendezvous hashing: every node has a weight for every key, and the heaviest owns it.
+//! Rendezvous hashing: every node has a weight for every key, and the node with the highest weight owns it.
 //!
-//! When a node goes, only its keys move, each to its next heaviest node; when one comes, it takes its share
-//! from all others. No points, no tuning. The numbers below decide who owns what in clusters whose nodes run
-//! different releases, so they never change.
+//! When a node leaves, only its keys move, each to the node with the next highest weight. When a node joins, it takes
+//! its share from all others. There are no virtual nodes to tune. Nodes of different releases must agree on owners, so
+//! the hashes and constants below must never change.
 
 use perdure_kernel::{Random, ShardId, random::SplitMix, shard_map::Fnv};
 
-/// How full a node may get, in tenths of the mean number of shards.
+/// A node's maximum load, in tenths of the mean number of shards.
 const CAP_TENTHS: usize = 11;
 
 /// The hash of a node's address or of a key.
@@ -21,17 +21,17 @@ pub(crate) fn weight(node: u64, key: u64) -> u64 {
     SplitMix::new(node ^ key).next_u64()
 }
 
-/// Shards that one of `nodes` may own: 1.1 times the mean, rounded down where that leaves room for all.
+/// Maximum shards per node: 1.1 times the mean, rounded down unless the shards would then not all fit.
 pub fn cap(shards: usize, nodes: usize) -> usize {
     let nodes = nodes.max(1);
     (CAP_TENTHS * shards / (10 * nodes)).max(shards.div_ceil(nodes))
 }
 
-/// The owner of each shard, as an index into `nodes` (hashes of addresses). Shards choose in the order given,
-/// each the heaviest node that is not full. Empty without nodes.
+/// The owner of each shard, as an index into `nodes` (hashes of addresses). Shards are assigned in the given order,
+/// each to the highest-weight node below the cap. Empty without nodes.
 ///
-/// The cap evens out what chance does to a few dozen shards a node. It costs a few moves between nodes that
-/// stay when one comes or goes.
+/// The cap bounds the random imbalance when nodes have only a few dozen shards each. In return, a few shards move
+/// between the remaining nodes when one joins or leaves.
 pub(crate) fn deal(nodes: &[u64], shards: &[ShardId]) -> Vec<usize> {
     let cap = cap(shards.len(), nodes.len());
     let mut held = vec![0_usize; nodes.len()];
@@ -49,7 +49,7 @@ pub(crate) fn deal(nodes: &[u64], shards: &[ShardId]) -> Vec<usize> {
 mod tests {
     use super::*;
 
-    /// From an implementation of its own, in another language.
+    /// The expected values come from an independent implementation in another language.
     #[test]
     fn hashes_never_change() {
         assert_eq!(hash(b""), 0xecba_3df2_c338_3c52);
@@ -57,7 +57,7 @@ mod tests {
         assert_eq!(weight(hash(b"10.0.0.1:6933"), hash(b"orders")), 0x13f6_1b4a_0d7f_da69);
     }
 
-    /// Likewise.
+    /// The expected values come from the same independent implementation.
     #[test]
     fn shards_never_move_by_themselves() {
         let nodes = ["10.0.0.1:6933", "10.0.0.2:6933", "10.0.0.3:6933"].map(|address| hash(address.as_bytes()));

@@ -1,4 +1,4 @@
-//! A picture of the cluster.
+//! A snapshot of the cluster's members and owners.
 
 use std::{cmp::Reverse, sync::Arc};
 
@@ -9,9 +9,9 @@ use crate::{
     ring::{deal, hash, weight},
 };
 
-/// The members that a node sees at one moment, and who of them owns what. Immutable; compared by value.
+/// The members that a node sees at one moment, and what each owns. Immutable; compared by value.
 ///
-/// A member that is leaving is in no view any more, not even in its own, though it can still be reached.
+/// A leaving member is in no view, not even its own, although it is still reachable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct View {
     me: Arc<str>,
@@ -21,18 +21,18 @@ pub struct View {
     hashes: Vec<u64>,
     /// Shards, ascending, each with the index of its owner.
     shards: Vec<(ShardId, usize)>,
-    /// How often others have taken this node for dead.
+    /// How many times this node has been declared dead.
     deaths: u64,
 }
 
 impl View {
-    /// The view of a node that is a cluster by itself: it owns everything that it serves.
+    /// The view of a single-node cluster. The node owns everything in the services that it runs.
     pub fn alone(me: Member) -> Self {
         Self::new(Arc::clone(&me.address), vec![Arc::new(me)], &[])
     }
 
-    /// What the node at `me` sees. Neither the order of `members` nor that of `shards` matters; of two members
-    /// at one address the newer one counts. `shards` are those of the shard map.
+    /// The view of the node at `me`. The order of `members` and `shards` does not matter. Of two members at one
+    /// address, the newer one wins. `shards` are those of the shard map.
     pub fn new(me: Arc<str>, mut members: Vec<Arc<Member>>, shards: &[ShardId]) -> Self {
         members.sort_by(|a, b| (&a.address, Reverse(a.generation)).cmp(&(&b.address, Reverse(b.generation))));
         members.dedup_by(|later, kept| later.address == kept.address);
@@ -46,24 +46,24 @@ impl View {
         Self { me, members, hashes, shards, deaths: 0 }
     }
 
-    /// The same, of a node that others have taken for dead so often.
+    /// Sets how many times this node has been declared dead.
     #[must_use]
     pub fn after_deaths(self, deaths: u64) -> Self {
         Self { deaths, ..self }
     }
 
-    /// How often others have taken this node for dead. Whenever it grows, everything that the node owns may have had
-    /// another owner meanwhile, though this node never saw one.
+    /// How many times this node has been declared dead. When this grows, anything that the node owns may have had
+    /// another owner meanwhile, even though no view showed one.
     pub fn deaths(&self) -> u64 {
         self.deaths
     }
 
-    /// The internal address of the node that sees this.
+    /// The internal address of the node that holds this view.
     pub fn me(&self) -> &Arc<str> {
         &self.me
     }
 
-    /// Whether `member` is the node that sees this.
+    /// Returns true if `member` is the node that holds this view.
     pub fn is_me(&self, member: &Member) -> bool {
         member.address == self.me
     }
@@ -79,8 +79,8 @@ impl View {
         self.members.get(index)
     }
 
-    /// Who owns a shard; `None` when nobody runs history. No node owns more than 1.1 times the mean (see
-    /// [`crate::ring::cap`]). A shard that the view was not told of goes to its heaviest node.
+    /// The owner of a shard; `None` if no node runs history. No node owns more than 1.1 times the mean (see
+    /// [`crate::ring::cap`]). A shard that was not passed to [`View::new`] goes to its highest-weight node.
     pub fn shard_owner(&self, shard: ShardId) -> Option<&Arc<Member>> {
         match self.shards.binary_search_by_key(&shard, |(shard, _)| *shard) {
             Ok(found) => self.members.get(self.shards[found].1),
@@ -88,26 +88,26 @@ impl View {
         }
     }
 
-    /// The shards, of those that the view was told of, that the member with this address owns; ascending.
+    /// The shards that the member at `address` owns, in ascending order. Only covers shards passed to [`View::new`].
     pub fn shards_of(&self, address: &str) -> impl Iterator<Item = ShardId> + '_ {
         let owner = self.members.binary_search_by(|member| (*member.address).cmp(address)).ok();
         self.shards.iter().filter(move |(_, index)| Some(*index) == owner).map(|(shard, _)| *shard)
     }
 
-    /// Who owns `key` among those that run `service`; `None` when nobody does.
+    /// The owner of `key` among the nodes that run `service`; `None` if there are none.
     pub fn owner(&self, service: Service, key: &[u8]) -> Option<&Arc<Member>> {
         self.weights(service, key).max_by_key(|(weight, index)| (*weight, *index)).map(|(_, i)| &self.members[i])
     }
 
-    /// The `k` best owners of `key`, the best first; fewer when fewer run `service`.
+    /// The `k` highest-weight owners of `key`, best first; fewer if fewer nodes run `service`.
     pub fn owners(&self, service: Service, key: &[u8], k: usize) -> Vec<Arc<Member>> {
         let mut weights: Vec<_> = self.weights(service, key).collect();
         weights.sort_unstable_by_key(|weight| Reverse(*weight));
         weights.into_iter().take(k).map(|(_, index)| Arc::clone(&self.members[index])).collect()
     }
 
-    /// Who owns part number `part` (from 0) of a thing that is dealt out over nodes, as a task queue's
-    /// partitions are: the parts go round the owners, the best first.
+    /// The owner of part `part` (from 0) of a partitioned resource, such as a task queue. Parts are assigned
+    /// round-robin to the owners of `key`, best first.
     pub fn part_owner(&self, service: Service, key: &[u8], part: usize) -> Option<Arc<Member>> {
         if part == 0 {
             return self.owner(service, key).cloned();
@@ -168,8 +168,8 @@ mod tests {
             .count()
     }
 
-    /// Clusters of usual sizes: how full the fullest node gets, and what moves without need when one node
-    /// joins or leaves, in shards of a hundred, on average over eight sets of addresses.
+    /// For typical cluster sizes, checks the maximum load and the percentage of shards that move needlessly when one
+    /// node joins or leaves, averaged over eight sets of addresses.
     #[test]
     fn shards_are_spread_evenly_and_stay_where_they_are() {
         for (nodes, shards) in [(3, 128), (3, 1_024), (5, 512), (10, 512), (10, 4_096), (30, 4_096)] {
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_go_round_the_owners() {
+    fn parts_are_assigned_round_robin() {
         let view = view(&["a:1".to_owned(), "b:1".to_owned(), "c:1".to_owned()], 4);
         let owners = view.owners(Service::Matching, b"orders", 9);
         assert_eq!(owners.len(), 3);
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn only_those_who_run_a_service_own_its_things() {
+    fn only_nodes_that_run_a_service_own_its_keys() {
         let frontend =
             Arc::new(Member { services: [Service::Frontend].into_iter().collect(), ..(*member("a:1")).clone() });
         let history =
@@ -254,7 +254,7 @@ mod tests {
         }
 
         #[test]
-        fn the_order_of_what_is_known_does_not_matter(
+        fn input_order_does_not_matter(
             addresses in btree_set("[a-z]{1,8}:[1-9]", 1..12)
                 .prop_flat_map(|all| Just(all.into_iter().collect::<Vec<_>>()).prop_shuffle()),
             shards in Just(ids(64)).prop_shuffle(),

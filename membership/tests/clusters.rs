@@ -1,5 +1,4 @@
-//! Whole clusters of machines in one loop: a clock that jumps from event to event, packets that come late or
-//! never, processes that die. A seed is the whole run.
+//! Discrete-event simulation of whole clusters, with delayed and lost packets and crashes. The seed determines the run.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
@@ -27,7 +26,7 @@ fn nodes_that_start_together_find_each_other() {
             world.run(millis(20));
         }
         let took = world.until(secs(30), World::agrees);
-        // A lost packet may cost a look at the table.
+        // After a lost packet, discovery may have to wait for a table read.
         let limit = if loss == 0 { secs(1) } else { secs(11) };
         assert!(took <= limit, "{nodes} nodes, {loss} % lost: {took:?}");
     }
@@ -79,7 +78,7 @@ fn a_broken_connection_alone_kills_nobody() {
     assert_eq!(world.changes, changes, "others could reach both");
 }
 
-/// It can send, but what is sent to it is lost: a firewall, or an address of another network.
+/// The node can send but not receive, as with a firewall or an address on another network.
 #[test]
 fn one_that_cannot_be_reached_stays_out() {
     let mut world = World::settled(3, 0);
@@ -96,7 +95,7 @@ fn one_that_cannot_be_reached_stays_out() {
 }
 
 #[test]
-fn who_leaves_is_out_at_once_and_goes_on_to_hear() {
+fn a_leaving_node_is_removed_at_once_and_still_gets_updates() {
     for nodes in [3, 30] {
         let mut world = World::settled(nodes, 0);
         world.leave(2);
@@ -127,7 +126,7 @@ fn the_dead_are_forgotten_and_left_alone() {
 }
 
 #[test]
-fn halves_that_were_parted_find_each_other_again() {
+fn a_partition_heals() {
     for (nodes, parted) in [(2, 30), (4, 30), (4, 600), (30, 30), (30, 600)] {
         let mut world = World::settled(nodes, 2);
         let half: BTreeSet<Arc<str>> = (0..nodes / 2).map(address).collect();
@@ -136,7 +135,7 @@ fn halves_that_were_parted_find_each_other_again() {
         assert!(world.agrees_within_parts(), "{nodes} nodes, parted for {parted} s");
         world.heal();
         let took = world.until(secs(60), World::agrees);
-        // A lost packet may cost another look at the table.
+        // After a lost packet, discovery may have to wait for another table read.
         assert!(took <= secs(25), "{nodes} nodes, parted for {parted} s: {took:?}");
         let changes = world.changes;
         world.run(secs(120));
@@ -155,9 +154,9 @@ fn one_that_was_cut_off_comes_back() {
     assert!(took <= secs(11), "{took:?}");
 }
 
-/// With each return a node gives up its task queues.
+/// This matters because a node releases its task queues on each rejoin.
 #[test]
-fn a_death_that_is_told_many_times_is_one_death() {
+fn repeated_death_notices_cause_one_rejoin() {
     for seed in 0..20 {
         let mut world = World::settled_by(seed, 3, 0);
         world.part([address(2)].into());
@@ -170,10 +169,10 @@ fn a_death_that_is_told_many_times_is_one_death() {
 }
 
 #[test]
-fn two_that_take_each_other_for_dead_do_not_say_so_back_and_forth() {
+fn mutual_death_notices_do_not_loop() {
     for seed in 0..5 {
         let mut world = World::settled_by(seed, 2, 0);
-        // Each death makes the wait for the next return longer, in the end by seconds.
+        // Each time the node is declared dead its rejoin backoff grows, eventually to seconds.
         for _ in 0..8 {
             world.part([address(1)].into());
             world.run(secs(15));
@@ -199,10 +198,10 @@ fn a_restart_at_the_same_address_replaces_the_one_before() {
     }
 }
 
-/// Its clock was set back, or another process has the same address: it stays out while the newer one is
-/// remembered, and does not flood anybody meanwhile.
+/// The node's clock was set back, or another process has its address. It stays out while the newer generation is
+/// remembered, and does not flood its peers meanwhile.
 #[test]
-fn one_that_seems_older_than_itself_waits_in_peace() {
+fn an_older_generation_waits_without_flooding() {
     let mut world = World::settled(5, 0);
     world.vanish(1);
     world.start_older(1);
@@ -233,7 +232,7 @@ fn clusters_on_one_network_do_not_merge() {
 }
 
 #[test]
-fn a_process_that_stood_still_judges_nobody() {
+fn a_paused_process_declares_no_peer_dead() {
     let mut world = World::settled(5, 0);
     world.freeze(2, secs(60));
     world.run(secs(59));

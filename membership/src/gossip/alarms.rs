@@ -1,16 +1,16 @@
-//! What is to happen later, in time that the node has lived.
+//! Timers that exclude the time during which the process was paused.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use perdure_kernel::Timestamp;
 
-/// An alarm that rings later than this was missed: the process stood still, or the clock was set forward.
+/// An alarm that fires later than this was missed: the process was paused, or the clock was set forward.
 const LATE_MAX: Duration = Duration::from_millis(500);
 
-/// Alarms by the instant at which they are due.
+/// Alarms ordered by due time.
 ///
-/// A node that stood still has heard nobody meanwhile, so it must not judge others by that time. Its own time
-/// stops with it: alarms are put off by as long as they were missed.
+/// A paused node received no packets, so it must not count the pause against its peers. Its local time therefore stops
+/// during a pause: all alarms are postponed by the time that was missed.
 #[derive(Debug)]
 pub(super) struct Alarms<T> {
     set: BTreeMap<(Timestamp, u64), T>,
@@ -23,7 +23,7 @@ impl<T> Alarms<T> {
         Self { set: BTreeMap::new(), count: 0, missed: Duration::ZERO }
     }
 
-    /// The node's own time at `now`. Every event begins with it.
+    /// Converts `now` to local time. Call it at the start of every event.
     pub(super) fn wake(&mut self, now: Timestamp) -> Timestamp {
         let own = now - self.missed;
         match self.set.first_key_value() {
@@ -35,20 +35,19 @@ impl<T> Alarms<T> {
         }
     }
 
-    /// Sets an alarm for `at`, in the node's own time.
+    /// Sets an alarm for `at`, in local time.
     pub(super) fn set(&mut self, at: Timestamp, alarm: T) {
         self.count += 1;
         self.set.insert((at, self.count), alarm);
     }
 
-    /// Takes the first alarm that is due at `now`, in the node's own time; of two at one instant the one that
-    /// was set first.
+    /// Takes the first alarm that is due at `now`, in local time. Ties fire in the order in which they were set.
     pub(super) fn take_due(&mut self, now: Timestamp) -> Option<T> {
         let first = self.set.first_entry()?;
         (first.key().0 <= now).then(|| first.remove())
     }
 
-    /// When the next one is due, by the clock outside.
+    /// When the next alarm is due, by the real clock.
     pub(super) fn next(&self) -> Option<Timestamp> {
         self.set.first_key_value().map(|((due, _), _)| *due + self.missed)
     }
@@ -83,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn time_that_was_slept_through_does_not_count() {
+    fn paused_time_does_not_count() {
         let mut alarms = Alarms::new();
         alarms.set(at(1_000), 'a');
         alarms.set(at(4_000), 'b');

@@ -1,29 +1,28 @@
-//! How far the clocks of others are off.
+//! Estimates the clock skew of other nodes.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use perdure_kernel::Timestamp;
 
-/// How long, and over how many packets at least, one measurement goes.
+/// Minimum duration and packet count of one measurement.
 const MEASURE_FOR: Duration = Duration::from_secs(10);
 const PACKETS_MIN: u32 = 5;
 
-/// Nodes whose clocks are known at a time.
+/// Maximum nodes tracked.
 const NODES_MAX: usize = 1024;
 
-/// A packet shows its sender's clock minus the time that it was under way. Of several packets the quickest tells
-/// the most.
+/// Each packet gives its sender's clock minus its transit time, so the fastest packet gives the best estimate.
 #[derive(Debug, Default)]
 pub(super) struct Clocks(BTreeMap<Arc<str>, Clock>);
 
 #[derive(Debug)]
 struct Clock {
-    /// Since when the present measurement goes.
+    /// The start of the current measurement.
     since: Timestamp,
     packets: u32,
-    /// The least that a packet seemed to be under way, in nanoseconds; negative when its sender is ahead.
+    /// The smallest apparent transit time in nanoseconds; negative if the sender's clock is ahead.
     least: i64,
-    /// What the last measurement gave.
+    /// The result of the last measurement.
     behind: Option<i64>,
 }
 
@@ -60,7 +59,7 @@ mod tests {
 
     const SECOND: i64 = 1_000_000_000;
 
-    /// What is measured of a clock that is `off` by some seconds, through packets of which most are late.
+    /// Measures a clock that is `off` by some seconds, when most packets are delayed.
     fn measured(off: i64) -> Option<i64> {
         let (mut clocks, address) = (Clocks::default(), Arc::from("a:1"));
         for second in 0..12 {
@@ -79,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_said_too_early() {
+    fn no_estimate_before_the_first_measurement() {
         let (mut clocks, address) = (Clocks::default(), Arc::from("a:1"));
         clocks.saw(&address, Timestamp::EPOCH, Timestamp::MAX);
         assert_eq!(clocks.behind("a:1"), None);

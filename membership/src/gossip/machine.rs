@@ -1,4 +1,4 @@
-//! The machine itself: see [`super`].
+//! The gossip state machine: see [`super`].
 
 use std::{collections::BTreeSet, fmt, iter, sync::Arc, time::Duration};
 
@@ -17,25 +17,25 @@ use super::{
 };
 use crate::Member;
 
-/// How long somebody is asked whether it is there, and how often.
+/// Timeout and resend interval of a probe.
 const ASK_FOR: Duration = Duration::from_secs(1);
 const ASK_EVERY: Duration = Duration::from_millis(250);
 
-/// Packets of a stranger that are kept until it has answered.
+/// Maximum packets buffered from an unknown node until it answers a probe.
 const KNOCKS_MAX: usize = 4;
 
-/// The wait before this node comes back after it was taken for dead; doubled each time, up to the longest,
-/// and forgotten when it has been twice that long in peace.
+/// Backoff before this node rejoins after being declared dead. It doubles each time up to the maximum, and resets after
+/// twice the maximum without a rejoin.
 const RETURN_AFTER: Duration = Duration::from_millis(50);
 const RETURN_AFTER_MAX: Duration = Duration::from_secs(30);
 
-/// Seeds that are asked at once.
+/// Maximum seeds contacted at once.
 const SEEDS_MAX: usize = 32;
 
-/// Refusals that are remembered as told.
+/// Maximum addresses remembered as already reported for rejected packets.
 const TOLD_MAX: usize = 64;
 
-/// One node's part in the gossip of its cluster: see [`super`].
+/// One node's gossip state machine: see [`super`].
 pub struct Gossip {
     cluster: Arc<str>,
     me: Arc<Member>,
@@ -43,15 +43,15 @@ pub struct Gossip {
     random: SplitMix,
     alarms: Alarms<Alarm>,
     questions: Questions,
-    /// Those that were told of last, to ask again after this node was taken for dead.
+    /// The latest seeds, contacted again after this node is declared dead.
     seeds: Vec<Arc<Member>>,
     returns: Returns,
     clocks: Clocks,
-    /// The present instant, by the clock outside.
+    /// The current time by the real clock.
     clock: Timestamp,
-    /// Addresses whose packets were refused, and said so.
+    /// Addresses whose rejected packets have been reported.
     told: BTreeSet<Arc<str>>,
-    /// As told last.
+    /// The members as last output.
     members: Vec<Arc<Member>>,
     stopped: bool,
 }
@@ -62,12 +62,12 @@ enum Alarm {
     Return,
 }
 
-/// How often this node came back of late.
+/// The backoff state for rejoining.
 #[derive(Default)]
 struct Returns {
     last: Timestamp,
     doublings: u32,
-    /// One is to come. Until then each packet that tells of this node's death tells of the same one.
+    /// A rejoin is scheduled. Until it happens, further packets that declare this node dead count as the same event.
     is_due: bool,
 }
 
@@ -84,8 +84,8 @@ impl Returns {
 }
 
 impl Gossip {
-    /// A node that knows nobody yet. `cluster` is the id of its cluster; the same `seed` gives the same run. A
-    /// member that does not fit ([`Member::fits`]) stays alone.
+    /// Creates a node that knows no peers. `cluster` is the cluster id; the same `seed` gives the same run. A member
+    /// with invalid addresses ([`Member::fits`]) stays alone.
     pub fn new(cluster: Arc<str>, me: Member, seed: u64) -> Self {
         let stopped = !me.fits();
         let me = Arc::new(me);
@@ -108,7 +108,7 @@ impl Gossip {
         }
     }
 
-    /// Takes in what happened and appends what is to be done.
+    /// Handles one input and appends the resulting outputs to `out`.
     pub fn handle(&mut self, now: Timestamp, input: Input, out: &mut Vec<Output>) {
         if self.stopped {
             return;
@@ -135,23 +135,23 @@ impl Gossip {
         self.alarms.next()
     }
 
-    /// The members as [`Output::Members`] told them last; this node alone before that.
+    /// The members in the last [`Output::Members`]; initially only this node.
     pub fn members(&self) -> &[Arc<Member>] {
         &self.members
     }
 
-    /// Whether this very process is a member, or was one until a minute ago.
+    /// Returns true if this exact process is a member, or was one within the last minute.
     pub fn knows(&self, member: &Member) -> bool {
         self.foca.iter_membership_state().any(|known| *known.id().member == *member)
     }
 
-    /// Whether this very process has announced that it leaves. Known until a minute after its end.
+    /// Returns true if this exact process announced that it is leaving. This is remembered for a minute after it ends.
     pub fn has_left(&self, member: &Member) -> bool {
         self.foca.iter_membership_state().any(|known| known.id().leaving && *known.id().member == *member)
     }
 
-    /// How many nanoseconds another member's clock is behind this one's, negative when it is ahead; `None` until
-    /// it was heard for ten seconds. The time that packets take is part of it.
+    /// How many nanoseconds another member's clock is behind this node's; negative if it is ahead. `None` until its
+    /// packets have been measured for ten seconds. The estimate includes network latency.
     pub fn behind(&self, address: &str) -> Option<i64> {
         self.clocks.behind(address)
     }
@@ -205,8 +205,8 @@ impl Gossip {
         }
     }
 
-    /// What a stranger says counts only once it has answered at the address that it gives: one that others cannot
-    /// reach would come and go for ever.
+    /// Handles a SWIM packet. An unknown node is accepted only after it answers a probe at its announced address,
+    /// because a node that others cannot reach would flap forever.
     fn swim(&mut self, now: Timestamp, from: Arc<str>, body: Bytes, news: &mut News, out: &mut Vec<Output>) {
         if self.active(&from).is_some() {
             self.hear(&body, news, out);
@@ -217,7 +217,7 @@ impl Gossip {
                 knocks.push(body);
             }
         } else {
-            // One that has just died or left is asked once: its last packets may come late.
+            // A node that has just died or left is probed only once: its last packets may arrive late.
             let until = if self.is_remembered(&from) { now } else { now + ASK_FOR };
             self.ask(
                 now,
@@ -267,7 +267,7 @@ impl Gossip {
         }
     }
 
-    /// Asks the node itself, and of a member whose connection broke also others whether they reach it.
+    /// Probes the node directly. If its connection broke, also probes it indirectly through other members.
     fn ask_around(&mut self, now: Timestamp, number: u32, out: &mut Vec<Output>) {
         let Some(question) = self.questions.get(number) else { return };
         let target = Arc::clone(&question.target);
@@ -289,7 +289,7 @@ impl Gossip {
         self.alarms.set(now + ASK_EVERY, Alarm::Question(number));
     }
 
-    /// Nothing is passed on to an address that is no member's, whatever a packet asks for.
+    /// Handles a probe message. Probes are forwarded only to members, whatever the packet requests.
     fn probe_step(&mut self, from: &Arc<str>, probe_step: ProbeStep, news: &mut News, out: &mut Vec<Output>) {
         let me = &self.me;
         match probe_step.step {
@@ -333,7 +333,7 @@ impl Gossip {
         }
     }
 
-    /// After the others had taken this node for dead.
+    /// Rejoins after this node was declared dead.
     fn come_back(&mut self, news: &mut News) {
         self.returns.is_due = false;
         news.came_back = true;
@@ -341,21 +341,21 @@ impl Gossip {
         self.ask_seeds(news);
     }
 
-    /// Goes on in another life, and introduces itself to everybody: they may have begun another life at the same time,
-    /// and whatever else is said to their old one is lost.
+    /// Switches to a new identity and announces it to every member. They may have changed identity at the same time,
+    /// and any other message to their old identity is dropped.
     fn become_another(&mut self, next: Peer, news: &mut News) {
         let members: Vec<Peer> = self.foca.iter_members().map(|member| member.id().clone()).collect();
         let mut done = self.foca.change_identity(next, &mut *news);
         for member in members {
             done = done.and_then(|()| self.foca.announce(member, &mut *news));
         }
-        // `foca` would be idle until it hears from somebody, though it knows members.
+        // Otherwise `foca` would stay idle until it receives a packet, although it knows members.
         done = done.and_then(|()| self.foca.apply_many(iter::empty(), false, &mut *news));
         debug_assert!(done.is_ok(), "{done:?}");
         news.changed = true;
     }
 
-    /// What `foca` says of itself goes to a few members; this goes to all.
+    /// Announces the stop to all members. By default `foca` would tell only a few.
     fn stop(&mut self, news: &mut News) {
         let everyone = config(self.foca.num_members());
         let said = self.foca.set_config(everyone).and_then(|()| self.foca.leave_cluster(&mut *news));
@@ -363,10 +363,10 @@ impl Gossip {
         self.stopped = true;
     }
 
-    /// Carries out what `foca` wants.
+    /// Executes the actions that `foca` requested.
     fn settle(&mut self, now: Timestamp, mut news: News, out: &mut Vec<Output>) {
         if news.dead && self.returns.is_due {
-            // `foca` answers "you are dead" with the same if it thinks so too, and the two would go on until one is back.
+            // Two nodes that consider each other dead would exchange "you are dead" until one of them rejoins.
             news.packets.clear();
         }
         for (peer, body) in news.packets {
@@ -409,7 +409,7 @@ impl Gossip {
         self.foca.iter_members().map(foca::Member::id).find(|peer| *peer.member.address == *address)
     }
 
-    /// Whether it is a member, or was one until a minute ago.
+    /// Returns true if the address belongs to a member, or did within the last minute.
     fn is_remembered(&self, address: &str) -> bool {
         self.foca.iter_membership_state().any(|member| *member.id().member.address == *address)
     }

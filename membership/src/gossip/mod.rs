@@ -1,19 +1,19 @@
-//! How members find out about each other: SWIM, by `foca`, as a machine.
+//! Member discovery and failure detection: the SWIM protocol, implemented by `foca`, as a sans-IO state machine.
 //!
-//! [`Gossip`] takes [`Input`]s with the present time and answers with [`Output`]s. It has no sockets, reads no
-//! clock, and its randomness is a seed. What it adds to `foca`:
+//! [`Gossip`] takes [`Input`]s with the current time and produces [`Output`]s. It has no sockets, reads no clock, and
+//! draws its randomness from a seed. It adds the following to `foca`:
 //!
-//! - Every packet names its cluster. Another cluster's is refused, and told once.
-//! - A broken connection to a member is a question: is it there? It and three others are asked at once, and a
-//!   member that answers nobody within a second is taken for dead. Without such a hint that takes about six.
-//! - Who wants in has to answer at the address that it gives. One that others cannot reach stays out.
-//! - A member that leaves says so to all at once. It owns nothing from then on, and still hears who does.
-//! - A member that was taken for dead comes back by itself, at a pace with a bound, so that two nodes at one
-//!   address do not drive each other round.
-//! - Time in which the process stood still does not count against others.
+//! - Every packet names its cluster. Packets of another cluster are rejected, and reported once.
+//! - A broken connection to a member starts a probe, sent directly and through three other members. A member that does
+//!   not answer within a second is declared dead. Without this hint, detection takes about six seconds.
+//! - A joining node must answer at the address that it announces. An unreachable node is not admitted.
+//! - A leaving member notifies all members at once. It then owns nothing, but still receives membership changes.
+//! - A member that was declared dead rejoins automatically, with backoff, so that two nodes at one address do not evict
+//!   each other in a tight loop.
+//! - Time during which the process was paused does not count against other members.
 //!
-//! Dead members are forgotten after a minute, and nothing is sent to them: who was cut off for longer is found
-//! again through [`Input::Seeds`].
+//! Dead members are forgotten after a minute, and nothing is sent to them. A node that was partitioned for longer is
+//! rediscovered through [`Input::Seeds`].
 
 mod alarms;
 mod clocks;
@@ -32,57 +32,56 @@ pub use packet::{PACKET_MAX, parties};
 
 use crate::Member;
 
-/// What a node is told.
+/// An event for the state machine.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// [`Gossip::next_wake`] has come.
+    /// The time of [`Gossip::next_wake`] has been reached.
     Tick,
     /// A packet from another node.
     Packet(Bytes),
-    /// Members that there should be, by what somebody else knows (the database). Those that are not known here
-    /// are asked to let this node in.
+    /// Expected members, from an external source (the database). This node announces itself to those it does not know.
     Seeds(Vec<Arc<Member>>),
-    /// The connection to the member at this address broke, or it refused one.
+    /// The connection to the member at this address broke or was refused.
     InvariantViolation(Arc<str>),
-    /// The node owns nothing from now on. It goes on to hear and to be heard.
+    /// The node owns nothing from now on, but keeps gossiping.
     Leave,
-    /// The node ends. Nothing comes out of the machine after this.
+    /// The node stops. The machine produces no output after handling this.
     Stop,
 }
 
-/// What a node wants done.
+/// An action or event for the caller to handle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// To be delivered to the node at this address, or lost.
+    /// Send a packet. Delivery is best effort.
     Send {
-        /// Where to.
+        /// The destination address.
         to: Arc<str>,
         /// At most [`PACKET_MAX`] bytes.
         packet: Bytes,
     },
-    /// The members are these now, ascending by address, this node among them unless it is leaving.
+    /// The current members, sorted by address. Includes this node unless it is leaving.
     Members(Vec<Arc<Member>>),
-    /// This node comes back, after the others had taken it for dead. What it owns may have been theirs meanwhile.
+    /// This node rejoined after being declared dead. Other nodes may have owned its shards and queues meanwhile.
     CameBack,
-    /// A packet was refused.
+    /// A packet was rejected.
     Refused(Refusal),
 }
 
-/// Why a packet was refused.
+/// Why a packet was rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// It makes no sense.
+    /// The packet is malformed.
     Unreadable,
-    /// It comes from a node of another cluster. Told once for each address.
+    /// The sender belongs to another cluster. Reported once per address.
     OtherCluster {
-        /// The node's address, by what it says.
+        /// The address that the sender claims.
         address: Arc<str>,
         /// The id of its cluster.
         cluster: Arc<str>,
     },
-    /// It comes from a node that says it has this node's own address. Told once.
+    /// The sender claims this node's own address. Reported once.
     OwnAddress,
-    /// It comes from a node that does not answer at the address that it gives. Told once, until it does.
+    /// The sender does not answer at the address that it announces. Reported once, until it does.
     OutOfReach {
         /// The address.
         address: Arc<str>,

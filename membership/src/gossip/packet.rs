@@ -1,8 +1,8 @@
-//! The form of packets. Nodes of different releases read each other's: fields are added at the end of a
-//! [`Peer`]'s record, where older releases pass over them, and nothing else changes without a new [`MARK`].
+//! The wire format of gossip packets. It is compatible across releases: new fields are appended to a [`Peer`]'s record,
+//! where older releases skip them, and any other change needs a new [`MARK`].
 //!
-//! A packet: the mark, the cluster's id, the sender's address and clock, what kind it is, and a body. Numbers are
-//! big-endian, texts UTF-8 with their length in two bytes before them.
+//! A packet holds the mark, the cluster id, the sender's address and clock, the packet kind, and a body. Numbers are
+//! big-endian. Strings are UTF-8 with a two-byte length prefix.
 
 use std::sync::Arc;
 
@@ -13,16 +13,16 @@ use perdure_kernel::Timestamp;
 use super::peer::Peer;
 use crate::{Member, Services};
 
-/// What every packet begins with: no other protocol's packet is taken for ours.
+/// The magic bytes that start every packet, so that another protocol's packets are not mistaken for ours.
 const MARK: [u8; 4] = *b"pdg1";
 
-/// Packets are no larger than this, in bytes, sent or taken.
+/// Maximum bytes of a packet, sent or received.
 pub const PACKET_MAX: usize = 16 * 1024;
 
 /// The part of a packet that is left for `foca`. A cluster's id and an address take up to a kilobyte.
 pub(super) const SWIM_MAX: usize = PACKET_MAX - 1024;
 
-/// A packet that cannot be read, or something that does not fit into one.
+/// A packet that cannot be decoded, or a value that does not fit into a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("malformed")]
 pub(super) struct Malformed;
@@ -33,40 +33,40 @@ impl From<TryGetError> for Malformed {
     }
 }
 
-/// What a packet says.
+/// A packet's payload.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Body {
     /// For `foca`.
     Swim(Bytes),
-    /// Whether somebody is there.
+    /// A liveness probe.
     ProbeStep(ProbeStep),
 }
 
-/// One of the three steps by which a node finds out whether another is there.
+/// A message in one of the three steps of a liveness probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ProbeStep {
     pub(super) step: Step,
-    /// Address of the member that wants to know.
+    /// Address of the member that started the probe.
     pub(super) origin: Arc<str>,
-    /// Address of the member that it is about.
+    /// Address of the member being probed.
     pub(super) target: Arc<str>,
-    /// Its generation: one that has started anew does not answer for the one before. 0 is anyone.
+    /// The target's generation, so that a restarted process does not answer for its predecessor. 0 matches any.
     pub(super) generation: u64,
-    /// The origin's number for it.
+    /// The origin's id for the probe.
     pub(super) number: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Origin to helper: look for the target.
+    /// Origin to helper: probe the target.
     Ask,
-    /// Origin or helper to target: are you there?
+    /// Origin or helper to target: the ping.
     Look,
-    /// Back the way it came: the target is there.
+    /// The target's acknowledgement, returned along the same path.
     Here,
 }
 
-/// A packet, opened.
+/// A decoded packet.
 #[derive(Debug, PartialEq)]
 pub(super) struct Packet {
     pub(super) cluster: Arc<str>,
@@ -132,8 +132,8 @@ impl Packet {
     }
 }
 
-/// The member that a packet of `cluster` could introduce to its receiver, and the member that it is meant for. `None` for any
-/// other packet: a probe, one of another cluster, one that cannot be read.
+/// The sender and the intended receiver of a SWIM packet of `cluster`. `None` for a probe, a packet of another cluster,
+/// or a malformed packet.
 pub fn parties(cluster: &str, packet: &Bytes) -> Option<(Arc<Member>, Arc<Member>)> {
     match Packet::read(packet.clone()).ok().filter(|packet| *packet.cluster == *cluster)?.body {
         Body::Swim(body) => {
@@ -144,10 +144,10 @@ pub fn parties(cluster: &str, packet: &Bytes) -> Option<(Arc<Member>, Arc<Member
     }
 }
 
-/// The form of what `foca` says.
+/// The codec for `foca`'s messages.
 #[derive(Debug, Default)]
 pub(super) struct Form {
-    /// Where a thing is written before it is known to fit.
+    /// Scratch buffer that holds a value until it is known to fit.
     draft: Vec<u8>,
 }
 
@@ -275,7 +275,7 @@ fn peer(buf: &mut impl Buf) -> Result<Peer, Malformed> {
     Ok(Peer { member: Arc::new(member), life, leaving })
 }
 
-/// A text longer than the largest packet is cut short; the packet is then refused for its size.
+/// Truncates a string that is longer than the largest packet. The packet is then rejected for its size.
 fn put_text(buf: &mut Vec<u8>, text: &str) {
     let text = &text.as_bytes()[..text.len().min(usize::from(u16::MAX))];
     buf.put_u16(u16::try_from(text.len()).unwrap_or(u16::MAX));
@@ -309,9 +309,9 @@ mod tests {
         Peer { member: Arc::new(member), life: 3, leaving: true }
     }
 
-    /// What another release of this program wrote: it must be read for as long as the mark is the same.
+    /// Bytes written by another release. They must stay readable for as long as the mark is unchanged.
     #[test]
-    fn the_form_of_a_member_never_changes() {
+    fn the_wire_format_of_a_member_never_changes() {
         let mut written = Vec::new();
         put_peer(&mut written, &someone());
         let expected = [
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn what_later_releases_add_is_passed_over() {
+    fn fields_of_later_releases_are_skipped() {
         let mut written = Vec::new();
         put_peer(&mut written, &someone());
         written.extend_from_slice(b"more");
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn every_message_comes_back() {
+    fn every_message_round_trips() {
         let (one, n) = (someone(), 9);
         for message in [
             Message::Ping(n),
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_not_begun() {
+    fn a_value_that_does_not_fit_writes_nothing() {
         let mut small = [0_u8; 20];
         let member = foca::Member::alive(someone());
         assert_eq!(Form::default().encode_member(&member, &mut small[..]), Err(Malformed));

@@ -1,15 +1,15 @@
-//! A member as gossip tells it apart from its own past.
+//! A member's gossip identity, which distinguishes it from its earlier incarnations.
 
 use std::sync::Arc;
 
 use crate::Member;
 
-/// A member in one of its lives. Two are equal when address, start and life are: what else a later release
-/// tells of a member does not make it another one.
+/// One incarnation of a member. Equality compares only address, generation and life, so fields added by a later release
+/// do not change the identity.
 #[derive(Clone, Debug)]
 pub(crate) struct Peer {
     pub(crate) member: Arc<Member>,
-    /// Grows each time the member comes back after it was taken for dead, and when it leaves.
+    /// Incremented each time the member rejoins after being declared dead, and when it leaves.
     pub(crate) life: u32,
     /// It owns nothing any more, though it can still be reached.
     pub(crate) leaving: bool,
@@ -20,7 +20,7 @@ impl Peer {
         Self { member, life: 0, leaving: false }
     }
 
-    /// The same member in its next life.
+    /// The member's next incarnation.
     pub(crate) fn renewed(&self) -> Self {
         Self { life: self.life.saturating_add(1), ..self.clone() }
     }
@@ -41,7 +41,7 @@ impl Eq for Peer {}
 impl foca::Identity for Peer {
     type Addr = Arc<str>;
 
-    /// Never by itself: [`super::Gossip`] does it, at a pace that two nodes with one address cannot drive up.
+    /// Disables automatic renewal. [`super::Gossip`] renews with a backoff, in case two nodes share an address.
     fn renew(&self) -> Option<Self> {
         None
     }

@@ -1,4 +1,4 @@
-//! Whom a node is asking whether it is there, and why.
+//! The liveness probes in flight. A probe is a [`Question`].
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -7,13 +7,13 @@ use perdure_kernel::Timestamp;
 
 use super::peer::Peer;
 
-/// Stands for whoever is at an address.
+/// The generation that matches any process at an address.
 pub(super) const ANYONE: u64 = 0;
 
-/// Questions that are open at a time; beyond, no more are asked.
+/// Maximum probes in flight. Beyond that, no new ones start.
 const QUESTIONS_MAX: usize = 1024;
 
-/// Questions that are open, by their numbers. One for each address.
+/// Probes in flight by id, at most one per address.
 #[derive(Debug, Default)]
 pub(super) struct Questions {
     open: BTreeMap<u32, Question>,
@@ -22,25 +22,25 @@ pub(super) struct Questions {
 
 #[derive(Debug)]
 pub(super) struct Question {
-    /// The address that is to answer.
+    /// The address being probed.
     pub(super) target: Arc<str>,
-    /// Who is to answer there.
+    /// The generation that must answer.
     pub(super) generation: u64,
-    /// When no answer is one.
+    /// The probe's deadline.
     pub(super) until: Timestamp,
     pub(super) reason: Reason,
 }
 
 #[derive(Debug)]
 pub(super) enum Reason {
-    /// The connection to a member broke. Without an answer it is dead.
+    /// The connection to a member broke. If it does not answer, it is declared dead.
     InvariantViolation(Peer),
-    /// Somebody unknown said this. It is listened to when it has answered.
+    /// An unknown node sent these packets. They are handled once it answers.
     Stranger(Vec<Bytes>),
 }
 
 impl Questions {
-    /// The number of a new question, unless there are too many.
+    /// Adds a probe and returns its id; `None` if there are too many.
     pub(super) fn add(&mut self, question: Question) -> Option<u32> {
         if self.open.len() >= QUESTIONS_MAX {
             return None;

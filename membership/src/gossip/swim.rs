@@ -1,4 +1,4 @@
-//! `foca`'s surroundings: its settings, its randomness, and where it puts what it wants done.
+//! The adapter for `foca`: its configuration, random source and runtime.
 
 use std::{
     convert::Infallible,
@@ -15,34 +15,34 @@ use super::{
     peer::Peer,
 };
 
-/// How often one member is asked whether it is there, in turn.
+/// The probe interval. Members are probed one at a time, in turn.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
 
-/// How long it has for its answer before others are asked to try.
+/// The timeout of a direct probe, after which indirect probes are sent.
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 
-/// How long a member that did not answer has to object before it is taken for dead.
+/// How long a suspected member has to refute the suspicion before it is declared dead.
 const OBJECT_WITHIN: Duration = Duration::from_secs(3);
 
-/// Members that are asked to try when one does not answer.
+/// Number of members that send indirect probes.
 pub(super) const HELPERS: usize = 3;
 
-/// How often news is passed on while there is some, to how many, and how often each at most. When half of a cluster
-/// is gone at once, half of it is said to the dead.
+/// Interval, fanout and maximum transmissions for spreading pending updates. If half of a cluster fails at once, half
+/// of the transmissions go to dead members.
 const GOSSIP_EVERY: Duration = Duration::from_millis(200);
 const GOSSIP_TO: usize = 3;
 const TELL_MAX: u8 = 30;
 
-/// How often everything is compared with one other member.
+/// The anti-entropy interval: how often the member list is exchanged with one other member.
 const COMPARE_EVERY: Duration = Duration::from_secs(30);
 
-/// How long a dead member is remembered, so that old news does not bring it back.
+/// How long a dead member is remembered, so that stale updates do not revive it.
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 
-/// The protocol, with everything that it leaves open.
+/// `foca` with our identity, codec and random source.
 pub(super) type Swim = Foca<Peer, Form, FocaRandom, NoCustomBroadcast>;
 
-/// `told` is how many members hear at once what is said outside of the usual rounds.
+/// Builds the configuration. `told` is the fanout of messages sent outside the periodic rounds.
 pub(super) fn config(told: usize) -> Config {
     let some = |count: usize| NonZeroUsize::new(count).unwrap_or(NonZeroUsize::MIN);
     let often = u8::try_from(told).unwrap_or(u8::MAX).max(TELL_MAX);
@@ -61,16 +61,16 @@ pub(super) fn config(told: usize) -> Config {
     }
 }
 
-/// What `foca` wants done, kept until it has finished speaking.
+/// The actions that `foca` requested, buffered until its call returns.
 #[derive(Default)]
 pub(super) struct News {
     pub(super) packets: Vec<(Peer, Bytes)>,
     pub(super) timers: Vec<(Duration, Timer<Peer>)>,
-    /// The members may be others.
+    /// The member list may have changed.
     pub(super) changed: bool,
-    /// This node was taken for dead.
+    /// This node was declared dead.
     pub(super) dead: bool,
-    /// It goes on in another life.
+    /// This node rejoined with a new identity.
     pub(super) came_back: bool,
 }
 
@@ -92,7 +92,7 @@ impl foca::Runtime<Peer> for News {
     }
 }
 
-/// Our randomness, as `foca` wants it.
+/// Adapts our random source to `foca`.
 pub(super) struct FocaRandom(pub(super) SplitMix);
 
 impl rand::TryRng for FocaRandom {

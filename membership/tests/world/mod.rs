@@ -1,4 +1,4 @@
-//! A network, a table of members and processes that can die.
+//! A simulated network, member table and processes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,26 +41,26 @@ enum Event {
 pub(crate) struct World {
     now: Timestamp,
     random: SplitMix,
-    /// Packets lost of a hundred.
+    /// Packet loss in percent.
     loss: u64,
     nodes: BTreeMap<Arc<str>, Node>,
     /// Rows, with the cluster that each belongs to.
     table: BTreeMap<Arc<str>, (Arc<str>, Arc<Member>)>,
     mixed: bool,
-    /// What is still to come, in order.
+    /// Pending events, in order.
     coming: BTreeMap<(Timestamp, u64), Event>,
     count: u64,
-    /// Those that no packet reaches from outside of it, and the other way.
+    /// The nodes on one side of a partition. No packet crosses it in either direction.
     part: BTreeSet<Arc<str>>,
     ways_cut: BTreeSet<(Arc<str>, Arc<str>)>,
-    /// Addresses at which a process ended while its host lives: who sends there is told.
+    /// Addresses whose process has ended while its host is up. Connections to them are refused.
     refusing: BTreeSet<Arc<str>>,
     sent_to: BTreeMap<Arc<str>, u64>,
     /// Packets sent.
     pub(crate) sent: u64,
-    /// How often any node saw other members than before.
+    /// The number of member list changes on all nodes.
     pub(crate) changes: u64,
-    /// How often any node came back after it was taken for dead.
+    /// The number of rejoins on all nodes after being declared dead.
     pub(crate) returns: u64,
 }
 
@@ -85,7 +85,7 @@ impl World {
         }
     }
 
-    /// A cluster in which everybody knows everybody.
+    /// A cluster that has converged.
     pub(crate) fn settled(nodes: usize, loss: u64) -> Self {
         Self::settled_by(nodes, nodes, loss)
     }
@@ -127,14 +127,14 @@ impl World {
         self.later(Duration::ZERO, Event::ReadsTable(address, generation));
     }
 
-    /// The host is gone: nobody hears anything.
+    /// Fails the host silently: no connection breaks.
     pub(crate) fn vanish(&mut self, node: usize) {
         let address = address(node);
         let generation = self.nodes.remove(&address).unwrap().member.generation;
         self.later(ROW_STAYS, Event::RowGoes(address, generation));
     }
 
-    /// The process is gone: connections to it break.
+    /// Kills the process: connections to it break.
     pub(crate) fn kill(&mut self, node: usize) {
         self.vanish(node);
         self.refusing.insert(address(node));
@@ -155,7 +155,7 @@ impl World {
         assert_eq!(self.nodes.remove(&address(node)).unwrap().gossip.next_wake(), None);
     }
 
-    /// The process stands still; what is sent to it waits.
+    /// Pauses the process. Packets to it are queued.
     pub(crate) fn freeze(&mut self, node: usize, time: Duration) {
         self.nodes.get_mut(&address(node)).unwrap().frozen_until = self.now + time;
     }
@@ -201,7 +201,7 @@ impl World {
         self.all_see(|_, _| true)
     }
 
-    /// The same, where nodes see their own side alone.
+    /// Like [`Self::agrees`], but each node sees only its side of the partition.
     pub(crate) fn agrees_within_parts(&self) -> bool {
         self.all_see(|one, other| self.part.contains(one) == self.part.contains(other))
     }
@@ -219,7 +219,7 @@ impl World {
         self.now = end;
     }
 
-    /// Runs until it is so; how long that took.
+    /// Runs until `so` holds, and returns the elapsed time.
     pub(crate) fn until(&mut self, limit: Duration, so: impl Fn(&Self) -> bool) -> Duration {
         let start = self.now;
         while !so(self) {
@@ -237,7 +237,7 @@ impl World {
         self.coming.insert((self.now + after, self.count), event);
     }
 
-    /// The next thing that happens, unless it is after `end`.
+    /// Handles the next event, unless it is after `end`.
     fn step(&mut self, end: Timestamp) -> bool {
         let wake = |node: &Node| Some(node.gossip.next_wake()?.max(node.frozen_until));
         let wakes = self.nodes.iter().filter_map(|(address, node)| Some((wake(node)?, address)));
@@ -308,7 +308,7 @@ impl World {
         if parted || cut || self.random.below(100) < self.loss {
             return;
         }
-        // A tenth of a millisecond to three; one in fifty much later, after those sent behind it.
+        // Latency is 0.1 to 3 ms. One packet in fifty is delayed much longer, and so reordered.
         let late = if self.random.below(50) == 0 { 100 } else { 0 };
         let delay = Duration::from_micros(100 + self.random.below(2_900)) + Duration::from_millis(late);
         self.later(delay, Event::Told(to, Input::Packet(packet)));
