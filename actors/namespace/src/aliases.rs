@@ -1,4 +1,4 @@
-//! Custom search attributes: names that users give to a fixed set of typed fields.
+//! Custom search attributes: user-defined aliases for a fixed set of typed fields.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use perdure_proto::{api::enums::IndexedValueType, records};
 
 use crate::write::Edit;
 
-/// Gives fields to the attributes that have none yet. Known names are left as they are, whatever their
-/// type. `INVALID_ARGUMENT` for reserved names and when no field of a type is left.
+/// Allocates a field for each new attribute. Existing names are left unchanged, whatever their type. `INVALID_ARGUMENT`
+/// for a reserved name, or if no field of the type is left.
 pub(crate) fn add(record: &mut records::Namespace, wanted: &[(String, IndexedValueType)]) -> ServiceResult<Edit> {
     if wanted.is_empty() {
         return Err(ServiceError::invalid_argument("SearchAttributes are not set on request."));
@@ -44,8 +44,7 @@ pub(crate) fn add(record: &mut records::Namespace, wanted: &[(String, IndexedVal
     Ok(Edit::Changed)
 }
 
-/// Frees the fields of attributes; names that nothing has are skipped. `INVALID_ARGUMENT` for an attribute
-/// that is not custom.
+/// Frees the attributes' fields. Unknown names are skipped. `INVALID_ARGUMENT` for an attribute that is not custom.
 pub(crate) fn remove(record: &mut records::Namespace, unwanted: &[String]) -> ServiceResult<Edit> {
     let mut aliases = record.custom_search_attribute_aliases.clone();
     for name in unwanted {
@@ -174,7 +173,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever is added, an alias has one field, of its type, and nothing given is taken back.
+        /// After any sequence of additions, each alias has one field of its type, and no allocation changes.
         #[test]
         fn aliases_stay_unique(rounds in prop::collection::vec(prop::collection::vec((0_u8..20, 1_i32..8), 1..6), 1..8)) {
             let mut record = records::Namespace::default();

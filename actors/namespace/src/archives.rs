@@ -1,4 +1,4 @@
-//! The archives of a namespace: each is chosen once, and turned on and off after that.
+//! A namespace's archival settings. Each archive's URI is set once; afterwards it can only be enabled or disabled.
 
 use perdure_archive::{Archives, NamespaceDefault, Subject};
 use perdure_kernel::{NamespaceArchive, ServiceError, ServiceResult};
@@ -6,17 +6,17 @@ use perdure_proto::{api::enums::ArchivalState, records};
 
 use crate::write::Edit;
 
-/// What a request says of an archive.
+/// The archival settings in a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Asked<'a> {
     pub(crate) subject: Subject,
-    /// On, off, or nothing.
+    /// Enabled, disabled or unspecified.
     pub(crate) state: ArchivalState,
-    /// Its address; empty for none.
+    /// The archive's URI; empty if not given.
     pub(crate) uri: &'a str,
 }
 
-/// The archive that a record has.
+/// The archival settings in a record.
 pub(crate) fn of(record: &records::Namespace, subject: Subject) -> NamespaceArchive {
     let (state, uri) = match subject {
         Subject::Histories => (record.history_archival_state, &record.history_archival_uri),
@@ -25,8 +25,8 @@ pub(crate) fn of(record: &records::Namespace, subject: Subject) -> NamespaceArch
     NamespaceArchive { uri: uri.clone(), enabled: state == i32::from(ArchivalState::Enabled) && !uri.is_empty() }
 }
 
-/// Puts what is asked into a record. Where the cluster has no archive, turning one on is refused: Temporal answers that it
-/// succeeded, and its user finds out when the first histories are gone.
+/// Applies requested archival settings to a record. Enabling archival is rejected if the cluster has no archive.
+/// Temporal reports success in that case, and users only find out once histories have been deleted.
 pub(crate) fn put(record: &mut records::Namespace, asked: Asked<'_>, archives: &Archives) -> ServiceResult<Edit> {
     let before = of(record, asked.subject);
     if !archives.writes(asked.subject) {
@@ -51,7 +51,7 @@ pub(crate) fn put(record: &mut records::Namespace, asked: Asked<'_>, archives: &
     Ok(Edit::Changed)
 }
 
-/// Puts what a new namespace gets that says nothing.
+/// Applies the default archival settings of a new namespace.
 pub(crate) fn put_defaults(record: &mut records::Namespace, archives: &Archives) -> ServiceResult<()> {
     [Subject::Histories, Subject::Records].into_iter().try_for_each(|subject| {
         let asked = Asked { subject, state: ArchivalState::Unspecified, uri: "" };
@@ -60,7 +60,7 @@ pub(crate) fn put_defaults(record: &mut records::Namespace, archives: &Archives)
 }
 
 impl Asked<'_> {
-    /// The same, of a namespace that is made: where it does not say whether, the configuration does.
+    /// For a new namespace: an unspecified state takes the configured default.
     pub(crate) fn for_new(self, archives: &Archives) -> Self {
         match self.state {
             ArchivalState::Unspecified
@@ -73,7 +73,7 @@ impl Asked<'_> {
     }
 }
 
-/// Makes sure of an archive that a record is to have from now on: it must be there and let this server in.
+/// Validates each archive whose settings changed: it must exist and be accessible to this server.
 pub(crate) async fn check(
     before: &records::Namespace,
     after: &records::Namespace,

@@ -1,4 +1,4 @@
-//! The changes of namespaces, each as its owner carries it out.
+//! Executes namespace changes on the namespace's owner.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use crate::{
     write::{self, Edit, Wanted},
 };
 
-/// What changes are made with.
+/// The dependencies needed to execute changes.
 pub(crate) struct Changes {
     pub(crate) shared: Arc<Shared>,
     pub(crate) settings: Settings,
@@ -34,7 +34,7 @@ pub(crate) struct Changes {
 }
 
 impl Changes {
-    /// Carries out a request and answers it.
+    /// Executes a request and sends its response.
     pub(crate) async fn carry_out(&self, call: NamespaceCall) {
         match call {
             NamespaceCall::Register(ask) => ask.reply.send(self.register(*ask.request).await),
@@ -65,8 +65,8 @@ impl Changes {
         Ok(entry)
     }
 
-    /// Has the other nodes read what was written, so that whoever asked for it finds it at each of them. One that cannot
-    /// be told reads by itself within the time that this takes at most.
+    /// Makes the other nodes refresh the namespace, so that the client can read its write on any of them. Waits for at
+    /// most one refresh interval, within which an unreachable node refreshes by itself.
     pub(crate) async fn tell_others(&self, id: &NamespaceId, version: i64) {
         if let Some(peer_client) = &self.peer_client {
             peer_client.tell_of_namespace(id, version, self.settings.refresh_interval).await;
@@ -142,7 +142,7 @@ impl Changes {
         let (wanted, now) = (delete::wanted(request)?, self.now());
         let rules = (self.deletions)();
         let delay = delete::delay(request, rules.delay);
-        // From now on by id: the name changes hands.
+        // Use the id from here on, because deletion renames the namespace and frees its name.
         let id = wanted.read(store).await?.id;
         let mut refusal = fault::not_found(id.as_str());
         for letters in delete::suffixes(&id) {
@@ -199,7 +199,7 @@ impl Changes {
             Ok(write::Edit::Changed)
         };
         self.change(namespace, make).await?;
-        tracing::info!(namespace, request_id = request.request_id, rule = ?made, "workflow rule made");
+        tracing::info!(namespace, request_id = request.request_id, rule = ?made, "workflow rule created");
         Ok(ws::CreateWorkflowRuleResponse { rule: made, ..Default::default() })
     }
 

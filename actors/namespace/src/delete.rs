@@ -1,4 +1,4 @@
-//! `DeleteNamespace`: the mark, and what is known of it afterwards.
+//! `DeleteNamespace`: marks a namespace for deletion, and reads that mark.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::{
     write::{Edit, Wanted},
 };
 
-/// Letters of the id that a deleted namespace's name ends with, as long as that name is free.
+/// Characters of the id appended to a deleted namespace's name. More are used if that name is taken.
 const SUFFIX_MIN: usize = 5;
 
-/// Checks a request and gives which namespace it is about.
+/// Validates a request and returns its target namespace.
 pub(crate) fn wanted(request: &DeleteNamespaceRequest) -> ServiceResult<Wanted<'_>> {
     match (request.namespace.as_str(), request.namespace_id.as_str()) {
         ("", "") => Err(fault::not_set()),
@@ -29,7 +29,7 @@ pub(crate) fn wanted(request: &DeleteNamespaceRequest) -> ServiceResult<Wanted<'
     }
 }
 
-/// How long the namespace itself is kept when everything in it is gone.
+/// How long the namespace record is kept after its contents are deleted.
 pub(crate) fn delay(request: &DeleteNamespaceRequest, default: Duration) -> Duration {
     match &request.namespace_delete_delay {
         Some(delay) => span(Some(delay)),
@@ -37,7 +37,7 @@ pub(crate) fn delay(request: &DeleteNamespaceRequest, default: Duration) -> Dura
     }
 }
 
-/// Refuses to delete what must stay.
+/// Rejects the deletion of the system namespace and of protected namespaces.
 pub(crate) fn check(row: &NamespaceRow, protected: &[String]) -> ServiceResult<()> {
     let refused = |text: String| Err(ServiceError::new(ErrorKind::FailedPrecondition, text));
     if row.name == SYSTEM_NAMESPACE {
@@ -49,8 +49,8 @@ pub(crate) fn check(row: &NamespaceRow, protected: &[String]) -> ServiceResult<(
     Ok(())
 }
 
-/// Marks a namespace and gives the name that it has from now on: the old one with the first letters of the id.
-/// A namespace that is marked already keeps its mark.
+/// Marks a namespace for deletion and returns its new name: the old name plus a prefix of the id. An existing mark is
+/// left unchanged.
 pub(crate) fn mark(
     row: &NamespaceRow,
     record: &mut records::Namespace,
@@ -71,7 +71,7 @@ pub(crate) fn mark(
     (format!("{}-deleted-{suffix}", row.name), Edit::Changed)
 }
 
-/// Numbers of letters to try, until a name is free.
+/// The suffix lengths to try until a name is free.
 pub(crate) fn suffixes(id: &NamespaceId) -> impl Iterator<Item = usize> + use<> {
     SUFFIX_MIN..=id.as_str().chars().count().max(SUFFIX_MIN)
 }

@@ -1,4 +1,4 @@
-//! `DescribeNamespace`: how a namespace is shown.
+//! Builds `DescribeNamespace` responses.
 
 use perdure_kernel::{Limits, time::span_to_proto};
 use perdure_proto::api::{
@@ -46,14 +46,14 @@ fn info(entry: &Entry) -> NamespaceInfo {
         limits: Some(ShownLimits {
             blob_size_limit_error: shown(namespace.limits.blob_size_max),
             memo_size_limit_error: shown(namespace.limits.memo_size_max),
-            // Completions in pages are not served, so they have no limit of their own.
+            // Paginated workflow task completions are not supported, so they have no limit of their own.
             workflow_task_completion_size_limit_error: 0,
         }),
         supports_schedules: namespace.limits.schedules,
     }
 }
 
-/// SDKs change what they do by these: only what is served may be true.
+/// SDKs change their behaviour based on these flags, so set only those of supported features.
 fn capabilities(limits: &Limits) -> Capabilities {
     Capabilities {
         eager_workflow_start: limits.eager_workflow_start,

@@ -1,11 +1,11 @@
-//! What callers are told.
+//! Errors returned to callers.
 
 use std::borrow::Cow;
 
 use perdure_kernel::{ErrorKind, ServiceError};
 use perdure_persistence::{StoreError, StoreErrorKind};
 
-/// A failed store call, in a caller's words. The driver's words go to the log, not to the caller.
+/// Converts a store error for the caller. The driver's message is logged instead of returned.
 pub(crate) fn store(error: &StoreError) -> ServiceError {
     tracing::warn!(operation = error.operation, kind = ?error.kind, error = error.message, "namespace store call failed");
     let operation = error.operation;
@@ -25,7 +25,7 @@ pub(crate) fn store(error: &StoreError) -> ServiceError {
     }
 }
 
-/// Stored data that is not what was written.
+/// Stored data is corrupt.
 pub(crate) fn corrupt(message: impl Into<Cow<'static, str>>) -> ServiceError {
     ServiceError::new(ErrorKind::DataLoss, message)
 }
@@ -38,11 +38,11 @@ pub(crate) fn not_found(name: &str) -> ServiceError {
 
 /// The name is taken.
 pub(crate) fn already_exists(name: &str) -> ServiceError {
-    // Quoted and escaped as clients know it.
+    // Quoted and escaped as clients expect.
     ServiceError::new(ErrorKind::NamespaceAlreadyExists, format!("Namespace {name:?} already exists"))
 }
 
-/// Neither name nor id.
+/// The request has neither a name nor an id.
 pub(crate) fn not_set() -> ServiceError {
     ServiceError::invalid_argument("Namespace not set on request.")
 }

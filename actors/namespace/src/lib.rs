@@ -1,14 +1,13 @@
-//! Namespaces: settings snapshots, the actors that change them, and the one that reads them.
+//! The namespace registry: cached snapshots, the actors that change namespaces, and the actor that reads them.
 //!
-//! Handlers and shards read snapshots ([`Namespaces`] behind `perdure_rpc::NamespaceService`) without
-//! waiting. Each namespace has one owner in the cluster, who makes its changes one after the other. They
-//! are written to the store under the version that was read: nothing that must be true rests on who the owner is. Every
-//! node's snapshot is replaced before the caller is answered. One actor on each node reads what is
-//! not cached, and, while there are several nodes, what others have changed. A node that is alone reads
-//! nothing that nobody asked for.
+//! Handlers and shards read snapshots ([`Namespaces`] behind `perdure_rpc::NamespaceService`) without waiting. Each
+//! namespace has one owner in the cluster, which serializes its changes. Writes are conditional on the version that was
+//! read, so correctness does not depend on ownership. Every node's snapshot is replaced before the caller gets its
+//! response. One actor on each node handles cache misses and, while there are several nodes, polls for their changes. A
+//! single node reads only on demand.
 //!
-//! What the crate does not do: it checks no permissions and no rates, and it removes nothing that is in a
-//! namespace that is to be deleted: `perdure-worker` does.
+//! This crate checks no permissions or rate limits. It does not delete a namespace's contents either; `perdure-worker`
+//! does that.
 
 mod aliases;
 mod archives;

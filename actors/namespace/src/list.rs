@@ -8,13 +8,13 @@ use prost::Message;
 
 use crate::fault;
 
-/// Namespaces of a page when the request does not say.
+/// The default page size.
 const PAGE_DEFAULT: usize = 100;
 
-/// Namespaces of a page at most, whatever the request says.
+/// The maximum page size.
 pub(crate) const PAGE_MAX: usize = 1000;
 
-/// What a request asks for.
+/// The page that a request asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Page {
     after: Option<NamespaceId>,
@@ -41,9 +41,9 @@ impl Page {
         Ok(Self { after, size, deleted_too })
     }
 
-    /// The rows of this page and the token of the next; empty after the last.
+    /// Reads the page's rows and the next page token, which is empty after the last page.
     pub(crate) async fn read(&self, store: &SharedStore) -> ServiceResult<(Vec<NamespaceRow>, Bytes)> {
-        // One more than is shown tells whether there is a next page.
+        // Read one extra row to find out whether there is a next page.
         let rows = store.list_namespaces(self.after.as_ref(), self.size + 1).await;
         let mut rows = rows.map_err(|error| fault::store(&error))?;
         let more = rows.len() > self.size;
@@ -56,7 +56,7 @@ impl Page {
     }
 }
 
-/// Every namespace that the store has.
+/// Reads all namespaces from the store.
 pub(crate) async fn read_all(store: &SharedStore) -> ServiceResult<Vec<NamespaceRow>> {
     let mut all: Vec<NamespaceRow> = Vec::new();
     loop {

@@ -1,4 +1,4 @@
-//! The actor of one namespace: its changes are made here, one after the other.
+//! The actor that owns one namespace and serializes its changes.
 
 use std::{
     collections::VecDeque,
@@ -12,18 +12,18 @@ use perdure_runtime::{Actor, ActorSystem, Ctx, Drained, Placement, Registry, Sup
 
 use crate::changes::Changes;
 
-/// Namespaces that can be changed at a time.
+/// Maximum namespace owners on one node.
 const OWNERS_MAX: usize = 10_000;
 
-/// Changes of one namespace that may wait; more are refused.
+/// Maximum queued changes of one namespace. Further changes are rejected.
 const WAITING_MAX: usize = 1_000;
 
-/// How long an owner stays that nobody asks for anything.
+/// How long an idle owner stays in memory.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
 pub(crate) enum Msg {
     Call(NamespaceCall),
-    /// The change that was under way has been answered.
+    /// The change in flight has finished.
     Answered,
 }
 
@@ -65,7 +65,7 @@ impl Actor for Owner {
     fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
         match msg {
             Msg::Call(call) if self.waiting.len() >= WAITING_MAX => {
-                call.refuse(ServiceError::unavailable("too many changes of the namespace are under way; try again"));
+                call.refuse(ServiceError::unavailable("too many changes to the namespace are pending; try again"));
             }
             Msg::Call(call) => self.waiting.push_back(call),
             Msg::Answered => self.busy = false,
@@ -86,7 +86,7 @@ impl Actor for Owner {
     }
 }
 
-/// The owners on this node, and the way to those on others.
+/// The owners on this node, and the routes to owners on other nodes.
 pub(crate) struct Owners {
     system: ActorSystem,
     stage: u32,

@@ -1,4 +1,4 @@
-//! The actor that reads the store for everybody on its node.
+//! The actor that reads namespaces from the store for its node.
 
 use std::{
     collections::BTreeMap,
@@ -15,18 +15,18 @@ use perdure_runtime::{Actor, Ctx, Reply};
 
 use crate::{fault, list, snapshots::Snapshots, write};
 
-/// How long a name that the store does not have is not asked for again.
+/// How long a missing name stays in the negative cache.
 const ABSENT_FOR: Duration = Duration::from_secs(1);
 
-/// Absent names remembered at a time; beyond, the store is asked each time.
+/// Maximum names in the negative cache. Further missing names are read from the store each time.
 const ABSENT_MAX: usize = 1024;
 
-/// Names read at a time; beyond, callers are refused.
+/// Maximum reads in flight. Further callers are rejected.
 const READS_MAX: usize = 256;
 
 type Answer = Reply<ServiceResult<Arc<Namespace>>>;
 
-/// What outlives an incarnation of the actor.
+/// State that survives restarts of the actor.
 pub(crate) struct Shared {
     pub(crate) store: SharedStore,
     pub(crate) snapshots: Snapshots,
@@ -52,11 +52,11 @@ pub(crate) enum Msg {
     Refreshed,
 }
 
-/// One on each node. Asks the store once for all that wait for the same name.
+/// One per node. Coalesces concurrent lookups of a name into one store read.
 pub(crate) struct Reader {
     shared: Arc<Shared>,
     waiting: BTreeMap<String, Vec<Answer>>,
-    /// Names that the store did not have, and until when that is believed.
+    /// The negative cache: missing names and their expiry times.
     absent: BTreeMap<String, Timestamp>,
     refreshing: bool,
 }
@@ -77,7 +77,7 @@ impl Reader {
             return waiting.push(answer);
         }
         if self.waiting.len() >= READS_MAX {
-            let refusal = ServiceError::unavailable("too many unknown namespaces are asked for; try again");
+            let refusal = ServiceError::unavailable("too many lookups of unknown namespaces are in flight; try again");
             return answer.send(Err(refusal));
         }
         let shared = Arc::clone(&self.shared);
@@ -92,7 +92,7 @@ impl Reader {
     fn found(&mut self, name: &str, result: ServiceResult<Option<NamespaceRow>>, now: Timestamp) {
         let answer = match result {
             Ok(Some(row)) => self.shared.snapshots.publish(&row).map(|entry| Arc::clone(&entry.namespace)),
-            // It may have been registered here while the store was asked.
+            // It may have been registered on this node during the read.
             Ok(None) => self.shared.snapshots.by_name(name).ok_or_else(|| fault::not_found(name)),
             Err(error) => Err(error),
         };
@@ -113,7 +113,7 @@ impl Reader {
         }
     }
 
-    /// Arms the timer while others may change namespaces behind our back, and only then.
+    /// Arms the refresh timer only while other nodes exist that may change namespaces.
     fn plan(&self, wait: Duration, ctx: &mut Ctx<Self>) {
         if !self.shared.has_peers() {
             ctx.clear_timer();
@@ -135,7 +135,7 @@ impl Actor for Reader {
         match msg {
             Msg::Resolve { name, answer } => self.resolve(name, answer, ctx),
             Msg::Found { name, result } => self.found(&name, result, ctx.now()),
-            // Until now nobody told this node what others changed.
+            // Refresh now, because this node has not been notified of the others' earlier changes.
             Msg::NodesChanged => self.plan(Duration::ZERO, ctx),
             Msg::Refreshed => {
                 self.refreshing = false;
@@ -151,7 +151,7 @@ impl Actor for Reader {
     }
 }
 
-/// Takes in what other nodes have written. A failure is logged; the next round makes up for it.
+/// Loads other nodes' changes. A failure is logged, and the next round retries.
 async fn refresh(shared: &Shared) {
     if let Err(error) = load(shared).await {
         tracing::warn!(%error, "namespaces could not be refreshed");
@@ -160,13 +160,13 @@ async fn refresh(shared: &Shared) {
 
 /// Reads every namespace, and forgets those that are gone.
 pub(crate) async fn load(shared: &Shared) -> ServiceResult<()> {
-    // Taken before the listing: a namespace that is registered meanwhile is not taken for a deleted one.
+    // Collect the ids before listing, so that a namespace registered meanwhile is not mistaken for a deleted one.
     let mut gone: Vec<NamespaceId> = shared.snapshots.ids();
     let mut rows = list::read_all(&shared.store).await?;
     rows.sort_unstable_by(|a, b| a.id.cmp(&b.id));
     gone.retain(|id| rows.binary_search_by(|row| row.id.cmp(id)).is_err());
     for row in &rows {
-        // One damaged record must not hide the others; it is logged, and whoever asks for it is told.
+        // One corrupt record must not hide the others. It is logged, and lookups of it return an error.
         let _ = shared.snapshots.publish(row);
     }
     shared.snapshots.forget(&gone);

@@ -1,4 +1,4 @@
-//! `RegisterNamespace`, and the namespaces that a server makes for itself.
+//! `RegisterNamespace`, and the namespaces that the server creates itself.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use perdure_proto::{
 
 use crate::{Settings, fault};
 
-/// Checks a registration and makes the record to store.
+/// Validates a registration and builds the record to store.
 pub(crate) fn record(
     request: RegisterNamespaceRequest,
     settings: &Settings,
@@ -35,7 +35,7 @@ pub(crate) fn record(
     })
 }
 
-/// A registered namespace that nobody described, without archives.
+/// The record of a registered namespace with no description and with archival disabled.
 pub(crate) fn fresh(retention: Duration) -> records::Namespace {
     records::Namespace {
         state: NamespaceState::Registered.into(),
@@ -46,7 +46,7 @@ pub(crate) fn fresh(retention: Duration) -> records::Namespace {
     }
 }
 
-/// Checks a name. Any text will do that is neither empty nor too long.
+/// Validates a name. Any string that is neither empty nor too long is allowed.
 pub(crate) fn name(name: &str, limits: &Limits) -> ServiceResult<()> {
     if name.is_empty() {
         return Err(fault::not_set());
@@ -57,7 +57,7 @@ pub(crate) fn name(name: &str, limits: &Limits) -> ServiceResult<()> {
     Ok(())
 }
 
-/// The retention asked for, cut to the longest duration kept.
+/// Validates the requested retention and caps it at the maximum duration.
 pub(crate) fn retention(value: Option<&ProtoDuration>, limits: &Limits) -> ServiceResult<Duration> {
     let mixed = value.is_some_and(|value| value.seconds.signum() * i64::from(value.nanos.signum()) < 0);
     let retention = span(value);

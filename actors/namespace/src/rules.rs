@@ -1,4 +1,4 @@
-//! Workflow rules: kept with their namespace.
+//! Workflow rules, stored in the namespace record.
 
 use perdure_kernel::{ServiceError, ServiceResult, Timestamp};
 use perdure_proto::{
@@ -8,8 +8,7 @@ use perdure_proto::{
 
 use crate::write::Edit;
 
-/// Adds a rule and gives it as it is kept. One over `limit` takes the place of the one that expires first, if any
-/// ever does.
+/// Adds a rule and returns it as stored. At `limit`, it evicts the rule that expires first, if any has an expiry.
 pub(crate) fn create(
     record: &mut records::Namespace,
     request: &ws::CreateWorkflowRuleRequest,
@@ -28,7 +27,7 @@ pub(crate) fn create(
             rules.remove(&id);
         }
     }
-    // Checked even for the first rule, where Temporal forgets to.
+    // Unlike Temporal, check the limit for the first rule too.
     if rules.len() >= limit {
         return Err(ServiceError::invalid_argument(format!("Workflow Rule limit exceeded. Max: {limit}")));
     }

@@ -1,4 +1,4 @@
-//! What the rest of the node holds.
+//! The handle through which the rest of the node uses namespaces.
 
 use std::{
     collections::BTreeMap,
@@ -45,19 +45,18 @@ use crate::{
 /// The id of [`SYSTEM_NAMESPACE`], the same in every cluster.
 const SYSTEM_NAMESPACE_ID: &str = "32049b68-7872-4094-8e63-d0dd59896a83";
 
-/// How long [`SYSTEM_NAMESPACE`] keeps closed workflows.
+/// The retention of [`SYSTEM_NAMESPACE`].
 const SYSTEM_RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// The version of a namespace that is no longer there: later than any that others know.
+/// The version announced for a removed namespace. It is higher than any cached version.
 const REMOVED: i64 = i64::MAX;
 
-/// What holds for every namespace of the cluster.
+/// Cluster-wide namespace settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// The cluster's name, shown as the home of every namespace.
+    /// The cluster's name, reported as the active cluster of every namespace.
     pub cluster_name: String,
-    /// How often others' changes are looked for while there are several nodes
-    /// (`system.namespaceCacheRefreshInterval`).
+    /// How often a node with peers polls for their changes (`system.namespaceCacheRefreshInterval`).
     pub refresh_interval: Duration,
 }
 
@@ -68,27 +67,27 @@ impl Default for Settings {
     }
 }
 
-/// What [`Namespaces`] is made of.
+/// Options for [`Namespaces`].
 pub struct Options {
-    /// Where namespaces are kept.
+    /// The store that holds namespaces.
     pub store: SharedStore,
-    /// What holds for all of them.
+    /// Cluster-wide settings.
     pub settings: Settings,
-    /// The limits of each.
+    /// Provides each namespace's limits.
     pub limits: LimitsSource,
-    /// Makes ids: UUIDs as text.
+    /// Generates namespace ids: UUIDs as strings.
     pub new_id: Arc<dyn Fn() -> String + Send + Sync>,
-    /// What holds for deletions.
+    /// Provides the rules for deletions.
     pub deletions: DeletionRulesSource,
     /// The archives that namespaces may have.
     pub archives: Arc<Archives>,
-    /// The way to other nodes, who are told of changes; `None` where there can be none.
+    /// The client that notifies other nodes of changes; `None` on a single node.
     pub peer_client: Option<PeerClient>,
-    /// When the actor is stopped: see [`Supervision::stage`].
+    /// The shutdown stage of the actors: see [`Supervision::stage`].
     pub stage: u32,
 }
 
-/// Gives the rules that are in force.
+/// Returns the current deletion rules.
 pub type DeletionRulesSource = Arc<dyn Fn() -> DeletionRules + Send + Sync>;
 
 impl fmt::Debug for Options {
@@ -104,7 +103,7 @@ pub struct Namespaces {
     owners: Arc<Owners>,
     client: NamespaceClient,
     reader: ActorRef<Msg>,
-    /// Held by whoever reads a namespace for a call from another node.
+    /// Serializes the store reads that calls from other nodes trigger.
     refreshing: Mutex<()>,
     settings: Box<dyn Fn(&str) -> NamespaceSettings + Send + Sync>,
     queue_limits: Option<QueueLimits>,
@@ -135,7 +134,7 @@ impl Namespaces {
         Self { queue_limits: Some(Box::new(source)), ..self }
     }
 
-    /// Reads every namespace into the cache, makes sure of [`SYSTEM_NAMESPACE`], and spawns the actor.
+    /// Loads every namespace into the cache, creates [`SYSTEM_NAMESPACE`] if it is missing, and spawns the actor.
     ///
     /// # Errors
     ///
@@ -179,11 +178,11 @@ impl Namespaces {
         Ok(namespaces)
     }
 
-    /// The snapshot of a name, made with this retention when there is none. What exists is left as it is.
+    /// Returns the named namespace, creating it with `retention` if it is missing. An existing one is not modified.
     ///
     /// # Errors
     ///
-    /// The name is refused, or the store fails.
+    /// The name is invalid, or the store fails.
     pub async fn ensure(&self, name: &str, retention: Duration) -> ServiceResult<Arc<Namespace>> {
         register::name(name, &self.shared.snapshots.limits(name))?;
         let mut record = register::fresh(retention);
@@ -217,13 +216,12 @@ impl Namespaces {
         }
     }
 
-    /// Gives a namespace custom search attributes, without its owner: this node may not have joined the others yet. Names
-    /// that it has are left as they are.
+    /// Adds custom search attributes without going through the namespace's owner, because this node may not have joined
+    /// the cluster yet. Existing names are left unchanged.
     ///
     /// # Errors
     ///
-    /// `INVALID_ARGUMENT` for reserved names and when a type has no field left; `NamespaceNotFound`; the
-    /// store fails.
+    /// `INVALID_ARGUMENT` for reserved names and when a type has no field left; `NamespaceNotFound`; the store fails.
     pub async fn add_search_attributes(
         &self,
         name: &str,
@@ -233,20 +231,19 @@ impl Namespaces {
         Ok(Arc::clone(&entry.namespace))
     }
 
-    /// Asks for the limits of every namespace again. Call it when their source has changed.
+    /// Reloads the limits of every namespace. Call it when their source has changed.
     pub fn refresh_limits(&self) {
         self.shared.snapshots.refresh_limits();
     }
 
-    /// Tells how many nodes the cluster has, this one included. While there are several, others' changes
-    /// are looked for.
+    /// Sets the cluster's node count, including this node. With several nodes, this one polls for their changes.
     pub fn set_nodes(&self, count: usize) {
         self.shared.nodes.store(count, Ordering::Release);
         // An actor that is being restarted reads the count when it starts.
         let _ = self.reader.tell(Msg::NodesChanged);
     }
 
-    /// Those who change namespaces, for calls of other nodes.
+    /// The directory of namespace owners, for calls from other nodes.
     pub fn owners(&self) -> Arc<dyn NamespaceDirectory> {
         Arc::clone(&self.owners) as _
     }
@@ -318,7 +315,7 @@ impl NamespaceSnapshots for Namespaces {
 #[async_trait]
 impl NamespaceSource for Namespaces {
     async fn refreshed(&self, id: &NamespaceId, version: i64) -> ServiceResult<Arc<Namespace>> {
-        // After a change many calls come at once that have seen it: one of them reads.
+        // After a change, many calls with the new version arrive at once. Only one of them reads the store.
         let _turn = self.refreshing.lock().await;
         if let Some(known) = self.by_id(id).filter(|known| known.version >= version) {
             return Ok(known);
@@ -359,7 +356,7 @@ impl NamespaceService for Namespaces {
             return Ok(known);
         }
         let (answer, answered) = Reply::channel();
-        // A refused message drops its reply, which is an answer too.
+        // A rejected message drops its reply, which is handled below.
         let _ = self.reader.tell(Msg::Resolve { name: name.to_owned(), answer });
         answered.await.unwrap_or_else(|_dropped| {
             Err(ServiceError::unavailable(format!("namespace {name} cannot be looked up now; try again")))

@@ -1,4 +1,4 @@
-//! What this node knows of every namespace.
+//! This node's namespace cache.
 
 use std::{
     collections::HashMap,
@@ -19,7 +19,7 @@ use prost::Message;
 
 use crate::{archives, fault};
 
-/// The limits in force for a namespace, by its name.
+/// Returns the current limits of a namespace, by name.
 pub type LimitsSource = Arc<dyn Fn(&str) -> Limits + Send + Sync>;
 
 /// A namespace as it was last read or written here.
@@ -62,12 +62,12 @@ impl Maps {
     }
 }
 
-/// Snapshots by name and by id. Readers take no lock; a change copies the maps, so it costs as much as
-/// there are namespaces: few, and changed by people.
+/// Snapshots by name and by id. Reads are lock-free. A change copies the maps, which is linear in the number of
+/// namespaces; they are few and rarely change.
 pub(crate) struct Snapshots {
     maps: ArcSwap<Maps>,
     limits: LimitsSource,
-    /// Told when a namespace is marked for deletion.
+    /// Called when a namespace is marked for deletion.
     on_deletion: Mutex<Vec<Listener>>,
 }
 
@@ -104,18 +104,18 @@ impl Snapshots {
         entries
     }
 
-    /// Has `tell` called whenever a namespace that is marked for deletion is taken in.
+    /// Calls `tell` whenever a namespace that is marked for deletion is published.
     pub(crate) fn on_deletion(&self, tell: Listener) {
         lock(&self.on_deletion).push(tell);
     }
 
-    /// Takes in a row, unless a later version of it is known, and gives what is known then. A row whose
-    /// record cannot be decoded is `DATA_LOSS`.
+    /// Caches a row unless a later version is cached, and returns the cached entry. `DATA_LOSS` if the record cannot be
+    /// decoded.
     pub(crate) fn publish(&self, row: &NamespaceRow) -> ServiceResult<Arc<Entry>> {
         Ok(self.publish_record(row, decode(row)?))
     }
 
-    /// As [`Self::publish`], for a row whose record is at hand.
+    /// Like [`Self::publish`], for a row whose record is already decoded.
     pub(crate) fn publish_record(&self, row: &NamespaceRow, record: records::Namespace) -> Arc<Entry> {
         let fresh = Arc::new(self.entry(row, record));
         let id = &row.id;
@@ -127,13 +127,13 @@ impl Snapshots {
                 Arc::new(maps)
             }
         });
-        // What stood there before is handed back.
+        // `rcu` returns the previous maps.
         let is_news = replaced.by_id.get(id).is_none_or(|known| known.version < fresh.version);
         if is_news && fresh.record.deletion.is_some() {
             lock(&self.on_deletion).iter().for_each(|tell| tell());
         }
         if is_news && fresh.namespace.limits != self.limits(&fresh.namespace.name) {
-            // They changed since the entry was made, and whoever refreshed them may not have seen it.
+            // The limits changed after the entry was built, and that refresh may have missed the entry.
             self.refresh_limits();
         }
         replaced.by_id.get(id).filter(|known| known.version >= fresh.version).cloned().unwrap_or(fresh)
@@ -151,7 +151,7 @@ impl Snapshots {
         });
     }
 
-    /// Asks for every namespace's limits again.
+    /// Reloads the limits of every namespace.
     pub(crate) fn refresh_limits(&self) {
         self.maps.rcu(|maps| {
             let mut maps = Maps::clone(maps);
@@ -167,19 +167,19 @@ impl Snapshots {
         });
     }
 
-    /// The limits in force for a name, whether or not it is taken.
+    /// The current limits for a name, whether or not the namespace exists.
     pub(crate) fn limits(&self, name: &str) -> Limits {
         (self.limits)(name)
     }
 
-    /// An entry that is not kept: how a row looks now.
+    /// Builds an entry for a row without caching it.
     pub(crate) fn entry(&self, row: &NamespaceRow, record: records::Namespace) -> Entry {
         let namespace = Arc::new(snapshot(row, &record, (self.limits)(&row.name)));
         Entry { version: row.version, record: Arc::new(record), namespace }
     }
 }
 
-/// The record of a row.
+/// Decodes a row's record.
 pub(crate) fn decode(row: &NamespaceRow) -> ServiceResult<records::Namespace> {
     records::Namespace::decode(row.record.clone()).map_err(|error| {
         tracing::error!(namespace = row.name, id = %row.id, %error, "stored namespace cannot be decoded");

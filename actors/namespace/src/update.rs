@@ -64,7 +64,7 @@ fn merge_info(record: &mut records::Namespace, info: &UpdateNamespaceInfo) -> Se
     Ok(())
 }
 
-/// A namespace goes from registered over deprecated to deleted and never back.
+/// The state only moves forward: registered, deprecated, deleted.
 fn check_state(from: NamespaceState, to: i32) -> ServiceResult<()> {
     let allowed: &[NamespaceState] = match from {
         NamespaceState::Registered => &[NamespaceState::Deprecated, NamespaceState::Deleted],
@@ -114,7 +114,7 @@ fn merge_bad_binaries(
     Ok(())
 }
 
-/// A namespace of one cluster can only be told what it already is.
+/// Validates the replication config. For a local namespace it may only restate the current values.
 fn check_replication(
     state: NamespaceState,
     replication: &NamespaceReplicationConfig,

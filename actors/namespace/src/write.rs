@@ -1,4 +1,4 @@
-//! Writes that hold under concurrent writers and unknown outcomes.
+//! Namespace writes that stay correct under concurrent writers and unknown outcomes.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::{
     snapshots::{Entry, Snapshots, decode},
 };
 
-/// How often a change is tried on top of others' changes before the caller is told to try again.
+/// Maximum attempts of a change that conflicts with others. After that, the caller must retry.
 const ATTEMPTS_MAX: usize = 10;
 
 /// Whether an edit changed the record.
@@ -39,7 +39,7 @@ pub(crate) async fn create(
     };
     match error.kind {
         StoreErrorKind::AlreadyExists => Err(fault::already_exists(name)),
-        // The id is ours alone: if it is there, the write was applied.
+        // The id is unique to this call, so if the row exists the write was applied.
         StoreErrorKind::OutcomeUnknown => match read_id(store, &id).await? {
             Some(row) => snapshots.publish(&row),
             None => Err(fault::store(&error)),
@@ -70,7 +70,7 @@ impl Wanted<'_> {
         }
     }
 
-    /// The row, or that there is none.
+    /// Reads the row. `NamespaceNotFound` if there is none.
     pub(crate) async fn read(&self, store: &SharedStore) -> ServiceResult<NamespaceRow> {
         let row = match self {
             Self::Name(name) => read_name(store, name).await?,
@@ -90,8 +90,8 @@ pub(crate) async fn change(
     rewrite(store, snapshots, Wanted::Name(name), |row, record| edit(record).map(|edit| (row.name.clone(), edit))).await
 }
 
-/// Edits name and record of a namespace and writes them under the version that was read. An edit that meets
-/// another writer is made again on what that one left. `NAMESPACE_ALREADY_EXISTS` when its new name is taken.
+/// Edits a namespace's name and record, and writes them conditionally on the version that was read. On a conflict,
+/// rereads the row and reapplies the edit. `NAMESPACE_ALREADY_EXISTS` if the new name is taken.
 pub(crate) async fn rewrite(
     store: &SharedStore,
     snapshots: &Snapshots,
@@ -113,7 +113,7 @@ pub(crate) async fn rewrite(
         match error.kind {
             StoreErrorKind::Conflict | StoreErrorKind::NotFound => {}
             StoreErrorKind::OutcomeUnknown => {
-                // Either it was applied, or the version that it named still fences it against the next try.
+                // Either the write was applied, or its expected version fences it against the next attempt.
                 if let Some(found) = read_id(store, &edited.id).await?
                     && found.version == edited.version + 1
                     && found.record == edited.record

@@ -178,7 +178,7 @@ fn ensures_once() {
 }
 
 #[test]
-fn reads_through_once_and_believes_an_absence_for_a_second() {
+fn reads_through_once_and_caches_a_miss_for_a_second() {
     run(async {
         let (store, watch) = watched();
         let (writer, reader) = (node(&store, 1).await, node(&store, 2).await);
@@ -193,7 +193,7 @@ fn reads_through_once_and_believes_an_absence_for_a_second() {
         assert_eq!(watch.calls(), before);
         tokio::time::advance(Duration::from_secs(1)).await;
         assert_eq!(reader.resolve("late").await.unwrap().name, "late");
-        // What the node writes itself is never absent.
+        // The node's own writes bypass the negative cache.
         assert_eq!(reader.resolve("soon").await.unwrap_err(), not_found("soon"));
         reader.register(registration("soon")).await.unwrap();
         assert_eq!(reader.resolve("soon").await.unwrap().name, "soon");
@@ -231,7 +231,7 @@ fn a_node_that_is_alone_reads_nothing_and_others_keep_up() {
     });
 }
 
-/// Every acknowledged change is there at the end, whoever else was writing and whatever the store said.
+/// Every acknowledged change survives, despite concurrent writers and store faults.
 async fn hold(store: SharedStore) {
     const WRITERS: usize = 4;
     const CHANGES: usize = 10;
@@ -266,7 +266,7 @@ fn concurrent_changes_all_hold() {
     run(async { hold(watched().0).await });
 }
 
-/// They go through one actor, so that none is made in vain.
+/// One actor serializes the changes, so no attempt conflicts.
 #[test]
 fn many_changes_of_one_namespace_wait_for_each_other() {
     run(async {
