@@ -49,7 +49,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .extern_path(".temporal.api", "::perdure_api::temporal::api")
         .extern_path(".google.api", "::perdure_api::google::api")
         .extern_path(".google.rpc", "::perdure_api::google::rpc")
-        // Few runs have it: the others are to keep no room for it.
+        // Few runs use this field, so box it to keep the others small.
         .boxed(".perdure.persistence.v1.Workflow.time_skipping")
         .bytes(".")
         // Ordered maps: the same message always encodes to the same bytes.

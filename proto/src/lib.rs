@@ -1,10 +1,10 @@
-//! Perdure's own stored and internode messages. Temporal's API is re-exported from `perdure-api`, a crate of its own so
+//! Perdure's own stored and internode messages. Temporal's API is re-exported from `perdure-api`, a separate crate so
 //! that a change to our files does not rebuild it.
 //!
-//! Nothing here has behaviour. Everything is generated in `build.rs`: see there for where the
-//! descriptions come from. `bytes` fields are [`bytes::Bytes`], so payloads are shared, not copied.
+//! This crate has no logic. `build.rs` generates everything and names the source files. `bytes` fields are
+//! [`bytes::Bytes`], so payloads are shared, not copied.
 
-// Generated code: the lints of the house do not apply to it.
+// The workspace lints do not apply to generated code.
 #![allow(clippy::all, clippy::pedantic, missing_docs, unreachable_pub, clippy::unwrap_used, dead_code)]
 #![allow(rustdoc::all)]
 
@@ -17,17 +17,17 @@ pub mod records {
     pub use crate::perdure::persistence::v1::*;
 }
 
-/// What operators ask of a running server beyond Temporal's API.
+/// The operator API that Perdure adds to Temporal's.
 pub mod admin {
     pub use crate::perdure::admin::v1::*;
 }
 
-/// What archives of closed workflows hold.
+/// The archive format of closed workflows.
 pub mod archive {
     pub use crate::perdure::archive::v1::*;
 }
 
-/// What nodes of a cluster say to each other.
+/// The protocol between nodes.
 pub mod peer {
     pub use crate::perdure::peer::v1::*;
 }
