@@ -1,5 +1,5 @@
-// What pages can do without a script they do without it. This one writes times in the reader's zone, keeps a page up to
-// date while somebody looks at it, completes filters, opens history files and has payloads decoded.
+// Pages work without JavaScript where they can. This script shows local times, refreshes visible pages, completes
+// filters, imports history files and calls the codec server.
 "use strict";
 
 const localTimes = (root) => {
@@ -10,8 +10,8 @@ const localTimes = (root) => {
   }
 };
 
-// Parts with `data-live` are replaced by what a fresh copy of the page has in their place. The time between two looks
-// grows while nothing changes. Nobody is asked while the page is hidden.
+// Polls for a fresh copy of the page and replaces the elements marked `data-live`. The interval grows while nothing
+// changes. Polling stops while the page is hidden.
 const keepUpToDate = () => {
   const SOON = 1500, LATE = 15000;
   const state = document.getElementById("state");
@@ -54,12 +54,12 @@ const keepUpToDate = () => {
         }
       }
       wait = changed ? SOON : Math.min(wait * 1.5, LATE);
-      state.textContent = answer.ok ? "" : "Not up to date: the server refuses.";
-      // What has ended does not change any more.
+      state.textContent = answer.ok ? "" : "Not up to date: the server returned an error.";
+      // A page that is no longer live does not change again.
       if (answer.ok && !fresh.body.hasAttribute("data-live")) return;
     } catch {
       wait = Math.min(wait * 1.5, LATE);
-      state.textContent = "Not up to date: the server does not answer.";
+      state.textContent = "Not up to date: the server is not responding.";
     }
     begin();
   };
@@ -71,7 +71,7 @@ const keepUpToDate = () => {
   begin();
 };
 
-// Offers attributes where a condition begins, operators after them, and known values after those.
+// Suggests attributes at the start of a condition, then operators, then known values.
 const complete = (input) => {
   const attributes = JSON.parse(input.dataset.complete);
   const OPERATORS = {
@@ -89,7 +89,7 @@ const complete = (input) => {
   input.setAttribute("aria-autocomplete", "list");
   let offers = [], chosen = -1;
 
-  // What may stand at the cursor, and the part of it that is there already.
+  // Returns the partial word at the cursor and the candidates for it.
   const at = () => {
     const before = input.value.slice(0, input.selectionStart);
     const words = before.match(/"[^"]*"?|'[^']*'?|[^\s"'(),]+|[(),]/g) ?? [];
@@ -152,27 +152,27 @@ const complete = (input) => {
   });
 };
 
-// A bar of the time line leads to its event, which opens.
+// A timeline bar links to its event: expand that event.
 const openTarget = () => {
   const target = location.hash.startsWith("#e") && document.getElementById(location.hash.slice(1));
   if (target) target.open = true;
 };
 
-// A menu closes when one does something else.
+// Close open menus on Escape or on a click outside them.
 const closeMenus = (event) => {
   for (const menu of document.querySelectorAll(".chooser[open]")) {
     if (event.key === "Escape" || event.type === "click" && !menu.contains(event.target)) menu.open = false;
   }
 };
 
-// A page says which keys its links have.
+// Links declare their keyboard shortcuts in `aria-keyshortcuts`.
 const followKeys = (event) => {
   if (event.target.closest?.("input, select, textarea") || event.ctrlKey || event.altKey || event.metaKey) return;
   document.querySelector(`a[aria-keyshortcuts="${CSS.escape(event.key)}"]`)?.click();
 };
 
-// A history file stays in the browser. Each look at a part of it sends the file and shows what comes back, so its links
-// work like those of any history.
+// An imported history stays in the browser. Each navigation uploads the file and shows the response, so its links work
+// like those of any other history.
 const openFiles = (input) => {
   const place = document.getElementById("file");
   let file;
@@ -188,7 +188,7 @@ const openFiles = (input) => {
     if (!file) return;
     shown = here();
     if (file.size > input.dataset.max) {
-      return say(`This file has ${Math.ceil(file.size / 2 ** 20)} MB; at most ${input.dataset.max / 2 ** 20} are taken.`);
+      return say(`This file is ${Math.ceil(file.size / 2 ** 20)} MB; the limit is ${input.dataset.max / 2 ** 20} MB.`);
     }
     place.setAttribute("aria-busy", "true");
     try {
@@ -198,7 +198,7 @@ const openFiles = (input) => {
       localTimes(place);
       openTarget();
     } catch {
-      say("The file cannot be read any more, or the server does not answer. Choose it again.");
+      say("The file is no longer readable, or the server is not responding. Choose it again.");
     }
     place.removeAttribute("aria-busy");
   };
@@ -213,8 +213,8 @@ const openFiles = (input) => {
   addEventListener("popstate", () => { if (here() !== shown) show(); });
 };
 
-// The codec server that the person has named, if any: payloads that this server cannot read are decoded there as soon as
-// they are seen, and inputs encoded before they are sent.
+// Uses the configured codec server: decodes opaque payloads once they are visible, and encodes inputs before they are
+// submitted.
 const codec = () => {
   const { codec: endpoint, codecToken, codecCredentials, namespace } = document.body.dataset;
   const DECODED_MAX = 500;
@@ -228,7 +228,7 @@ const codec = () => {
     const credentials = codecCredentials === undefined ? "same-origin" : "include";
     const body = JSON.stringify({ payloads });
     const answer = await fetch(`${endpoint}/${what}`, { method: "POST", headers, credentials, body });
-    if (!answer.ok) throw new Error(`it answers ${answer.status}`);
+    if (!answer.ok) throw new Error(`HTTP ${answer.status}`);
     return (await answer.json()).payloads;
   };
 
@@ -238,10 +238,10 @@ const codec = () => {
     if (!/^(json\/|text\/|$)/.test(encoding)) return null;
     const text = toText(data);
     try {
-      // Set off only where nothing changes by it, such as long numbers.
+      // Indent only if parsing was lossless, which it is not for large numbers.
       const value = JSON.parse(text);
       if (text.length > 100 && JSON.stringify(value) === text) return JSON.stringify(value, null, 2);
-    } catch { /* Text it is. */ }
+    } catch { /* Not JSON: show it as text. */ }
     return text;
   };
 
@@ -259,7 +259,7 @@ const codec = () => {
         shown.classList.remove("opaque");
       }).catch((error) => {
         decoded.delete(coded);
-        shown.append(` (the codec server has not decoded it: ${error.message})`);
+        shown.append(` (the codec server could not decode it: ${error.message})`);
       });
     }
   };
@@ -267,7 +267,7 @@ const codec = () => {
   const encode = async (event) => {
     const [form, input] = [event.target, event.target.querySelector("textarea[name=input]")];
     if (!input?.value.trim()) return;
-    try { JSON.parse(input.value); } catch { return; /* The server says what is wrong with it. */ }
+    try { JSON.parse(input.value); } catch { return; /* The server reports the syntax error. */ }
     event.preventDefault();
     try {
       const payload = { metadata: { encoding: toBase64("json/plain") }, data: toBase64(input.value.trim()) };
@@ -279,7 +279,7 @@ const codec = () => {
       const mistake = document.createElement("p");
       mistake.className = "mistake";
       mistake.setAttribute("role", "alert");
-      mistake.textContent = `Nothing was sent: the codec server has not encoded the input (${error.message}).`;
+      mistake.textContent = `Nothing was sent: the codec server could not encode the input (${error.message}).`;
       form.querySelector(".mistake")?.remove();
       form.prepend(mistake);
     }

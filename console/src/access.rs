@@ -1,13 +1,12 @@
-//! Which requests are let in, beyond what the authorizer says of their calls: a page of somebody else must not use the
-//! browser of a person who may do something here.
+//! Protection against CSRF and DNS rebinding, in addition to the authorizer's checks: another site must not act through
+//! an authorized user's browser.
 
 use std::net::{IpAddr, SocketAddr};
 
 use http::{HeaderMap, header};
 
-/// Whether a request is meant for this server. A page elsewhere can have its own name lead to this machine (DNS
-/// rebinding) and would then be of the same origin; on a listener that only this machine reaches, a browser names this
-/// machine.
+/// True if the `Host` header is acceptable. A loopback listener accepts only loopback names, because another site could
+/// point its own name at this machine (DNS rebinding) and become same-origin.
 pub(crate) fn is_for_us(listener: SocketAddr, headers: &HeaderMap) -> bool {
     if !listener.ip().is_loopback() {
         return true;
@@ -24,8 +23,8 @@ pub(crate) fn is_for_us(listener: SocketAddr, headers: &HeaderMap) -> bool {
         || name.parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
-/// Whether a change is asked for by a page of this console: the browser says so, and the form brings the token that the
-/// browser keeps for it (`kept`), which no other page can read.
+/// The CSRF check. True if the browser reports no cross-origin request and the form's token matches the cookie
+/// (`kept`), which other sites cannot read.
 pub(crate) fn is_our_form(headers: &HeaderMap, kept: Option<&str>, brought: Option<&str>) -> bool {
     let header = |name| headers.get(name).and_then(|value: &http::HeaderValue| value.to_str().ok());
     let same_site = header(header::HeaderName::from_static("sec-fetch-site")).is_none_or(|site| site == "same-origin");
@@ -48,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn a_loopback_listener_is_called_by_the_names_of_this_machine() {
+    fn a_loopback_listener_accepts_only_loopback_hosts() {
         let local = "127.0.0.1:8233".parse().unwrap();
         for host in ["localhost:8233", "127.0.0.1", "[::1]:8233", "perdure.localhost", "LOCALHOST."] {
             assert!(is_for_us(local, &headers(&[("host", host)])), "{host}");

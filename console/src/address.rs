@@ -1,9 +1,9 @@
-//! Addresses of pages: written here, read in `visit`. They are those of Temporal's Web UI where it has the page, so that
-//! links in chats and tickets go on working.
+//! Page URLs: built here and parsed in `visit`. They match those of Temporal's Web UI where it has the page, so
+//! existing links keep working.
 
 use std::fmt::Write;
 
-/// An address under construction: segments, then parameters. What it is given may hold any characters.
+/// A URL builder: path segments, then query parameters. Both are percent-encoded.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Address {
     text: String,
@@ -11,30 +11,30 @@ pub(crate) struct Address {
 }
 
 impl Address {
-    /// The way to a namespace's page of this name.
+    /// The URL of a page in a namespace.
     pub(crate) fn of(namespace: &str, page: &str) -> Self {
         Self::default().to("namespaces").to(namespace).to(page)
     }
 
-    /// The way to an execution.
+    /// The URL of an execution.
     pub(crate) fn execution(namespace: &str, workflow: &str, run: &str) -> Self {
         let address = Self::of(namespace, "workflows").to(workflow);
         if run.is_empty() { address } else { address.to(run) }
     }
 
-    /// The way to the page that shows a history file.
+    /// The URL of the history import page.
     pub(crate) fn file() -> Self {
         Self::default().to("open")
     }
 
-    /// One segment further.
+    /// Appends a path segment.
     pub(crate) fn to(mut self, segment: &str) -> Self {
         self.text.push('/');
         encode(segment, &mut self.text);
         self
     }
 
-    /// With a parameter; an empty one is left out.
+    /// Appends a query parameter, unless its value is empty.
     pub(crate) fn with(mut self, name: &str, value: &str) -> Self {
         if !value.is_empty() {
             self.text.push(if self.has_parameters { '&' } else { '?' });
@@ -55,13 +55,13 @@ impl std::fmt::Display for Address {
 
 impl maud::Render for Address {
     fn render_to(&self, buffer: &mut String) {
-        // Characters of an address mean nothing in HTML but `&`.
+        // `&` is the only character of an encoded URL that HTML must escape.
         buffer.push_str(&self.text.replace('&', "&amp;"));
     }
 }
 
 fn encode(text: &str, into: &mut String) {
-    // A segment of dots alone would lead elsewhere.
+    // Browsers would resolve `.` and `..` as relative segments.
     let dots = !text.is_empty() && text.bytes().all(|byte| byte == b'.');
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || b"-_~".contains(&byte) || (byte == b'.' && !dots) {
@@ -73,7 +73,8 @@ fn encode(text: &str, into: &mut String) {
     }
 }
 
-/// A segment, or with `plus` a value of a parameter or form, where `+` is a blank. What is no text is replaced.
+/// Percent-decodes a path segment or, with `plus`, a query or form value, where `+` is a space. Invalid UTF-8 is
+/// replaced.
 pub(crate) fn decode(text: &str, plus: bool) -> String {
     let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
     while let Some((&first, after)) = rest.split_first() {
@@ -91,7 +92,7 @@ pub(crate) fn decode(text: &str, plus: bool) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// The parameters of an address, or the fields of a form; at most `max`.
+/// Parses at most `max` query parameters or form fields.
 pub(crate) fn parameters(text: &str, max: usize) -> Vec<(String, String)> {
     let pairs = text.split('&').filter(|pair| !pair.is_empty()).take(max);
     pairs
@@ -100,7 +101,7 @@ pub(crate) fn parameters(text: &str, max: usize) -> Vec<(String, String)> {
         .collect()
 }
 
-/// A page token as a parameter.
+/// Hex-encodes a page token for use in a URL.
 pub(crate) fn token_text(token: &[u8]) -> String {
     token.iter().fold(String::with_capacity(token.len() * 2), |mut text, byte| {
         let _ = write!(text, "{byte:02x}");
@@ -108,7 +109,7 @@ pub(crate) fn token_text(token: &[u8]) -> String {
     })
 }
 
-/// And back; `None` for what is none.
+/// Decodes a page token; `None` if it is not valid hex.
 pub(crate) fn token(text: &str) -> Option<Vec<u8>> {
     let digits: Option<Vec<u32>> = text.chars().map(|digit| digit.to_digit(16)).collect();
     let digits = digits.filter(|digits| digits.len() % 2 == 0)?;
@@ -121,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whatever_is_written_is_read() {
+    fn url_encoding_round_trips() {
         for id in ["order-7", "a/b?c=d&e#f", "ä \"<b>\" %41+", "..", ""] {
             let address = Address::of("default", "workflows").to(id).with("query", id).to_string();
             let (path, query) = address.split_once('?').unwrap_or((&address, ""));

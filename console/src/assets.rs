@@ -1,4 +1,4 @@
-//! The files that pages refer to: one sheet of styles, one script, a picture for the browser's tab.
+//! Static assets: a stylesheet, a script and a favicon.
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
@@ -11,19 +11,19 @@ const STYLES: &[u8] = include_bytes!("../assets/console.css");
 const SCRIPT: &[u8] = include_bytes!("../assets/console.js");
 const ICON: &[u8] = include_bytes!("../assets/icon.svg");
 
-/// Changes with the files, so that browsers may keep them for ever.
+/// A hash of the assets. It is part of their URLs, so browsers can cache them forever.
 static EDITION: LazyLock<String> = LazyLock::new(|| {
     let mut hasher = DefaultHasher::new();
     (STYLES, SCRIPT, ICON).hash(&mut hasher);
     format!("{:016x}", hasher.finish())
 });
 
-/// The address of a file.
+/// The URL of an asset.
 pub(crate) fn address(file: &str) -> String {
     format!("/assets/{}/{file}", *EDITION)
 }
 
-/// The file at an address, if there is one.
+/// The asset at a path, if any.
 pub(crate) fn find(path: &[String]) -> Option<Reply> {
     match path {
         [assets, _, file] if assets == "assets" => match file.as_str() {

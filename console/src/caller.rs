@@ -1,4 +1,4 @@
-//! Calls to the services, on behalf of whoever looks at a page.
+//! Calls to the gRPC services, made with the user's credentials.
 
 use std::time::Duration;
 
@@ -18,19 +18,19 @@ use tonic::{
 
 use crate::page::Problem;
 
-/// Who a change is said to come from, in histories.
+/// The identity that histories record for changes made in the console.
 pub(crate) const IDENTITY: &str = "console";
 
-/// How long a call may take. A query or an update waits for a worker.
+/// Timeout of a call. A query or update spends it waiting for a worker.
 const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// Headers by which callers say who they are.
+/// Headers that carry credentials.
 const CREDENTIALS: [&str; 2] = ["authorization", "authorization-extras"];
 
-/// Bytes of an answer: a page of history can be larger than a request.
+/// Maximum response size in bytes. A history page can be larger than a request.
 const ANSWER_SIZE_MAX: usize = 16 * REQUEST_SIZE_MAX;
 
-/// Asks the services with the credentials of a browser. Cheap to clone.
+/// Calls the services with a browser's credentials. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Caller {
     within: InProcessChannel,
@@ -38,7 +38,7 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
-    /// Shows what the browser shows, else the token that a person has entered.
+    /// Uses the browser's credential headers, falling back to the sign-in token.
     pub(crate) fn new(within: InProcessChannel, headers: &HeaderMap, token: Option<&str>) -> Self {
         let mut credentials = Vec::new();
         for name in CREDENTIALS {
@@ -61,12 +61,12 @@ impl Caller {
         OperatorServiceClient::new(self.within.clone())
     }
 
-    /// What only this server has.
+    /// Perdure's own AdminService.
     pub(crate) fn admins(&self) -> AdminServiceClient<InProcessChannel> {
         AdminServiceClient::new(self.within.clone())
     }
 
-    /// A request with the credentials.
+    /// Wraps a message in a request with the credentials and timeout.
     pub(crate) fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         for (name, value) in &self.credentials {
@@ -77,15 +77,15 @@ impl Caller {
     }
 }
 
-/// The answer of a call, within the time that it may take.
+/// Awaits a call, up to its timeout.
 pub(crate) async fn answer<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, Problem> {
     match tokio::time::timeout(CALL_TIME_MAX, call).await {
         Ok(answer) => answer.map(Response::into_inner).map_err(Problem::from),
-        Err(_elapsed) => Err(Problem::Refused(Status::deadline_exceeded("no answer came in time"))),
+        Err(_elapsed) => Err(Problem::Refused(Status::deadline_exceeded("the request timed out"))),
     }
 }
 
-/// Asks one thing: `ask!(caller, workflows, describe_schedule, request)`.
+/// Makes one call: `ask!(caller, workflows, describe_schedule, request)`.
 macro_rules! ask {
     ($caller:expr, $service:ident, $method:ident, $request:expr) => {{
         let request = $caller.request($request);

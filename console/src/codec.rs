@@ -1,60 +1,60 @@
-//! The codec server that a person has named: it turns payloads that only its owner can read into readable ones, and inputs
-//! into such payloads. The browser asks it, never this server, so nobody has this server call an address of his choice.
+//! The user's codec server, which decodes custom-encoded payloads and encodes inputs. Only the browser calls it, so a
+//! user cannot make this server call an arbitrary address (SSRF).
 
-/// Bytes of an address.
+/// Maximum endpoint length in bytes.
 const ENDPOINT_MAX: usize = 1000;
 
-/// A codec server, and what it is shown.
+/// A codec server, and which credentials it receives.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Codec {
-    /// `decode` and `encode` are below this address.
+    /// Base URL of `decode` and `encode`.
     pub(crate) endpoint: String,
-    /// Whether the token is passed on that the person has signed in with.
+    /// Whether it receives the user's sign-in token.
     pub(crate) takes_token: bool,
-    /// Whether the browser shows what it keeps for the codec server, such as cookies.
+    /// Whether the browser sends cross-origin credentials, such as cookies.
     pub(crate) takes_credentials: bool,
 }
 
 impl Codec {
-    /// A codec server by its address alone.
+    /// A codec server that receives no credentials.
     ///
     /// # Errors
     ///
-    /// Browsers would not ask it; says what to write instead.
+    /// The endpoint is invalid. The text gives the remedy.
     pub fn at(endpoint: &str) -> Result<Self, String> {
         Self::typed(endpoint, false, false)
     }
 
-    /// A codec server as a person has typed it.
+    /// Validates the settings that a user entered.
     ///
     /// # Errors
     ///
-    /// Browsers would not ask it; says what to write instead.
+    /// The endpoint is invalid, or would receive the token without TLS. The text gives the remedy.
     pub(crate) fn typed(endpoint: &str, takes_token: bool, takes_credentials: bool) -> Result<Self, String> {
         let endpoint = endpoint.trim_end_matches('/').to_owned();
         let codec = Self { endpoint, takes_token, takes_credentials };
         let is_plain = codec.endpoint.bytes().all(|byte| byte.is_ascii_graphic() && !b";,'\"\\<>".contains(&byte));
         if codec.origin().is_none() || !is_plain || codec.endpoint.len() > ENDPOINT_MAX {
-            return Err("The address begins with http:// or https:// and has no blanks.".to_owned());
+            return Err("The endpoint must start with http:// or https:// and contain no spaces.".to_owned());
         }
         if takes_token && !codec.endpoint.starts_with("https://") {
-            return Err("Your token is passed on to https:// addresses alone.".to_owned());
+            return Err("The access token can only be passed to an https:// endpoint.".to_owned());
         }
         Ok(codec)
     }
 
-    /// What the browser keeps of it, read back.
+    /// Parses the cookie value.
     pub(crate) fn kept(text: &str) -> Option<Self> {
         let (flags, endpoint) = text.split_at_checked(2)?;
         Self::typed(endpoint, flags.starts_with('1'), flags.ends_with('1')).ok()
     }
 
-    /// As the browser keeps it.
+    /// Formats the cookie value.
     pub(crate) fn to_keep(&self) -> String {
         format!("{}{}{}", u8::from(self.takes_token), u8::from(self.takes_credentials), self.endpoint)
     }
 
-    /// The part of the address that browsers let a page call or not.
+    /// The endpoint's origin, for the Content Security Policy.
     pub(crate) fn origin(&self) -> Option<&str> {
         let (scheme, rest) =
             self.endpoint.split_once("://").filter(|(scheme, _)| ["http", "https"].contains(scheme))?;
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_typed_is_kept() {
+    fn codec_settings_round_trip_through_the_cookie() {
         let codec = Codec::typed("https://codec.example:81/v1/", true, false).unwrap();
         assert_eq!(
             (codec.endpoint.as_str(), codec.origin()),
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_say_more_than_an_address_is_refused() {
+    fn unsafe_endpoints_are_rejected() {
         for endpoint in [
             "",
             "localhost:8081",

@@ -1,4 +1,4 @@
-//! One browser's connection: HTTP/1.1, from its first request to its end.
+//! Serves one HTTP/1.1 connection from a browser.
 
 use std::{convert::Infallible, net::SocketAddr, pin::pin, time::Duration};
 
@@ -10,22 +10,22 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::{Console, reply::Body, route};
 
-/// Bytes of a request's line and headers: room for a filter and a token.
+/// Maximum size of the request line and headers in bytes: enough for a filter and a token.
 const HEAD_SIZE_MAX: usize = 128 * 1024;
 
-/// How long a connection may be without a request, and how long a request's headers may take.
+/// Timeout for an idle connection, and for reading a request's headers.
 const HEADERS_WAIT: Duration = Duration::from_secs(30);
 
-/// Where browsers come in.
+/// The listener that accepted a connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Acceptor {
-    /// The address that is listened on.
+    /// The local address.
     pub(crate) address: SocketAddr,
-    /// Whether there is TLS.
+    /// Whether it uses TLS.
     pub(crate) secure: bool,
 }
 
-/// Serves a connection until its browser goes or `stopping` resolves; what is under way then is answered.
+/// Serves a connection until the browser closes it or `stopping` resolves. A request in flight is still answered.
 pub(crate) async fn serve<I>(
     io: I,
     console: &Console,
@@ -51,7 +51,7 @@ pub(crate) async fn serve<I>(
         }
     };
     if let Err(error) = result {
-        // Browsers vanish every day.
-        tracing::debug!(%error, "a browser's connection ended");
+        // Browsers routinely drop connections.
+        tracing::debug!(%error, "console connection closed with an error");
     }
 }

@@ -1,4 +1,4 @@
-//! What an event does to what is under way: begins it, gets it on or ends it. Time lines and states both follow from it.
+//! How an event starts, advances or ends a pending operation. Both the timeline and the per-event state build on this.
 
 use std::time::Duration;
 
@@ -13,12 +13,12 @@ use crate::{
     words,
 };
 
-/// How something ended.
+/// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    /// It has not.
+    /// Still pending.
     Open,
-    /// As it was meant to.
+    /// Completed.
     Well,
     /// It failed or timed out.
     Badly,
@@ -26,24 +26,24 @@ pub(crate) enum End {
     GivenUp,
 }
 
-/// What one event does. What began earlier is named by the event that began it.
+/// The effect of one event. An earlier operation is identified by the id of the event that began it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// Something begins that takes its time; a timer says how much.
+    /// An operation begins. `takes` is a timer's duration.
     Begins { kind: Kind, label: String, takes: Option<Duration> },
-    /// Somebody works on it, for so many times now.
+    /// The operation was started, on this attempt.
     Taken { began: i64, kind: Kind, attempt: i32 },
-    /// It is over.
+    /// The operation ends.
     Ends { began: i64, kind: Kind, end: End },
-    /// Something comes in that its code is to react to.
+    /// A signal or cancellation request arrives.
     Comes { label: String, end: End },
-    /// Its code does not get on.
+    /// A workflow task failed or timed out.
     Trouble { label: &'static str },
-    /// Nothing that people follow.
+    /// Nothing that the console tracks.
     Nothing,
 }
 
-/// What an event does.
+/// The effect of an event.
 pub(crate) fn effect(event: &HistoryEvent) -> Effect {
     let Some(attributes) = &event.attributes else { return Effect::Nothing };
     let begins = |kind, label| Effect::Begins { kind, label, takes: None };
@@ -88,7 +88,7 @@ pub(crate) fn effect(event: &HistoryEvent) -> Effect {
             Effect::Comes { label: format!("signal {}", it.signal_name), end: End::Well }
         }
         Attributes::WorkflowExecutionCancelRequestedEventAttributes(_) => {
-            Effect::Comes { label: "cancellation asked for".to_owned(), end: End::GivenUp }
+            Effect::Comes { label: "cancellation requested".to_owned(), end: End::GivenUp }
         }
         Attributes::WorkflowTaskFailedEventAttributes(_) => Effect::Trouble { label: "workflow task failed" },
         Attributes::WorkflowTaskTimedOutEventAttributes(_) => Effect::Trouble { label: "workflow task timed out" },
@@ -96,7 +96,7 @@ pub(crate) fn effect(event: &HistoryEvent) -> Effect {
     }
 }
 
-/// The event that began what this one ends.
+/// For an event that ends an operation: the id of the event that began it, its kind and its outcome.
 fn ended(attributes: &Attributes) -> Option<(i64, Kind, End)> {
     Some(match attributes {
         Attributes::ActivityTaskCompletedEventAttributes(it) => (it.scheduled_event_id, Kind::Activity, End::Well),

@@ -1,4 +1,4 @@
-//! Events of a history in a line each.
+//! One-line summaries of history events.
 
 use perdure_proto::api::{
     common::{ActivityType, Payloads, WorkflowExecution, WorkflowType},
@@ -8,30 +8,30 @@ use perdure_proto::api::{
 
 use crate::{payload, values::failure_text, words};
 
-/// Characters of an event's line.
+/// Maximum length of a summary in characters.
 const ABOUT_MAX: usize = 160;
 
-/// What an event belongs to. Pages have a colour for each.
+/// An event's category. Each has its own colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// The execution itself.
     Execution,
-    /// Work on its code.
+    /// A workflow task.
     Task,
     /// An activity.
     Activity,
     /// A timer.
     Timer,
-    /// A child, another execution or an operation elsewhere.
+    /// A child workflow, an external workflow or a Nexus operation.
     Other,
     /// A signal, an update or a request to cancel.
     Message,
-    /// A note of the worker.
+    /// A marker or other annotation.
     Note,
 }
 
 impl Kind {
-    /// Its class in the sheet of styles.
+    /// The CSS class.
     pub(crate) fn class(self) -> &'static str {
         match self {
             Self::Execution => "k-execution",
@@ -45,7 +45,7 @@ impl Kind {
     }
 }
 
-/// The name of an event's type, as words.
+/// The display name of an event's type.
 pub(crate) fn name(event: &HistoryEvent) -> String {
     let name = words::plain(event.event_type().as_str_name(), "EVENT_TYPE_");
     if event.event_type() == EventType::WorkflowExecutionSignaled {
@@ -54,7 +54,7 @@ pub(crate) fn name(event: &HistoryEvent) -> String {
     name.replace("orkflow execution", "orkflow").replace("Activity task", "Activity")
 }
 
-/// What an event belongs to.
+/// The category of an event.
 pub(crate) fn kind(event: &HistoryEvent) -> Kind {
     let name = event.event_type().as_str_name().trim_start_matches("EVENT_TYPE_");
     let begins = |beginnings: &[&str]| beginnings.iter().any(|beginning| name.starts_with(beginning));
@@ -75,7 +75,7 @@ pub(crate) fn kind(event: &HistoryEvent) -> Kind {
     }
 }
 
-/// What happened, in a few words; empty where the name says it all.
+/// A short summary of an event; empty if its name is enough.
 pub(crate) fn about(event: &HistoryEvent) -> String {
     let Some(attributes) = &event.attributes else { return String::new() };
     let text = match attributes {
@@ -150,12 +150,12 @@ fn id(execution: Option<&WorkflowExecution>) -> String {
     execution.map(|execution| execution.workflow_id.clone()).unwrap_or_default()
 }
 
-/// The name of a type of activity.
+/// The name of an activity type.
 pub(crate) fn activity(of: Option<&ActivityType>) -> &str {
     of.map(|of| of.name.as_str()).unwrap_or_default()
 }
 
-/// The name of a type of workflow.
+/// The name of a workflow type.
 pub(crate) fn workflow(of: Option<&WorkflowType>) -> &str {
     of.map(|of| of.name.as_str()).unwrap_or_default()
 }

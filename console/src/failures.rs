@@ -1,4 +1,4 @@
-//! What fails most: failures of many executions, by the activity or code that they came from. Pure.
+//! Aggregates the failures of many executions by activity or workflow type. Pure.
 
 use std::collections::BTreeMap;
 
@@ -12,36 +12,36 @@ use perdure_proto::api::{
 
 use crate::{events, values::failure_text};
 
-/// Where failures come from.
+/// The source of a failure.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FailureSource {
-    /// Activities of a type.
+    /// An activity type.
     Activity(String),
-    /// The code of a type of workflow.
+    /// The code of a workflow type.
     Code(String),
 }
 
-/// What came from one of them.
+/// The failures from one source.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Failures {
-    /// Executions that try again.
+    /// Executions that are retrying.
     pub(crate) trying: usize,
-    /// Executions that failed of it.
+    /// Executions that failed because of it.
     pub(crate) failed: usize,
-    /// Attempts in vain, by those that try again.
+    /// Failed attempts of the retrying executions.
     pub(crate) attempts: i64,
-    /// What was said first of all, for example.
+    /// The first failure message seen, as a sample.
     pub(crate) text: String,
-    /// Who said it.
+    /// The execution that the sample came from.
     pub(crate) example: WorkflowExecution,
 }
 
-/// Failures by where they come from.
+/// Failures by source.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally(BTreeMap<FailureSource, Failures>);
 
 impl Tally {
-    /// Adds what an open execution tries again.
+    /// Counts the activities and workflow task that an open execution is retrying.
     pub(crate) fn open(&mut self, described: &DescribeWorkflowExecutionResponse) {
         let Some(info) = &described.workflow_execution_info else { return };
         for activity in &described.pending_activities {
@@ -55,13 +55,13 @@ impl Tally {
         }
         if let Some(task) = described.pending_workflow_task.as_ref().filter(|task| task.attempt > 1) {
             let failure_source = FailureSource::Code(events::workflow(info.r#type.as_ref()).to_owned());
-            let failures = self.of(failure_source, info, || "its workflow task does not get done".to_owned());
+            let failures = self.of(failure_source, info, || "workflow task failing".to_owned());
             failures.trying += 1;
             failures.attempts += i64::from(task.attempt.saturating_sub(1));
         }
     }
 
-    /// Adds what an execution failed of, as the last event of its history tells.
+    /// Counts a failed execution, using the last event of its history.
     pub(crate) fn failed(&mut self, info: &WorkflowExecutionInfo, last: &HistoryEvent) {
         let Some(Attributes::WorkflowExecutionFailedEventAttributes(end)) = &last.attributes else { return };
         let Some(failure) = &end.failure else { return };
@@ -89,7 +89,7 @@ impl Tally {
         })
     }
 
-    /// All of them: first who fails in most executions.
+    /// All sources, with those that affect the most executions first.
     pub(crate) fn sorted(self) -> Vec<(FailureSource, Failures)> {
         let mut all: Vec<_> = self.0.into_iter().collect();
         all.sort_by_key(|(_, failures)| std::cmp::Reverse((failures.trying + failures.failed, failures.attempts)));
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn who_fails_most_comes_first() {
+    fn the_most_frequent_source_comes_first() {
         let mut tally = Tally::default();
         for (id, pending_activities, task) in [
             ("a", vec![trying("ship", 9), PendingActivityInfo { attempt: 1, ..Default::default() }], None),
@@ -166,7 +166,7 @@ mod tests {
         let expected = [
             (FailureSource::Activity("charge".into()), 1, 1, 1, "declined".into(), "b".into()),
             (FailureSource::Activity("ship".into()), 1, 0, 8, "declined".into(), "a".into()),
-            (FailureSource::Code("Order".into()), 1, 0, 2, "its workflow task does not get done".into(), "b".into()),
+            (FailureSource::Code("Order".into()), 1, 0, 2, "workflow task failing".into(), "b".into()),
         ];
         assert_eq!(told, expected);
     }

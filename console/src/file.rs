@@ -1,5 +1,5 @@
-//! History files as people have them: what `temporal workflow show --output json` and the console write, and what editors
-//! and shells make of that. Events are read one by one, and others have their turn in between, for a file can be long.
+//! Parses history files from `temporal workflow show --output json` or the console, including files re-encoded by
+//! editors and shells. A file can be long, so the parser reads one event at a time and yields to other tasks.
 
 use std::borrow::Cow;
 
@@ -8,36 +8,36 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 
 use crate::{history::Moment, json, state::State};
 
-/// Bytes of a file: the longest histories that Temporal allows, as JSON.
+/// Maximum file size in bytes: enough for the longest history that Temporal allows, as JSON.
 pub(crate) const SIZE_MAX: usize = 64 * 1024 * 1024;
 
-/// Events that are shown at a time.
+/// Events per page.
 pub(crate) const EVENTS_MAX: usize = crate::history::EVENTS_MAX as usize;
 
-/// Bytes of an event: more than servers let one have. What is read takes many times its size.
+/// Maximum event size in bytes, above the server's limit. A parsed event takes many times its JSON size.
 const EVENT_SIZE_MAX: usize = 8 * 1024 * 1024;
 
-/// Values in all events that are shown at a time.
+/// Maximum number of JSON values on one page.
 const SHOWN_VALUES_MAX: usize = 4 * json::VALUES_MAX;
 
-/// UTF-16 units that are read before others have their turn.
+/// UTF-16 units decoded between yields.
 const UNITS_A_TURN: usize = 256 * 1024;
 
-/// Bytes of events that are passed over or read before others have their turn.
+/// Bytes of events skipped or parsed between yields.
 const BYTES_A_TURN: usize = 256 * 1024;
 
-/// What is shown of a file.
+/// One page of a file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Part {
     /// How many events the file has.
     pub(crate) length: usize,
     pub(crate) first: Option<HistoryEvent>,
     pub(crate) last: Option<HistoryEvent>,
-    /// Those that were asked for.
+    /// The events of the page.
     pub(crate) events: Vec<HistoryEvent>,
 }
 
-/// The text of a file, in the encoding that its first bytes show.
+/// Decodes a file, detecting the encoding from its first bytes.
 pub(crate) async fn text(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
     let (mark, is_little) = match bytes {
         [0xff, 0xfe, ..] => (2, true),
@@ -45,7 +45,7 @@ pub(crate) async fn text(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
         [_, 0, ..] => (0, true),
         [0, _, ..] => (0, false),
         _ => {
-            let text = std::str::from_utf8(bytes).map_err(|_| "It is no text in UTF-8 or UTF-16.".to_owned())?;
+            let text = std::str::from_utf8(bytes).map_err(|_| "The file is not UTF-8 or UTF-16 text.".to_owned())?;
             return Ok(text.trim_start_matches('\u{feff}').into());
         }
     };
@@ -60,7 +60,7 @@ pub(crate) async fn text(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
     Ok(text.into())
 }
 
-/// Events of a file from one on, counted from 0.
+/// The page that starts at the zero-based index `from`.
 pub(crate) async fn part(text: &str, from: usize) -> Result<Part, String> {
     let (mut events, mut part, mut last) = (Events::of(text)?, Part::default(), None);
     let (mut turn, mut values) = (Turn::default(), 0);
@@ -86,7 +86,7 @@ pub(crate) async fn part(text: &str, from: usize) -> Result<Part, String> {
     Ok(part)
 }
 
-/// An event of a file, by its id, with how things stood after it.
+/// The event with this id, and the state after it.
 pub(crate) async fn moment(text: &str, id: i64) -> Result<Option<Moment>, String> {
     let (mut events, mut state, mut turn) = (Events::of(text)?, State::default(), Turn::default());
     let mut before = None;
@@ -107,16 +107,12 @@ pub(crate) async fn moment(text: &str, id: i64) -> Result<Option<Moment>, String
 
 fn read(event: &str, index: usize) -> Result<HistoryEvent, String> {
     if event.len() > EVENT_SIZE_MAX {
-        return Err(format!(
-            "Event {} is too large: no event has more than {} MiB.",
-            index + 1,
-            EVENT_SIZE_MAX / 1024 / 1024
-        ));
+        return Err(format!("Event {} is too large: the limit is {} MiB.", index + 1, EVENT_SIZE_MAX / 1024 / 1024));
     }
     json::event_from_json(event).map_err(|why| format!("Event {} cannot be read: {why}.", index + 1))
 }
 
-/// Lets others have their turn.
+/// Yields to other tasks after every `BYTES_A_TURN` bytes.
 #[derive(Debug, Default)]
 struct Turn(usize);
 
@@ -130,15 +126,15 @@ impl Turn {
     }
 }
 
-/// The events of a file as JSON, one after the other.
+/// Iterates over the JSON text of a file's events.
 struct Events<'a> {
     rest: &'a str,
 }
 
 impl<'a> Events<'a> {
-    /// A history is an object with `events`, alone or as `history` of a larger one, or just the events.
+    /// Accepts an object with `events`, the same nested under `history`, or a bare array.
     fn of(text: &'a str) -> Result<Self, String> {
-        let no_history = || "It is no history: it should be JSON with a list of \"events\".".to_owned();
+        let no_history = || "Not an event history: expected JSON with an \"events\" array.".to_owned();
         Self::find(text).map(|rest| Self { rest }).ok_or_else(no_history)
     }
 
@@ -159,26 +155,27 @@ impl<'a> Events<'a> {
         }
     }
 
-    /// The next one; `None` at the end of the list.
+    /// The next event; `None` at the end of the array.
     fn next(&mut self) -> Result<Option<&'a str>, String> {
         let rest = self.rest.trim_start();
         let rest = rest.strip_prefix(',').unwrap_or(rest).trim_start();
         if rest.starts_with(']') {
             return Ok(None);
         }
-        let (_, after) = value::<IgnoredAny>(rest).map_err(|why| format!("It breaks off or is damaged: {why}."))?;
+        let (_, after) =
+            value::<IgnoredAny>(rest).map_err(|why| format!("The file is truncated or malformed: {why}."))?;
         self.rest = after;
         Ok(Some(&rest[..rest.len() - after.len()]))
     }
 }
 
-/// A value at the beginning of a text, and what follows it.
+/// Parses the value at the start of `text`, and returns it with the remainder.
 fn value<T: DeserializeOwned>(text: &str) -> Result<(T, &str), String> {
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<T>();
     match values.next() {
         Some(Ok(value)) => Ok((value, text.get(values.byte_offset()..).unwrap_or_default())),
         Some(Err(error)) => Err(error.to_string()),
-        None => Err("there is nothing more".to_owned()),
+        None => Err("unexpected end of file".to_owned()),
     }
 }
 
@@ -189,7 +186,7 @@ mod tests {
 
     use super::*;
 
-    /// As the official command writes it, in short.
+    /// Abridged output of the `temporal` CLI.
     const PRETTY: &str = r#"{
   "events": [
     {
@@ -217,7 +214,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn files_are_read_as_people_have_them() {
+    async fn common_encodings_and_layouts_are_parsed() {
         let expected = whole(PRETTY.as_bytes()).await.unwrap();
         assert_eq!((expected.length, expected.events.len()), (2, 2));
         assert_eq!(expected.events[1].event_id, 2);
@@ -248,19 +245,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_no_history_is_said_to_be_none() {
+    async fn invalid_files_are_rejected_with_a_reason() {
         for (bytes, expected) in [
-            (&b""[..], "no history"),
-            (b"hello", "no history"),
-            (b"{}", "no history"),
-            (b"{\"events\": 1}", "no history"),
-            (b"{\"a\": 1}", "no history"),
-            (b"{\"events\": [", "breaks off"),
-            (b"{\"events\": [{\"eventId\": \"1\"}", "breaks off"),
+            (&b""[..], "Not an event history"),
+            (b"hello", "Not an event history"),
+            (b"{}", "Not an event history"),
+            (b"{\"events\": 1}", "Not an event history"),
+            (b"{\"a\": 1}", "Not an event history"),
+            (b"{\"events\": [", "truncated"),
+            (b"{\"events\": [{\"eventId\": \"1\"}", "truncated"),
             (b"[1]", "Event 1 cannot be read"),
             (b"[{\"eventId\": \"one\"}]", "Event 1 cannot be read"),
-            (b"\x89PNG\r\n\x1a\n\x00", "no text"),
-            (b"\xff\xfe\x00", "no history"),
+            (b"\x89PNG\r\n\x1a\n\x00", "not UTF-8"),
+            (b"\xff\xfe\x00", "Not an event history"),
         ] {
             let refusal = whole(bytes).await.unwrap_err();
             assert!(refusal.contains(expected), "{bytes:?}: {refusal}");
@@ -293,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn others_have_their_turn() {
+    fn parsing_yields_to_other_tasks() {
         let long = format!("[{}{{}}]", "{},".repeat(BYTES_A_TURN));
         assert!(part(&long, 0).now_or_never().is_none());
     }

@@ -1,4 +1,4 @@
-//! Histories, read a page at a time: how long one is must not matter to whoever looks at a part of it.
+//! Reads histories one page at a time, so that viewing a page does not depend on the history's length.
 
 use bytes::Bytes;
 use futures::{Stream, stream};
@@ -16,31 +16,31 @@ use crate::{
     state::State,
 };
 
-/// Events of a page.
+/// Events per displayed page.
 pub(crate) const EVENTS_MAX: i32 = 200;
 
-/// Events of a page that nobody sees: as many as the server gives at a time.
+/// Events per page when scanning: the server's maximum.
 const READ_MAX: i32 = 256;
 
-/// Pages that are read for one event: twice the longest history that Temporal allows.
+/// Maximum pages scanned to find an event: twice the longest history that Temporal allows.
 const READ_PAGES_MAX: usize = 400;
 
-/// An execution, for calls.
+/// Identifies an execution in requests.
 #[derive(Clone, Debug)]
 pub(crate) struct Run {
     pub(crate) namespace: String,
     pub(crate) execution: WorkflowExecution,
 }
 
-/// Some events of a history, in the order of their ids whichever way they were read.
+/// A page of events, in id order regardless of the read direction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Events {
     pub(crate) events: Vec<HistoryEvent>,
-    /// Where it goes on, in the order of reading; empty at the end.
+    /// Token of the next page in the read direction; empty at the end.
     pub(crate) next: Bytes,
 }
 
-/// Events from the oldest on.
+/// Reads a page, starting from the oldest event.
 pub(crate) async fn forward(caller: &Caller, run: &Run, from: Bytes, max: i32) -> Result<Events, Problem> {
     let request = GetWorkflowExecutionHistoryRequest {
         namespace: run.namespace.clone(),
@@ -53,7 +53,7 @@ pub(crate) async fn forward(caller: &Caller, run: &Run, from: Bytes, max: i32) -
     Ok(Events { events: answer.history.unwrap_or_default().events, next: answer.next_page_token })
 }
 
-/// Events from the newest back.
+/// Reads a page, starting from the newest event.
 pub(crate) async fn backward(caller: &Caller, run: &Run, from: Bytes, max: i32) -> Result<Events, Problem> {
     let request = GetWorkflowExecutionHistoryReverseRequest {
         namespace: run.namespace.clone(),
@@ -67,14 +67,14 @@ pub(crate) async fn backward(caller: &Caller, run: &Run, from: Bytes, max: i32) 
     Ok(Events { events, next: answer.next_page_token })
 }
 
-/// Where a download is.
+/// The progress of a download.
 enum Step {
     Page(Bytes, bool),
     End,
     Done,
 }
 
-/// The whole history as JSON in the form that SDKs replay, a page at a time as the browser takes it.
+/// Streams the whole history as JSON that SDKs can replay. Each page is read when the browser is ready for it.
 pub(crate) fn json(caller: Caller, run: Run) -> impl Stream<Item = Result<Bytes, Status>> + Send + 'static {
     stream::try_unfold(Step::Page(Bytes::new(), true), move |step| {
         let (caller, run) = (caller.clone(), run.clone());
@@ -100,16 +100,16 @@ pub(crate) fn json(caller: Caller, run: Run) -> impl Stream<Item = Result<Bytes,
     })
 }
 
-/// An event with how things stood after it, and what lies around it.
+/// An event, the state after it, and its neighbours.
 #[derive(Clone, Debug)]
 pub(crate) struct Moment {
     pub(crate) event: HistoryEvent,
     pub(crate) state: State,
-    /// Its page and the pages beside that.
+    /// The event's page and the following one.
     pub(crate) around: Vec<HistoryEvent>,
 }
 
-/// Reads a history up to an event; `None` if it does not go so far.
+/// Reads a history up to an event; `None` if the history has no such event.
 pub(crate) async fn at(caller: &Caller, run: &Run, event: i64) -> Result<Option<Moment>, Problem> {
     let (mut state, mut from, mut around) = (State::default(), Bytes::new(), Vec::new());
     for _ in 0..READ_PAGES_MAX {
@@ -133,5 +133,5 @@ pub(crate) async fn at(caller: &Caller, run: &Run, event: i64) -> Result<Option<
         }
         from = next;
     }
-    Err(Problem::Wrong(format!("Events are shown up to {}.", READ_PAGES_MAX * READ_MAX as usize)))
+    Err(Problem::Wrong(format!("Only the first {} events can be opened.", READ_PAGES_MAX * READ_MAX as usize)))
 }

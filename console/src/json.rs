@@ -1,4 +1,4 @@
-//! Messages of the API as JSON: what SDKs replay, codec servers take and files hold.
+//! API messages as JSON, for SDK replay, codec servers and history files.
 
 use perdure_proto::api::{
     common::{Payload, Payloads},
@@ -10,11 +10,11 @@ use crate::values::{descriptor, dynamic, prefix};
 
 const EVENT: &str = "temporal.api.history.v1.HistoryEvent";
 
-/// Values in the JSON of one event or one list of payloads. Each takes some hundred bytes once it is read, though three
-/// are enough to write it.
+/// Maximum number of JSON values in one event or payload list. A value can be three bytes of text and hundreds of bytes
+/// once parsed.
 pub(crate) const VALUES_MAX: usize = 50_000;
 
-/// About how many values JSON has, and never fewer, without reading them.
+/// An upper bound on the number of values in `json`, computed without parsing it.
 pub(crate) fn values(json: &str) -> usize {
     let (mut count, mut quoted, mut escaped) = (1, false, false);
     for byte in json.bytes() {
@@ -39,7 +39,7 @@ pub(crate) fn payload_json(payload: &Payload) -> Option<String> {
     serde_json::to_string(&dynamic("temporal.api.common.v1.Payload", payload)?).ok()
 }
 
-/// Payloads from such JSON; `None` for what is none.
+/// Parses payloads from a codec server's JSON; `None` if it is invalid.
 pub(crate) fn payloads_from_json(json: &str) -> Option<Payloads> {
     if values(json) > VALUES_MAX {
         return None;
@@ -49,17 +49,16 @@ pub(crate) fn payloads_from_json(json: &str) -> Option<Payloads> {
     DynamicMessage::deserialize(descriptor, value).ok()?.transcode_to().ok()
 }
 
-/// An event from JSON, with what this release does not know left out. Values of enums may have their short names, such as
-/// `ActivityTaskFailed`.
+/// Parses an event, ignoring unknown fields. Enum values may use their short names, such as `ActivityTaskFailed`.
 ///
 /// # Errors
 ///
-/// It is no event; says why.
+/// The JSON is not a valid event.
 pub(crate) fn event_from_json(json: &str) -> Result<HistoryEvent, String> {
     if values(json) > VALUES_MAX {
         return Err(format!("it has more than {VALUES_MAX} values"));
     }
-    let descriptor = descriptor(EVENT).ok_or("this program does not know what an event is")?;
+    let descriptor = descriptor(EVENT).ok_or("the HistoryEvent descriptor is missing")?;
     let mut value: serde_json::Value = serde_json::from_str(json).map_err(|error| error.to_string())?;
     with_whole_names(&mut value, &descriptor);
     let options = DeserializeOptions::new().deny_unknown_fields(false);
@@ -68,7 +67,7 @@ pub(crate) fn event_from_json(json: &str) -> Result<HistoryEvent, String> {
     event.transcode_to().map_err(|error| error.to_string())
 }
 
-/// Gives values of enums the names that protobuf has for them. JSON that could be parsed is not deeper than the stack.
+/// Expands short enum names to their protobuf names. The JSON parser's depth limit bounds the recursion.
 fn with_whole_names(value: &mut serde_json::Value, of: &MessageDescriptor) {
     let Some(object) = value.as_object_mut() else { return };
     for (name, value) in object {
@@ -138,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn json_round_trips() {
         let event = scheduled();
         let json = String::from_utf8(event_json(&event).unwrap()).unwrap();
         assert_eq!(event_from_json(&json).unwrap(), event);

@@ -1,23 +1,23 @@
-//! The console: web pages that show what a cluster does, and let people do something about it.
+//! The console: a web UI to inspect a cluster and act on its workflows.
 //!
-//! A [`Console`] serves HTTP on a listener of its own and asks the public gRPC services within the process
-//! ([`perdure_frontend::InProcessChannel`]), with the credentials that the browser shows. So it sees and does what the authorizer
-//! allows to whoever looks at it, and nothing else.
+//! A [`Console`] serves HTTP on its own listener and calls the public gRPC services in process
+//! ([`perdure_frontend::InProcessChannel`]) with the browser's credentials. It can therefore see and do only what the
+//! authorizer allows the user.
 //!
-//! | folder or file | what |
+//! | module | contents |
 //! |---|---|
-//! | `listener`, `connection` | sockets, TLS, bounds |
-//! | `visit`, `access` | a request as pages see it; which requests are let in |
+//! | `listener`, `connection` | sockets, TLS, limits |
+//! | `visit`, `access` | the parsed request; CSRF and host checks |
 //! | `caller` | calls to the services |
-//! | `route`, `page/` | what stands at which address: a file a page |
-//! | `waits`, `spans`, `events` | what an execution waits for, its time line, its events in words; pure |
-//! | `state`, `effects` | how things stood after any event; pure |
-//! | `codec` | the codec server that a person has named |
-//! | `failures` | what fails most; pure |
-//! | `file` | history files as people have them |
-//! | `payload`, `values`, `json`, `words`, `address` | payloads, messages, times and addresses as people read them; pure |
+//! | `route`, `page/` | routing; one file per page |
+//! | `waits`, `spans`, `events` | an execution's diagnosis, timeline and event summaries; pure |
+//! | `state`, `effects` | the state after any event; pure |
+//! | `codec` | codec server settings |
+//! | `failures` | failure aggregation; pure |
+//! | `file` | history file parsing |
+//! | `payload`, `values`, `json`, `words`, `address` | formatting of payloads, messages, times and URLs; pure |
 //!
-//! Nothing is kept between requests, and nobody is asked anything while no page is open.
+//! The console keeps no state between requests, and makes no calls while no page is open.
 
 mod access;
 mod address;
@@ -50,23 +50,23 @@ use perdure_kernel::Clock;
 
 pub use codec::Codec;
 
-/// Gives numbers that nobody can guess.
+/// A source of cryptographically secure random numbers.
 pub type Secrets = Arc<dyn Fn() -> u128 + Send + Sync>;
 
-/// What a console is made of. Cheap to clone; clones share everything.
+/// The console and its dependencies. Cheap to clone; clones share everything.
 #[derive(Clone)]
 pub struct Console {
-    /// The services that it asks.
+    /// The services that it calls.
     pub frontend: Frontend,
-    /// Tells the time.
+    /// The clock.
     pub clock: Arc<dyn Clock>,
-    /// Gives the tokens by which a form is known to be its own.
+    /// Generates CSRF tokens and request ids.
     pub secrets: Secrets,
-    /// Where clients reach the server, for those who have not connected yet.
+    /// The server's gRPC address, shown in the getting-started hint.
     pub server: String,
-    /// The codec server of browsers that have named none.
+    /// The default codec server, for browsers that have not set one.
     pub codec: Option<Codec>,
-    /// The release, for the foot of each page.
+    /// The version shown in the page footer.
     pub version: &'static str,
 }
 

@@ -1,4 +1,4 @@
-//! The door of the console: accepts browsers for as long as the system runs.
+//! The console's listener: accepts connections until the actor system stops.
 
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
 
@@ -9,10 +9,10 @@ use tokio::{net::TcpStream, time::sleep};
 
 use crate::{Console, connection};
 
-/// Browsers' connections at once; more are closed as soon as they are made.
+/// Maximum concurrent connections. Further ones are closed immediately.
 const CONNECTIONS_MAX: usize = 256;
 
-/// Wait after the operating system refused a connection before the next is accepted.
+/// Delay before retrying a failed `accept`.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 impl Console {
@@ -28,7 +28,7 @@ impl Console {
         system.spawn_task(Placement::Thread(0), "console", move || async move {
             let listener = match tokio::net::TcpListener::from_std(listener) {
                 Ok(listener) => listener,
-                Err(error) => return tracing::error!(%error, "the console's socket cannot be accepted on"),
+                Err(error) => return tracing::error!(%error, "failed to register the console listener"),
             };
             let room = Permits::new("console connections", CONNECTIONS_MAX);
             let accept = async {
@@ -36,7 +36,7 @@ impl Console {
                     match listener.accept().await {
                         Ok((io, _)) => self.welcome(&connections, Placement::Thread(turn), io, (acceptor, &tls), &room),
                         Err(error) => {
-                            tracing::warn!(%error, "a browser's connection is not accepted");
+                            tracing::warn!(%error, "failed to accept a console connection");
                             sleep(RETRY_DELAY).await;
                         }
                     }
@@ -51,7 +51,7 @@ impl Console {
         Ok(())
     }
 
-    /// Serves a connection on a thread of its turn.
+    /// Spawns a task that serves a connection on the given thread.
     fn welcome(
         &self,
         system: &ActorSystem,
@@ -79,7 +79,7 @@ impl Console {
                         Stream::Tls(io) => connection::serve(io, &console, within, acceptor, stopping).await,
                     }
                 }
-                Err(refusal) => tracing::debug!(reason = refusal.reason, "no TLS with a browser"),
+                Err(refusal) => tracing::debug!(reason = refusal.reason, "console TLS handshake failed"),
             }
         });
     }

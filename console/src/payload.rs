@@ -1,4 +1,4 @@
-//! Payloads as people read them: JSON, text, else their size and encoding.
+//! Renders payloads as JSON or text, or else as their size and encoding.
 
 use std::borrow::Cow;
 
@@ -7,36 +7,36 @@ use perdure_proto::api::common::{Payload, Payloads};
 
 use crate::{json, words};
 
-/// Characters of a payload that stand within a page; the rest is on a page of its own.
+/// Maximum characters of a payload shown inline. The event's page shows the rest.
 const INLINE_MAX: usize = 1500;
 
-/// Characters of a payload on the page of its own.
+/// Maximum characters of a payload on the event's page.
 const WHOLE_MAX: usize = 4 * 1024 * 1024;
 
-/// Bytes of a payload that a list has for the codec server; a larger one is decoded on a page of its own.
+/// Maximum bytes of an inline payload embedded for the codec server. A larger one is decoded on the event's page.
 const CODED_MAX: usize = 4096;
 
-/// Blanks of a level of JSON.
+/// One level of JSON indentation.
 const INDENT: &str = "  ";
 
-/// Characters of JSON that stay on one line.
+/// JSON up to this length is not indented.
 const LINE_MAX: usize = 100;
 
-/// Levels of JSON that are set off; what lies deeper stays as it is.
+/// Indentation stops growing at this depth.
 const DEPTH_MAX: usize = 40;
 
 /// How much of each payload is shown.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Extent<'a> {
-    /// Its beginning, and the address where all of it is.
+    /// Truncated, with a link to this URL for the rest.
     Beginning(&'a str),
-    /// Its beginning: no page has more.
+    /// Truncated, without a link.
     Cut,
     /// All of it.
     Whole,
 }
 
-/// What a payload says, as text.
+/// The display text of a payload.
 pub(crate) fn text(payload: &Payload) -> String {
     let encoding = payload.metadata.get("encoding").map(|encoding| String::from_utf8_lossy(encoding));
     let encoding = encoding.as_deref().unwrap_or_default();
@@ -52,7 +52,7 @@ pub(crate) fn text(payload: &Payload) -> String {
     }
 }
 
-/// Whether people can read it.
+/// True if the payload is null, JSON or text.
 pub(crate) fn is_readable(payload: &Payload) -> bool {
     let encoding = payload.metadata.get("encoding").map(|encoding| encoding.as_ref()).unwrap_or_default();
     encoding == b"binary/null"
@@ -60,13 +60,13 @@ pub(crate) fn is_readable(payload: &Payload) -> bool {
             && std::str::from_utf8(&payload.data).is_ok())
 }
 
-/// All of them, one below the other.
+/// Renders each payload.
 pub(crate) fn all(payloads: Option<&Payloads>, extent: Extent<'_>) -> Markup {
     let payloads = payloads.map(|payloads| payloads.payloads.as_slice()).unwrap_or_default();
     html! { @for payload in payloads { (one(payload, extent)) } }
 }
 
-/// One of them.
+/// Renders one payload.
 pub(crate) fn one(payload: &Payload, extent: Extent<'_>) -> Markup {
     let whole = text(payload);
     let size = words::bytes(if is_readable(payload) { whole.len() } else { payload.data.len() } as u64);
@@ -80,10 +80,10 @@ pub(crate) fn one(payload: &Payload, extent: Extent<'_>) -> Markup {
         @if shown.len() < whole.len() || (is_coded && !fits) {
             p.more {
                 @match extent {
-                    Extent::Beginning(address) => { a href=(address) { "All " (size) } }
-                    Extent::Cut => { "The beginning of " (size) }
+                    Extent::Beginning(address) => { a href=(address) { "Show all " (size) } }
+                    Extent::Cut => { "Truncated; the full size is " (size) }
                     Extent::Whole => {
-                        "The rest, of " (size) ", is in the downloaded history."
+                        "Truncated; download the history for all " (size) "."
                     }
                 }
             }
@@ -91,7 +91,7 @@ pub(crate) fn one(payload: &Payload, extent: Extent<'_>) -> Markup {
     }
 }
 
-/// The first of them on one line, for lists.
+/// A one-line summary of the first three payloads.
 pub(crate) fn brief(payloads: Option<&Payloads>, max: usize) -> Option<String> {
     let payloads = payloads.filter(|payloads| !payloads.payloads.is_empty())?;
     let texts = payloads.payloads.iter().take(3).map(|payload| {
@@ -102,8 +102,8 @@ pub(crate) fn brief(payloads: Option<&Payloads>, max: usize) -> Option<String> {
     Some(words::beginning(&texts.collect::<Vec<_>>().join(", "), max))
 }
 
-/// JSON with letters in place of their escapes, which some SDKs write for all but ASCII. What nobody would see, or what
-/// would change how the rest reads, stays escaped.
+/// Replaces `\u` escapes, which some SDKs write for all non-ASCII characters. Invisible characters and those that
+/// affect the surrounding text stay escaped.
 fn with_letters(json: &str) -> Cow<'_, str> {
     let mut out = String::new();
     let mut rest = json;
@@ -112,7 +112,7 @@ fn with_letters(json: &str) -> Cow<'_, str> {
         out.push_str(before);
         let (letter, length) = match escaped(escape) {
             Some((letter, length)) if is_seen(letter) => (Some(letter), length),
-            // The escape as it is, and whatever follows a backslash with it.
+            // Keep the backslash and the character after it.
             _ => (None, 1 + escape[1..].chars().next().map_or(0, char::len_utf8)),
         };
         match letter {
@@ -124,8 +124,8 @@ fn with_letters(json: &str) -> Cow<'_, str> {
     if out.is_empty() { Cow::Borrowed(json) } else { Cow::Owned(out + rest) }
 }
 
-/// The character that an escape at the beginning of `text` stands for, and the escape's length. Two make one beyond the
-/// first 65,536 characters.
+/// Decodes the escape at the start of `text`, and returns the character and the escape's length. A surrogate pair
+/// counts as one escape.
 fn escaped(text: &str) -> Option<(char, usize)> {
     let unit = |text: &str| {
         let digits =
@@ -138,13 +138,13 @@ fn escaped(text: &str) -> Option<(char, usize)> {
     Some((letter, 6 * letter.len_utf16()))
 }
 
-/// Whether a character beyond ASCII can be seen and changes nothing around it.
+/// True for a visible non-ASCII character that does not affect the surrounding text.
 fn is_seen(letter: char) -> bool {
     !matches!(letter, '\0'..='\u{a0}' | '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{2000}'..='\u{200f}' | '\u{2028}'..='\u{202f}'
         | '\u{205f}'..='\u{206f}' | '\u{3000}' | '\u{e000}'..='\u{f8ff}' | '\u{feff}' | '\u{fff0}'..='\u{ffff}' | '\u{e0000}'..)
 }
 
-/// JSON with its levels set off. Numbers and the order of keys stay as they are, which a parser would not promise.
+/// Indents JSON. Numbers and key order are preserved, which a parser would not guarantee.
 fn pretty(json: &str) -> String {
     if json.len() <= LINE_MAX || serde_json::from_str::<serde::de::IgnoredAny>(json).is_err() {
         return json.to_owned();
@@ -196,18 +196,19 @@ fn pretty(json: &str) -> String {
     out
 }
 
-/// What a person typed as input: nothing, or one JSON value.
+/// Parses a user's input: empty, or one JSON value.
 ///
 /// # Errors
 ///
-/// It is no JSON; says what to write instead.
+/// The input is not JSON. The text gives the remedy.
 pub(crate) fn typed(text: &str) -> Result<Option<Payloads>, String> {
     if text.is_empty() {
         return Ok(None);
     }
     serde_json::from_str::<serde::de::IgnoredAny>(text).map_err(|error| {
         format!(
-            "The input is no JSON ({error}). Text needs quotes, such as \"hello\"; an object is {{\"name\": \"value\"}}."
+            "The input is not JSON ({error}). A string needs quotes, such as \"hello\"; \
+             an object is {{\"name\": \"value\"}}."
         )
     })?;
     let metadata = [("encoding".to_owned(), "json/plain".into())].into();
@@ -247,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn long_json_is_set_off_and_else_unchanged() {
+    fn long_json_is_indented_and_otherwise_unchanged() {
         let json = format!("{{\"z\":[1.50,{{}},[ ]],\"a\":\"x,{{\\\"}}:[ {}\"}}", "y".repeat(LINE_MAX));
         let shown = pretty(&json);
         assert!(

@@ -1,4 +1,4 @@
-//! What goes back to a browser, with the headers that keep pages to themselves.
+//! HTTP responses and their security headers.
 
 use bytes::Bytes;
 use http::{HeaderValue, Response, StatusCode, header};
@@ -7,15 +7,16 @@ use hyper::body::Frame;
 use maud::Markup;
 use tonic::Status;
 
-/// A body that may come in parts; a part that fails ends the connection, so that the browser does not take what it has
-/// for all.
+/// A body that may be streamed. An error closes the connection, so the browser does not treat a partial body as
+/// complete.
 pub(crate) type Body = UnsyncBoxBody<Bytes, Status>;
 
-/// Nothing from elsewhere, no script or style within a page, no frame around it. What follows may be called.
+/// The Content Security Policy: no external resources, inline scripts or styles, or framing. The codec server's origin
+/// is appended to `connect-src`.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; form-action 'self'; \
                       base-uri 'none'; frame-ancestors 'none'; connect-src 'self'";
 
-/// An answer without the headers that all have.
+/// A response without the common headers.
 #[derive(Debug)]
 pub(crate) struct Reply(Response<Body>);
 
@@ -33,7 +34,7 @@ impl Reply {
         Self::new(status, "text/html; charset=utf-8", page.into_string())
     }
 
-    /// The way to another page. Addresses are made of printable characters; another is not followed.
+    /// A 303 redirect. `Location` is omitted if the URL is not a valid header value.
     pub(crate) fn see(address: &str) -> Self {
         let mut reply = Self::new(StatusCode::SEE_OTHER, "text/plain", "");
         if let Ok(address) = HeaderValue::try_from(address) {
@@ -42,7 +43,7 @@ impl Reply {
         reply
     }
 
-    /// A file of the console's own, which never changes under its address.
+    /// A static asset, which browsers may cache forever.
     pub(crate) fn asset(kind: &'static str, content: &'static [u8]) -> Self {
         let mut reply = Self::new(StatusCode::OK, kind, content);
         let kept = HeaderValue::from_static("public, max-age=31536000, immutable");
@@ -50,7 +51,7 @@ impl Reply {
         reply
     }
 
-    /// A file to keep, which is made as it is read.
+    /// A streamed download.
     pub(crate) fn download(
         name: &str,
         parts: impl futures::Stream<Item = Result<Bytes, Status>> + Send + 'static,
@@ -66,7 +67,7 @@ impl Reply {
         Self(response)
     }
 
-    /// Has the browser keep a value under a name. Scripts cannot read it, and no other site can have it sent.
+    /// Sets an `HttpOnly`, `SameSite=Strict` cookie. An empty value deletes it.
     pub(crate) fn keep(mut self, name: &str, value: &str, secure: bool) -> Self {
         let secure = if secure { "; Secure" } else { "" };
         let age = if value.is_empty() { "; Max-Age=0" } else { "" };
@@ -77,7 +78,7 @@ impl Reply {
         self
     }
 
-    /// The whole answer. Its page may call this console and `codec`, and nobody else.
+    /// Adds the common headers. The page may connect only to this console and `codec`.
     pub(crate) fn finish(self, codec: Option<&str>) -> Response<Body> {
         let policy = format!("{POLICY} {}", codec.unwrap_or_default());
         let mut response = self.0;

@@ -1,4 +1,4 @@
-//! What stands at which address.
+//! Routes requests to pages.
 
 use http::{Request, Response};
 use hyper::body::Incoming;
@@ -18,7 +18,7 @@ use crate::{
     visit::{Visit, kept_name},
 };
 
-/// The answer to any request.
+/// Handles a request.
 pub(crate) async fn answer(
     console: &Console,
     within: InProcessChannel,
@@ -29,7 +29,7 @@ pub(crate) async fn answer(
     if let Some(file) = assets::find(&path) {
         return file.finish(None);
     }
-    // The headers that a page of this console sets when it brings itself up to date.
+    // The script sets this header when it refreshes a page.
     let is_update = request.headers().contains_key("perdure-update");
     let visit = match Visit::read(console, within, acceptor, request).await {
         Ok(visit) => visit,
@@ -72,7 +72,7 @@ async fn page_at(console: &Console, visit: &Visit, acceptor: Acceptor) -> Result
         ["namespaces", namespace, "batch-operations"] => batches::list(visit, namespace).await?,
         ["namespaces", namespace, "batch-operations", id] => return batches::page(visit, namespace, id).await,
         ["namespaces", namespace, "workflows", workflow] => return execution::latest(visit, namespace, workflow).await,
-        // The Web UI has pages of their own for these.
+        // Temporal's Web UI has separate tabs at these URLs.
         ["namespaces", namespace, "workflows", workflow, run]
         | [
             "namespaces",

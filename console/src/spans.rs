@@ -1,4 +1,4 @@
-//! What went on in an execution, and from when to when: the bars of its time line, made from a page of its history.
+//! Builds the bars of an execution's timeline from a page of its history.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -11,25 +11,25 @@ use crate::{
     words,
 };
 
-/// Something that took its time.
+/// An operation with its start and end time.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Span {
     pub(crate) kind: Kind,
     pub(crate) label: String,
-    /// The event that began it, or told of it first on this page.
+    /// The id of the event that began it.
     pub(crate) event: i64,
     pub(crate) from: Timestamp,
-    /// When it ended; the same as `from` for what takes no time.
+    /// When it ended; equal to `from` for an instantaneous event.
     pub(crate) until: Option<Timestamp>,
     pub(crate) end: End,
     /// When a timer fires.
     pub(crate) due: Option<Timestamp>,
-    /// Attempts that its last start was told with.
+    /// The attempt number of its last start.
     pub(crate) attempt: i32,
 }
 
 impl Span {
-    /// Something that begins.
+    /// A pending span.
     pub(crate) fn new(event: i64, from: Timestamp, kind: Kind, label: String) -> Self {
         Self { kind, label, event, from, until: None, end: End::Open, due: None, attempt: 1 }
     }
@@ -47,7 +47,7 @@ pub(crate) fn spans(events: &[HistoryEvent]) -> Vec<Span> {
 
 struct Spans {
     all: Vec<Span>,
-    /// Places of those that later events name by the one that began them.
+    /// Indexes into `all`, by the id of the event that began the span.
     by_event: HashMap<i64, usize>,
     first: Timestamp,
 }
@@ -65,17 +65,17 @@ impl Spans {
         &mut self.all[place]
     }
 
-    /// The span that an event began. One that began on an earlier page is there from this page's beginning.
+    /// The span that event `began` opened. A span from an earlier page starts at this page's first event.
     fn of(&mut self, began: i64, kind: Kind) -> &mut Span {
         let place = *self.by_event.entry(began).or_insert_with(|| {
-            let label = format!("begun by event {}", words::count(began));
+            let label = format!("started by event {}", words::count(began));
             self.all.push(Span::new(began, self.first, kind, label));
             self.all.len() - 1
         });
         &mut self.all[place]
     }
 
-    /// Something that takes no time.
+    /// Adds an instantaneous span.
     fn mark(&mut self, event: &HistoryEvent, label: String, end: End) {
         let span = self.begin(event, Kind::Message, label);
         (span.until, span.end) = (Some(span.from), end);
@@ -98,7 +98,7 @@ impl Spans {
     }
 }
 
-/// The part of a time line that a page shows, as percentages.
+/// Maps times to percentages of the timeline's width.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scale {
     from: Timestamp,
@@ -106,19 +106,19 @@ pub(crate) struct Scale {
 }
 
 impl Scale {
-    /// From the first instant to the last of these spans, or to `until` if something has not ended.
+    /// A scale that covers `first`, `last` and all `spans`.
     pub(crate) fn of(spans: &[Span], first: Timestamp, last: Timestamp) -> Self {
         let from = spans.iter().map(|span| span.from).min().unwrap_or(first).min(first);
         let until = spans.iter().filter_map(|span| span.until).max().unwrap_or(last).max(last);
         Self { from, whole: until.since(from).max(Duration::from_millis(1)) }
     }
 
-    /// Where an instant lies.
+    /// The position of an instant, in percent.
     pub(crate) fn place(&self, at: Timestamp) -> f64 {
         (at.since(self.from).as_secs_f64() / self.whole.as_secs_f64() * 100.0).clamp(0.0, 100.0)
     }
 
-    /// How long it is.
+    /// The duration that the scale covers.
     pub(crate) fn whole(&self) -> Duration {
         self.whole
     }
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn what_belongs_together_is_one_span() {
+    fn related_events_form_one_span() {
         let timer = TimerStartedEventAttributes {
             start_to_fire_timeout: Some(perdure_kernel::time::span_to_proto(Duration::from_secs(60))),
             ..Default::default()
@@ -174,6 +174,6 @@ mod tests {
     #[test]
     fn what_began_on_an_earlier_page_begins_with_this_one() {
         let spans = spans(&[scheduled(900, 10), completed(901, 12, 17)]);
-        assert_eq!((spans[1].label.as_str(), spans[1].from), ("begun by event 17", spans[0].from));
+        assert_eq!((spans[1].label.as_str(), spans[1].from), ("started by event 17", spans[0].from));
     }
 }

@@ -1,5 +1,4 @@
-//! How things stood in an execution after any event of its history: what was under way then, computed from the events up to
-//! that one alone.
+//! The state of an execution after any event, computed from the history up to that event.
 
 use std::collections::BTreeMap;
 
@@ -12,40 +11,40 @@ use crate::{
     spans::{Span, at},
 };
 
-/// What its code was doing.
+/// The state of the workflow task.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Code {
-    /// Nothing: it waited for whatever was under way.
+    /// No workflow task is pending.
     #[default]
     Idle,
-    /// It was to run, and no worker had taken it yet.
+    /// A workflow task has been waiting for a worker since this time.
     Due(Timestamp),
-    /// This worker was running it.
+    /// This worker is running a workflow task.
     Runs(String),
-    /// The execution had ended.
+    /// The execution is closed.
     Ended,
 }
 
-/// How things stood.
+/// The state after an event.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct State {
     pub(crate) code: Code,
-    /// The last workflow task that had been completed; 0 for none.
+    /// Event id of the last completed workflow task; 0 for none.
     pub(crate) decided: i64,
     /// Activities, timers, children, updates and the like, by the events that began them.
     in_flight: BTreeMap<i64, Span>,
-    /// Signals and requests to cancel that its code had not seen.
+    /// Signals and cancellation requests not yet delivered to the workflow code.
     unseen: BTreeMap<i64, Span>,
 }
 
 impl State {
-    /// The state after one more event. Events come in the order of their ids, from the first.
+    /// Applies the next event. Events must be applied in id order, from the first.
     pub(crate) fn take(&mut self, event: &HistoryEvent) {
         let id = event.event_id;
         match effect(event) {
             Effect::Begins { kind, label, takes } => {
                 let due = takes.map(|time| at(event) + time);
-                // No worker has taken it.
+                // Attempt 0 means that no worker has started it.
                 self.in_flight.insert(id, Span { due, attempt: 0, ..Span::new(id, at(event), kind, label) });
             }
             Effect::Taken { began, attempt, .. } => {
@@ -82,19 +81,19 @@ impl State {
         }
     }
 
-    /// What was under way, in the order in which it began.
+    /// Pending operations, oldest first.
     pub(crate) fn in_flight(&self) -> impl ExactSizeIterator<Item = &Span> {
         self.in_flight.values()
     }
 
-    /// What had come in and was not seen by its code yet.
+    /// Signals and cancellation requests not yet delivered to the workflow code.
     pub(crate) fn unseen(&self) -> impl ExactSizeIterator<Item = &Span> {
         self.unseen.values()
     }
 }
 
-/// The workflow task that a new run should begin anew to undo what an event tells: the one that decided it, else the next
-/// one, which was the first to know of it, else the last before. `None` if its code has not run yet.
+/// The workflow task to reset to in order to undo an event: the task that produced it, else the next completed task,
+/// else the previous one. `None` if no workflow task has completed.
 pub(crate) fn reset_point(event: &HistoryEvent, events: &[HistoryEvent], decided: i64) -> Option<i64> {
     let is_task =
         |event: &&HistoryEvent| matches!(event.attributes, Some(Attributes::WorkflowTaskCompletedEventAttributes(_)));

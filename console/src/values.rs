@@ -1,5 +1,4 @@
-//! Any message of the API as people read it. The descriptors say what a message holds, so a new field is
-//! shown without a line of code here.
+//! Renders any API message from its descriptor, so new fields appear without code changes.
 
 use std::sync::LazyLock;
 
@@ -22,13 +21,13 @@ use prost_types::FileDescriptorSet;
 
 use crate::{payload, payload::Extent, words};
 
-/// Levels that are shown; below them is nothing that people look for.
+/// Maximum nesting depth shown.
 const DEPTH_MAX: usize = 12;
 
-/// Entries of a list or map that are shown.
+/// Maximum entries shown of a list or map.
 const ENTRIES_MAX: usize = 100;
 
-/// Made when somebody first looks at an event: the tables are several megabytes.
+/// Built on first use, because the tables take several megabytes.
 static DESCRIPTORS: LazyLock<Option<DescriptorPool>> = LazyLock::new(|| {
     let mut api = FileDescriptorSet::decode(perdure_proto::FILE_DESCRIPTOR_SET).ok()?;
     for file in &mut api.file {
@@ -38,24 +37,24 @@ static DESCRIPTORS: LazyLock<Option<DescriptorPool>> = LazyLock::new(|| {
     DescriptorPool::from_file_descriptor_set(api).ok()
 });
 
-/// What a message of this name holds.
+/// The descriptor of a message type.
 pub(crate) fn descriptor(name: &str) -> Option<MessageDescriptor> {
     DESCRIPTORS.as_ref()?.get_message_by_name(name)
 }
 
-/// The same message, which knows the names of its fields.
+/// Converts a message for reflection.
 pub(crate) fn dynamic(name: &str, message: &impl Message) -> Option<DynamicMessage> {
     DynamicMessage::decode(descriptor(name)?, message.encode_to_vec().as_slice()).ok()
 }
 
-/// A number that an event tells; `None` if events of its type have none of this name.
+/// An integer field of an event's attributes; `None` if the event type has no such field.
 pub(crate) fn number(event: &HistoryEvent, name: &str) -> Option<i64> {
     let event = dynamic("temporal.api.history.v1.HistoryEvent", event)?;
     let (_, attributes) = event.fields().find(|(field, _)| field.containing_oneof().is_some())?;
     attributes.as_message()?.get_field_by_name(name)?.as_i64()
 }
 
-/// What an event tells, field by field. Payloads that are cut short say where all of them is.
+/// Renders an event's fields. Truncated payloads link to their full text.
 pub(crate) fn event(event: &HistoryEvent, extent: Extent<'_>) -> Markup {
     let Some(event) = dynamic("temporal.api.history.v1.HistoryEvent", event) else { return html! {} };
     let attributes = event.fields().find(|(field, _)| field.containing_oneof().is_some());
@@ -117,7 +116,7 @@ fn shown(value: &Value, of: Option<&EnumDescriptor>, extent: Extent<'_>, depth: 
             @if values.len() > ENTRIES_MAX { div { "and " (values.len() - ENTRIES_MAX) " more" } }
         },
         Value::Map(entries) => {
-            // Maps of messages have no order of their own.
+            // Protobuf maps are unordered.
             let mut entries: Vec<_> = entries.iter().map(|(key, value)| (key_text(key), value)).collect();
             entries.sort_by(|a, b| a.0.cmp(&b.0));
             html! {
@@ -156,7 +155,7 @@ pub(crate) fn prefix(name: &str) -> String {
     prefix
 }
 
-/// Messages that have a form of their own.
+/// Custom rendering for well-known messages.
 fn special(message: &DynamicMessage, extent: Extent<'_>) -> Option<Markup> {
     Some(match message.descriptor().full_name() {
         "temporal.api.common.v1.Payload" => payload::one(&message.transcode_to::<Payload>().ok()?, extent),
@@ -168,11 +167,11 @@ fn special(message: &DynamicMessage, extent: Extent<'_>) -> Option<Markup> {
         "temporal.api.taskqueue.v1.TaskQueue" => html! { (message.transcode_to::<TaskQueue>().ok()?.name) },
         "google.protobuf.Duration" => {
             let span = message.transcode_to::<ProtoDuration>().ok()?;
-            // Without one there is no such limit.
+            // A zero duration means no limit, and is omitted.
             html! { (words::proto_duration(Some(&span)).unwrap_or_default()) }
         }
         _ => {
-            // Wrappers of one name or value, such as ActivityType, are the value.
+            // Render single-field wrappers, such as ActivityType, as their value.
             let mut fields = message.fields();
             let only = fields.next().filter(|_| fields.next().is_none())?;
             match only {
@@ -186,7 +185,7 @@ fn special(message: &DynamicMessage, extent: Extent<'_>) -> Option<Markup> {
     })
 }
 
-/// A failure with its causes: what went wrong first, where it did on demand.
+/// Renders a failure and its causes, with collapsed stack traces.
 pub(crate) fn failure(failure: &Failure, extent: Extent<'_>) -> Markup {
     let causes = std::iter::successors(Some(failure), |failure| failure.cause.as_deref()).take(DEPTH_MAX);
     html! {
@@ -194,7 +193,7 @@ pub(crate) fn failure(failure: &Failure, extent: Extent<'_>) -> Markup {
             div.failure {
                 p { @if index > 0 { "caused by: " } strong { (failure_text(failure)) } }
                 @if !failure.stack_trace.trim().is_empty() {
-                    details { summary { "Where" } pre.payload tabindex="0" { (failure.stack_trace.trim()) } }
+                    details { summary { "Stack trace" } pre.payload tabindex="0" { (failure.stack_trace.trim()) } }
                 }
                 @if let Some(details) = details(failure) { (payload::all(Some(details), extent)) }
             }
@@ -212,7 +211,7 @@ fn details(failure: &Failure) -> Option<&Payloads> {
     }
 }
 
-/// A failure in a line: its type, where that says more than the message.
+/// A one-line failure: the message, prefixed with the type if that adds information.
 pub(crate) fn failure_text(failure: &Failure) -> String {
     use perdure_proto::api::failure::failure::FailureInfo;
     let kind = match failure.failure_info.as_ref() {

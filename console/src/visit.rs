@@ -1,4 +1,4 @@
-//! A request as pages see it.
+//! The parsed request that page handlers receive.
 
 use std::time::Duration;
 
@@ -20,62 +20,62 @@ use crate::{
     page::Problem,
 };
 
-/// Bytes of a form: as much as the services take in one request.
+/// Maximum form size in bytes: the gRPC request limit.
 const FORM_SIZE_MAX: usize = perdure_frontend::REQUEST_SIZE_MAX;
 
-/// How long a form may take to arrive.
+/// Timeout for receiving a form.
 const FORM_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// How long a file may take to arrive.
+/// Timeout for receiving a file.
 const FILE_TIME_MAX: Duration = Duration::from_secs(120);
 
-/// Files that are looked at at once; others wait. Each can take a few times its size.
+/// Limits concurrent history imports; others wait. Each can use several times its file size in memory.
 static FILES: Semaphore = Semaphore::const_new(2);
 
-/// The header by which the script shows a form's token where there is no form.
+/// The header that carries the CSRF token in file uploads.
 const TOKEN_HEADER: &str = "perdure-form";
 
-/// Parameters of an address, and fields of a form.
+/// Maximum number of query parameters or form fields.
 const FIELDS_MAX: usize = 64;
 
-/// Segments of an address.
+/// Maximum number of path segments.
 const SEGMENTS_MAX: usize = 16;
 
-/// One request of a browser, and who makes it.
+/// One request from a browser, with the user's credentials.
 pub(crate) struct Visit {
-    /// Asks the services on his behalf.
+    /// Calls the services as the user.
     pub(crate) caller: Caller,
-    /// The segments of the address.
+    /// The decoded path segments.
     pub(crate) path: Vec<String>,
-    /// Whether something is to be changed.
+    /// True for a POST request.
     pub(crate) is_post: bool,
     /// The time of day.
     pub(crate) now: Timestamp,
-    /// Shown by forms, kept by the browser.
+    /// The CSRF token, which forms submit and a cookie stores.
     pub(crate) form_token: String,
-    /// Whether the browser has that token already.
+    /// Whether the browser already has the CSRF cookie.
     pub(crate) is_known: bool,
-    /// Names a change, so that it is not made twice.
+    /// The request id that deduplicates a change.
     pub(crate) request_id: String,
-    /// The token that he has entered, which he can take back.
+    /// The user's sign-in token.
     pub(crate) credential: Option<String>,
-    /// Who reads payloads for him.
+    /// The user's codec server.
     pub(crate) codec: Option<Codec>,
-    /// The address as it came, for the way back.
+    /// The original path and query, for the redirect after sign-in.
     pub(crate) address: String,
-    /// The history file that is to be shown.
+    /// The uploaded history file.
     pub(crate) file: Option<File>,
     parameters: Vec<(String, String)>,
     form: Vec<(String, String)>,
 }
 
-/// A file that was sent, with its place among those that are looked at.
+/// An uploaded file, with its permit from `FILES`.
 pub(crate) struct File {
     pub(crate) bytes: Bytes,
     _place: SemaphorePermit<'static>,
 }
 
-/// The name under which a browser keeps something for the console at this port: browsers do not tell ports apart.
+/// A cookie name. It includes the port, because cookies are shared between the ports of a host.
 pub(crate) fn kept_name(what: &str, acceptor: Acceptor) -> String {
     format!("perdure-{what}-{}", acceptor.address.port())
 }
@@ -87,7 +87,7 @@ fn kept<'a>(parts: &'a Parts, name: &str) -> Option<&'a str> {
 }
 
 impl Visit {
-    /// Reads a request. A change that none of our forms asks for is refused.
+    /// Parses a request. Rejects it if the `Host` or CSRF check fails.
     pub(crate) async fn read(
         console: &Console,
         within: InProcessChannel,
@@ -100,7 +100,7 @@ impl Visit {
         }
         let is_post = parts.method == Method::POST;
         if !is_post && parts.method != Method::GET && parts.method != Method::HEAD {
-            return Err(Problem::Wrong("Pages are read with GET, and changes made with POST.".to_owned()));
+            return Err(Problem::Wrong("Use GET to read a page and POST to make a change.".to_owned()));
         }
         let form_token = kept(&parts, &kept_name("form", acceptor));
         let is_ours = |brought: &str| crate::access::is_our_form(&parts.headers, form_token, Some(brought));
@@ -135,20 +135,20 @@ impl Visit {
         })
     }
 
-    /// A parameter of the address; empty if it is not there.
+    /// A query parameter; empty if absent.
     pub(crate) fn parameter(&self, name: &str) -> &str {
         find(&self.parameters, name)
     }
 
-    /// A field of the form, without blanks around it.
+    /// A form field, trimmed.
     pub(crate) fn field(&self, name: &str) -> &str {
         find(&self.form, name).trim()
     }
 
-    /// Where a list goes on, as the address says.
+    /// The page token in the URL.
     pub(crate) fn page_token(&self) -> Result<Bytes, Problem> {
         let token = token(self.parameter("page"));
-        token.map(Bytes::from).ok_or_else(|| Problem::Wrong("The address names a page that there is not.".to_owned()))
+        token.map(Bytes::from).ok_or_else(|| Problem::Wrong("The page token in the URL is invalid.".to_owned()))
     }
 }
 
@@ -161,7 +161,7 @@ async fn fields(body: Incoming) -> Result<Vec<(String, String)>, Problem> {
     Ok(parameters(&String::from_utf8_lossy(&body), FIELDS_MAX))
 }
 
-/// A file whose size is told beforehand is refused before it comes.
+/// Receives an upload. If `Content-Length` is over the limit, rejects it without reading the body.
 async fn file(parts: &Parts, body: Incoming) -> Result<File, Problem> {
     let told = parts.headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
     if told.is_some_and(|length| length > SIZE_MAX) {
@@ -169,17 +169,17 @@ async fn file(parts: &Parts, body: Incoming) -> Result<File, Problem> {
     }
     let place = tokio::time::timeout(FORM_TIME_MAX, FILES.acquire()).await;
     let Ok(Ok(place)) = place else {
-        return Err(Problem::Wrong("Others look at files. Try again in a moment.".to_owned()));
+        return Err(Problem::Wrong("Too many files are being imported. Try again in a moment.".to_owned()));
     };
     Ok(File { bytes: received(body, SIZE_MAX, FILE_TIME_MAX).await?, _place: place })
 }
 
 async fn received(body: Incoming, size: usize, time: Duration) -> Result<Bytes, Problem> {
-    let late = |_elapsed| Problem::Wrong("What you have sent took too long to arrive.".to_owned());
+    let late = |_elapsed| Problem::Wrong("The upload timed out.".to_owned());
     let body = tokio::time::timeout(time, Limited::new(body, size).collect()).await.map_err(late)?;
     Ok(body.map_err(|_| too_large(size))?.to_bytes())
 }
 
 fn too_large(size: usize) -> Problem {
-    Problem::Wrong(format!("This is too large: at most {} MiB are taken here.", size / 1024 / 1024))
+    Problem::Wrong(format!("The request is too large: at most {} MiB are allowed.", size / 1024 / 1024))
 }

@@ -1,4 +1,4 @@
-//! What an execution waits for, in one sentence: the first thing that a person wants to know.
+//! The one-sentence diagnosis of an execution: what it is waiting for, or how it closed.
 
 use std::time::Duration;
 
@@ -21,50 +21,50 @@ use crate::{
     words::{self, relative, timestamp},
 };
 
-/// How long a worker's poll lasts, with a moment to begin the next one: who has not polled for longer is gone.
+/// The length of a long poll plus a margin. A worker that has not polled for longer is considered gone.
 pub(crate) const POLL_TIME: Duration = Duration::from_secs(75);
 
-/// Characters of a failure within the sentence.
+/// Maximum characters of a failure message in the sentence.
 const FAILURE_MAX: usize = 160;
 
-/// How things stand.
+/// The severity of a diagnosis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mood {
-    /// It has come to a good end.
+    /// Completed successfully.
     Done,
-    /// As they should, as far as one sees.
+    /// No problem is visible.
     Well,
-    /// It goes on by itself, but something went wrong.
+    /// Something went wrong, but it can recover without intervention.
     Troubled,
-    /// It does not go on by itself, or has ended badly.
+    /// It needs intervention, or closed unsuccessfully.
     Stuck,
 }
 
-/// The sentence, and how things stand.
+/// A diagnosis and its severity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Wait {
     pub(crate) text: String,
     pub(crate) mood: Mood,
 }
 
-/// A task queue and who polls it.
+/// A task queue and its pollers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Queue {
     pub(crate) name: String,
-    /// `None` when nobody was asked, or would say.
+    /// `None` if the queue was not described, or the call failed.
     pub(crate) pollers: Option<Vec<PollerInfo>>,
 }
 
-/// Whatever the sentence follows from.
+/// The inputs of a diagnosis.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Situation<'a> {
     pub(crate) described: &'a DescribeWorkflowExecutionResponse,
     /// The last events, in order.
     pub(crate) events: &'a [HistoryEvent],
     pub(crate) spans: &'a [Span],
-    /// Where its workflow tasks go.
+    /// The workflow task queue.
     pub(crate) workflows: &'a Queue,
-    /// Where the activity goes that [`awaited`] names.
+    /// The task queue of the activity that [`awaited`] returns.
     pub(crate) activities: &'a Queue,
     pub(crate) now: Timestamp,
 }
@@ -78,7 +78,7 @@ impl Queue {
     }
 }
 
-/// The activity that is worth the sentence: the one with most attempts, else the one that has waited longest.
+/// The activity to report: the one with the most attempts, then the one that has waited longest.
 pub(crate) fn awaited(described: &DescribeWorkflowExecutionResponse) -> Option<&PendingActivityInfo> {
     let scheduled = |activity: &&PendingActivityInfo| {
         std::cmp::Reverse(timestamp(activity.scheduled_time.as_ref()).unwrap_or_default())
@@ -114,14 +114,14 @@ pub(crate) fn sentence(situation: Situation<'_>) -> Wait {
         return on_child(child, described.pending_children.len());
     }
     if let Some(operation) = described.pending_nexus_operations.first() {
-        return well(format!("Waits for operation {} of {}.", operation.operation, operation.service));
+        return well(format!("Waiting for Nexus operation {} of {}.", operation.operation, operation.service));
     }
     let timers = spans.iter().filter(|span| span.end == End::Open).filter_map(|span| span.due);
     match timers.min() {
-        Some(due) if due > now => well(format!("Sleeps: its next timer fires {}.", relative(due, now))),
-        Some(_) => well("Its timer fires now.".to_owned()),
-        None if described.pending_workflow_task.is_some() => well("A worker is about to go on with it.".to_owned()),
-        None => well("Waits for a signal or an update: nothing else is under way.".to_owned()),
+        Some(due) if due > now => well(format!("Sleeping: the next timer fires {}.", relative(due, now))),
+        Some(_) => well("A timer is due now.".to_owned()),
+        None if described.pending_workflow_task.is_some() => well("A workflow task is pending.".to_owned()),
+        None => well("Waiting for a signal or an update: nothing else is pending.".to_owned()),
     }
 }
 
@@ -136,27 +136,28 @@ fn stuck(text: String) -> Wait {
 fn paused(info: &WorkflowExecutionExtendedInfo) -> Option<Wait> {
     let pause = info.pause_info.as_ref()?;
     let reason = if pause.reason.is_empty() { String::new() } else { format!(": {}", pause.reason) };
-    Some(stuck(format!("Is paused by {}{reason}.", pause.identity)))
+    Some(stuck(format!("Paused by {}{reason}.", pause.identity)))
 }
 
-/// Its code is to be run, and is not, or fails.
+/// Diagnoses a workflow task that is failing or waiting for a worker.
 fn on_code(task: &PendingWorkflowTaskInfo, queue: &Queue, events: &[HistoryEvent], now: Timestamp) -> Option<Wait> {
     let is_scheduled = task.state() == PendingWorkflowTaskState::Scheduled;
     if is_scheduled && queue.is_forsaken(now) {
-        return Some(stuck(format!("No worker polls task queue {}, so its code does not go on.", queue.name)));
+        return Some(stuck(format!(
+            "No worker polls task queue {}, so the workflow cannot make progress.",
+            queue.name
+        )));
     }
     if task.attempt > 1 {
         let trouble = events.iter().rev().find_map(|event| match &event.attributes {
             Some(Attributes::WorkflowTaskFailedEventAttributes(failed)) => {
                 Some(failed.failure.as_ref().map(failure_in_sentence).unwrap_or_default())
             }
-            Some(Attributes::WorkflowTaskTimedOutEventAttributes(_)) => {
-                Some("a worker did not answer in time".to_owned())
-            }
+            Some(Attributes::WorkflowTaskTimedOutEventAttributes(_)) => Some("the task timed out".to_owned()),
             _ => None,
         });
         let trouble = trouble.filter(|text| !text.is_empty()).map(|text| format!(": {text}")).unwrap_or_default();
-        return Some(stuck(format!("Its code does not get on, attempt {}{trouble}.", task.attempt)));
+        return Some(stuck(format!("Workflow task failing, attempt {}{trouble}.", task.attempt)));
     }
     if !is_scheduled {
         return None;
@@ -165,7 +166,7 @@ fn on_code(task: &PendingWorkflowTaskInfo, queue: &Queue, events: &[HistoryEvent
     let since = timestamp(task.scheduled_time.as_ref()).map(|since| now.since(since)).unwrap_or_default();
     (since > Duration::from_secs(1)).then(|| Wait {
         text: format!(
-            "Has waited {} for a worker of task queue {} to go on with its code.",
+            "A workflow task has waited {} for a worker on task queue {}.",
             words::duration(since),
             queue.name
         ),
@@ -175,7 +176,7 @@ fn on_code(task: &PendingWorkflowTaskInfo, queue: &Queue, events: &[HistoryEvent
 
 fn on_activity(info: &PendingActivityInfo, count: usize, situation: Situation<'_>) -> Wait {
     let now = situation.now;
-    let mut text = format!("Waits for activity {}", activity(info.activity_type.as_ref()));
+    let mut text = format!("Waiting for activity {}", activity(info.activity_type.as_ref()));
     let mut mood = Mood::Well;
     if info.attempt > 1 {
         text += &format!(", attempt {}", info.attempt);
@@ -192,16 +193,16 @@ fn on_activity(info: &PendingActivityInfo, count: usize, situation: Situation<'_
         text += ", which is paused";
         mood = Mood::Stuck;
     } else if let Some(next) = next {
-        text += &format!(", next try {}", relative(next, now));
+        text += &format!(", next retry {}", relative(next, now));
     } else if info.state() == PendingActivityState::Scheduled {
         if situation.activities.is_forsaken(now) {
             text += &format!(", and no worker polls task queue {} for activities", situation.activities.name);
             mood = Mood::Stuck;
         } else {
-            text += ", which no worker has taken yet";
+            text += ", which no worker has started yet";
         }
     } else if let Some(started) = timestamp(info.last_started_time.as_ref()) {
-        text += &format!(", begun {}", relative(started, now));
+        text += &format!(", started {}", relative(started, now));
         if !info.last_worker_identity.is_empty() {
             text += &format!(" by {}", info.last_worker_identity);
         }
@@ -217,7 +218,7 @@ fn on_child(child: &PendingChildExecutionInfo, count: usize) -> Wait {
         0 | 1 => String::new(),
         _ => format!(", and {} more", count - 1),
     };
-    well(format!("Waits for child workflow {} ({}){others}.", child.workflow_id, child.workflow_type_name))
+    well(format!("Waiting for child workflow {} ({}){others}.", child.workflow_id, child.workflow_type_name))
 }
 
 fn failure_in_sentence(failure: &perdure_proto::api::failure::Failure) -> String {
@@ -226,7 +227,7 @@ fn failure_in_sentence(failure: &perdure_proto::api::failure::Failure) -> String
     words::beginning(line.trim_end_matches('.'), FAILURE_MAX)
 }
 
-/// How it ended.
+/// Describes how the execution closed.
 fn ended(status: WorkflowExecutionStatus, took: Option<String>, events: &[HistoryEvent]) -> Wait {
     let after = took.map(|took| format!(" after {took}")).unwrap_or_default();
     let last = events.last().and_then(|event| event.attributes.as_ref());
@@ -239,13 +240,15 @@ fn ended(status: WorkflowExecutionStatus, took: Option<String>, events: &[Histor
     };
     let because = failure.map(|failure| format!(": {failure}")).unwrap_or_default();
     match status {
-        WorkflowExecutionStatus::Completed => Wait { text: format!("Has completed{after}."), mood: Mood::Done },
-        WorkflowExecutionStatus::Failed => stuck(format!("Has failed{after}{because}.")),
-        WorkflowExecutionStatus::Canceled => well(format!("Was cancelled{after}.")),
-        WorkflowExecutionStatus::Terminated => stuck(format!("Was terminated{after}{because}.")),
-        WorkflowExecutionStatus::ContinuedAsNew => well("Goes on in a new run.".to_owned()),
-        WorkflowExecutionStatus::TimedOut => stuck(format!("Has timed out{after}: it took longer than it may.")),
-        WorkflowExecutionStatus::Paused => stuck("Is paused.".to_owned()),
+        WorkflowExecutionStatus::Completed => Wait { text: format!("Completed{after}."), mood: Mood::Done },
+        WorkflowExecutionStatus::Failed => stuck(format!("Failed{after}{because}.")),
+        WorkflowExecutionStatus::Canceled => well(format!("Canceled{after}.")),
+        WorkflowExecutionStatus::Terminated => stuck(format!("Terminated{after}{because}.")),
+        WorkflowExecutionStatus::ContinuedAsNew => well("Continued as new.".to_owned()),
+        WorkflowExecutionStatus::TimedOut => {
+            stuck(format!("Timed out{after}: it exceeded its run or execution timeout."))
+        }
+        WorkflowExecutionStatus::Paused => stuck("Paused.".to_owned()),
         WorkflowExecutionStatus::Running | WorkflowExecutionStatus::Unspecified => well(String::new()),
     }
 }

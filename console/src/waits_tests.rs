@@ -1,4 +1,4 @@
-//! The sentence about an execution, for each thing that it may wait for.
+//! Tests the diagnosis for each thing that an execution can wait for.
 
 use perdure_kernel::time::span_to_proto;
 use perdure_proto::api::{
@@ -73,7 +73,7 @@ fn of(described: DescribeWorkflowExecutionResponse, queue: Queue) -> (String, Mo
 }
 
 #[test]
-fn an_activity_that_fails_is_told_with_its_next_try() {
+fn a_failing_activity_shows_its_next_retry() {
     let mut described = running();
     described.pending_activities = vec![
         charge(1, PendingActivityState::Started),
@@ -84,8 +84,8 @@ fn an_activity_that_fails_is_told_with_its_next_try() {
         },
     ];
     let (text, mood) = of(described, polled("orders", Some(3)));
-    let expected = "Waits for activity Charge, attempt 7, last failure: card declined, next try in 12 s; and for 1 other \
-                    activity.";
+    let expected = "Waiting for activity Charge, attempt 7, last failure: card declined, next retry in 12 s; \
+     and for 1 other activity.";
     assert_eq!((text.as_str(), mood), (expected, Mood::Troubled));
 }
 
@@ -95,15 +95,15 @@ fn a_queue_that_nobody_polls_is_named() {
     described.pending_activities = vec![charge(1, PendingActivityState::Scheduled)];
     for ago in [None, Some(300)] {
         let (text, mood) = of(described.clone(), polled("orders", ago));
-        assert_eq!(text, "Waits for activity Charge, and no worker polls task queue orders for activities.");
+        assert_eq!(text, "Waiting for activity Charge, and no worker polls task queue orders for activities.");
         assert_eq!(mood, Mood::Stuck);
     }
     assert_eq!(
         of(described.clone(), polled("orders", Some(30))).0,
-        "Waits for activity Charge, which no worker has taken yet."
+        "Waiting for activity Charge, which no worker has started yet."
     );
     let unknown = Queue { name: "orders".to_owned(), pollers: None };
-    assert_eq!(of(described, unknown).0, "Waits for activity Charge, which no worker has taken yet.");
+    assert_eq!(of(described, unknown).0, "Waiting for activity Charge, which no worker has started yet.");
 
     let mut described = running();
     let task = PendingWorkflowTaskInfo {
@@ -114,16 +114,16 @@ fn a_queue_that_nobody_polls_is_named() {
     };
     described.pending_workflow_task = Some(task);
     let (text, mood) = of(described.clone(), polled("orders", None));
-    assert_eq!(text, "No worker polls task queue orders, so its code does not go on.");
+    assert_eq!(text, "No worker polls task queue orders, so the workflow cannot make progress.");
     assert_eq!(mood, Mood::Stuck);
     assert_eq!(
         of(described, polled("orders", Some(1))).0,
-        "Has waited 20 s for a worker of task queue orders to go on with its code."
+        "A workflow task has waited 20 s for a worker on task queue orders."
     );
 }
 
 #[test]
-fn code_that_fails_is_told_with_its_failure() {
+fn a_failing_workflow_task_shows_its_failure() {
     let mut described = running();
     described.pending_workflow_task = Some(PendingWorkflowTaskInfo { attempt: 4, ..Default::default() });
     described.pending_activities = vec![charge(1, PendingActivityState::Started)];
@@ -134,7 +134,7 @@ fn code_that_fails_is_told_with_its_failure() {
     let attributes = Some(Attributes::WorkflowTaskFailedEventAttributes(attributes.into()));
     let events = [HistoryEvent { attributes, ..Default::default() }];
     let case = Case { described, events: &events, spans: &[], queue: Queue::default() };
-    assert_eq!(said(&case), ("Its code does not get on, attempt 4: Nondeterminism error.".to_owned(), Mood::Stuck));
+    assert_eq!(said(&case), ("Workflow task failing, attempt 4: Nondeterminism error.".to_owned(), Mood::Stuck));
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn children_timers_and_messages_are_waited_for() {
     let mut described = running();
     assert_eq!(
         of(described.clone(), Queue::default()).0,
-        "Waits for a signal or an update: nothing else is under way."
+        "Waiting for a signal or an update: nothing else is pending."
     );
 
     let mut timer = Span {
@@ -156,9 +156,9 @@ fn children_timers_and_messages_are_waited_for() {
         attempt: 1,
     };
     let case = |spans: &[Span]| said(&Case { described: running(), events: &[], spans, queue: Queue::default() }).0;
-    assert_eq!(case(std::slice::from_ref(&timer)), "Sleeps: its next timer fires in 3 h.");
+    assert_eq!(case(std::slice::from_ref(&timer)), "Sleeping: the next timer fires in 3 h.");
     timer.end = End::GivenUp;
-    assert!(case(&[timer]).starts_with("Waits for a signal"));
+    assert!(case(&[timer]).starts_with("Waiting for a signal"));
 
     let child = PendingChildExecutionInfo {
         workflow_id: "ship-7".to_owned(),
@@ -166,18 +166,18 @@ fn children_timers_and_messages_are_waited_for() {
         ..Default::default()
     };
     described.pending_children = vec![child.clone(), child];
-    assert_eq!(of(described, Queue::default()).0, "Waits for child workflow ship-7 (Ship), and 1 more.");
+    assert_eq!(of(described, Queue::default()).0, "Waiting for child workflow ship-7 (Ship), and 1 more.");
 }
 
 #[test]
-fn ends_and_pauses_are_told_with_their_reason() {
+fn closed_and_paused_workflows_show_the_reason() {
     let attributes = WorkflowExecutionFailedEventAttributes { failure: failure("no stock"), ..Default::default() };
     let attributes = Some(Attributes::WorkflowExecutionFailedEventAttributes(attributes));
     let events = [HistoryEvent { attributes, ..Default::default() }];
     let described = closed(WorkflowExecutionStatus::Failed);
     let case = Case { described, events: &events, spans: &[], queue: Queue::default() };
-    assert_eq!(said(&case), ("Has failed: no stock.".to_owned(), Mood::Stuck));
-    assert_eq!(of(closed(WorkflowExecutionStatus::Completed), Queue::default()).0, "Has completed.");
+    assert_eq!(said(&case), ("Failed: no stock.".to_owned(), Mood::Stuck));
+    assert_eq!(of(closed(WorkflowExecutionStatus::Completed), Queue::default()).0, "Completed.");
 
     let mut described = running();
     let pause_info = WorkflowExecutionPauseInfo {
@@ -187,11 +187,11 @@ fn ends_and_pauses_are_told_with_their_reason() {
     };
     described.workflow_extended_info =
         Some(WorkflowExecutionExtendedInfo { pause_info: Some(pause_info), ..Default::default() });
-    assert_eq!(of(described, Queue::default()).0, "Is paused by ann: the bank is down.");
+    assert_eq!(of(described, Queue::default()).0, "Paused by ann: the bank is down.");
 }
 
 #[test]
-fn an_activity_under_way_says_who_works_on_it() {
+fn a_started_activity_shows_its_worker() {
     let mut described = running();
     described.pending_activities = vec![PendingActivityInfo {
         last_started_time: Some((NOW - Duration::from_secs(180)).to_proto()),
@@ -201,6 +201,6 @@ fn an_activity_under_way_says_who_works_on_it() {
         ..charge(2, PendingActivityState::Started)
     }];
     let (text, mood) = of(described, Queue::default());
-    assert_eq!(text, "Waits for activity Charge, attempt 2 of 3, begun 3 min ago by 7@host.");
+    assert_eq!(text, "Waiting for activity Charge, attempt 2 of 3, started 3 min ago by 7@host.");
     assert_eq!(mood, Mood::Well);
 }

@@ -1,4 +1,4 @@
-//! Times, sizes and counts as people read them.
+//! Formats times, sizes and counts for display.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use maud::{Markup, html};
 use perdure_kernel::{Timestamp, time::span};
 use perdure_proto::{Duration as ProtoDuration, Timestamp as ProtoTimestamp};
 
-/// Units of a span, in seconds.
+/// Duration units, in seconds.
 const UNITS: [(u64, &str); 4] = [(86_400, "d"), (3600, "h"), (60, "min"), (1, "s")];
 
-/// A span in its two largest units: `3 min 20 s`. Below ten seconds it has a digit after the point.
+/// Formats a duration in its two largest units: `3 min 20 s`. Below ten seconds it has one decimal.
 pub(crate) fn duration(span: Duration) -> String {
     let seconds = span.as_secs();
     if seconds < 1 {
@@ -29,12 +29,12 @@ pub(crate) fn duration(span: Duration) -> String {
     }
 }
 
-/// A protobuf span; `None` for none, or nothing.
+/// Formats a protobuf duration; `None` if it is unset or zero.
 pub(crate) fn proto_duration(value: Option<&ProtoDuration>) -> Option<String> {
     Some(span(value)).filter(|span| !span.is_zero()).map(duration)
 }
 
-/// A point in time as the services write it.
+/// Converts a protobuf timestamp; `None` if it is unset.
 pub(crate) fn timestamp(value: Option<&ProtoTimestamp>) -> Option<Timestamp> {
     value.map(Timestamp::from_proto).filter(|at| !at.is_unset())
 }
@@ -51,7 +51,7 @@ pub(crate) fn relative(at: Timestamp, now: Timestamp) -> String {
     }
 }
 
-/// A point in time, in UTC until the script writes it in the reader's zone.
+/// An absolute time in UTC, which the script converts to the user's time zone.
 pub(crate) fn time(at: Timestamp) -> Markup {
     let whole = at.to_proto().to_string();
     let (date, time) = whole.split_once('T').unwrap_or((&whole, ""));
@@ -59,23 +59,23 @@ pub(crate) fn time(at: Timestamp) -> Markup {
     html! { time datetime=(whole) title=(whole) data-local { (date) " " (time) " UTC" } }
 }
 
-/// The same, if there is one.
+/// Like [`time`], but empty if the timestamp is unset.
 pub(crate) fn time_of(value: Option<&ProtoTimestamp>) -> Markup {
     timestamp(value).map(time).unwrap_or_default()
 }
 
-/// How long ago, or how far ahead; the instant itself stands behind it.
+/// A relative time, with the absolute time as its tooltip.
 pub(crate) fn moment(at: Timestamp, now: Timestamp) -> Markup {
     let whole = at.to_proto().to_string();
     html! { time datetime=(whole) title=(whole) { (relative(at, now)) } }
 }
 
-/// The same, if there is one.
+/// Like [`moment`], but empty if the timestamp is unset.
 pub(crate) fn moment_of(value: Option<&ProtoTimestamp>, now: Timestamp) -> Markup {
     timestamp(value).map(|at| moment(at, now)).unwrap_or_default()
 }
 
-/// A number with its thousands apart.
+/// A number with thousands separators.
 pub(crate) fn count(number: i64) -> String {
     let digits = number.unsigned_abs().to_string();
     let mut text = String::from(if number < 0 { "-" } else { "" });
@@ -102,7 +102,7 @@ pub(crate) fn bytes(size: u64) -> String {
     }
 }
 
-/// The beginning of a text, whole words where there are some, at most so many characters.
+/// Truncates a text to `max` characters, at a word boundary if possible.
 pub(crate) fn beginning(text: &str, max: usize) -> String {
     let Some((end, _)) = text.char_indices().nth(max) else { return text.to_owned() };
     let cut = &text[..end];
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn moments_are_told_from_now() {
+    fn times_are_relative_to_now() {
         let now = Timestamp::from_nanos(1_000_000_000_000);
         assert_eq!(relative(now + Duration::from_secs(12), now), "in 12 s");
         assert_eq!(relative(now - Duration::from_millis(61_500), now), "1 min 1 s ago");

@@ -1,4 +1,4 @@
-"""What people do in the console, done by a browser: questions answered and mistakes undone."""
+"""Common console tasks, driven through a browser: diagnosing workflows and undoing a bad deployment."""
 
 from __future__ import annotations
 
@@ -23,33 +23,33 @@ async def why_is_order_7_stuck(page: Page, client: Client) -> None:
     await page.get_by_label("Filter", exact=True).fill('WorkflowId = "order-7"')
     await page.keyboard.press("Enter")
     await page.get_by_role("link", name="order-7").click()
-    sentence = "Waits for activity charge, attempt 2, last failure: Declined: the card was declined, next try in"
+    sentence = "Waiting for activity charge, attempt 2, last failure: Declined: the card was declined, next retry in"
     await expect(page.locator(".wait")).to_contain_text(sentence)
 
 
 async def which_activity_fails_most(page: Page, client: Client) -> None:
-    await page.get_by_role("link", name="What fails").click()
+    await page.get_by_role("link", name="Failure summary").click()
     await expect(page.locator("tbody tr").first).to_contain_text("charge activity")
 
 
 async def undo_the_bad_deployment(page: Page, client: Client) -> None:
-    await page.get_by_role("link", name="Do something to all of them").click()
-    await page.get_by_role("link", name="Undo a deployment").click()
-    await page.get_by_label("Build").fill("bad")
-    await page.get_by_role("button", name="Go on").click()
+    await page.get_by_role("link", name="Batch operation", exact=True).click()
+    await page.get_by_role("link", name="Reset by build ID").click()
+    await page.get_by_label("Build ID").fill("bad")
+    await page.get_by_role("button", name="Continue").click()
     await page.get_by_label("Reason").fill("parcels are lost")
-    await page.get_by_role("button", name="Undo a deployment: 2 executions").click()
-    await expect(page.locator(".wait")).to_contain_text("Has dealt with 2 of 2 executions.")
+    await page.get_by_role("button", name="Reset by build ID: 2 workflows").click()
+    await expect(page.locator(".wait")).to_contain_text("Processed 2 of 2 workflows.")
     for number in (1, 2):
         assert await client.get_workflow_handle(f"parcel-{number}").result() == "delivered"
 
 
-async def how_did_things_stand(page: Page, client: Client) -> None:
+async def step_through_a_history(page: Page, client: Client) -> None:
     """Steps through a history with the keyboard, and picks the event to go back to."""
     await page.get_by_role("link", name="order-1", exact=True).click()
     event = page.locator("details", has_text="Timer started")
     await event.locator("summary").click()
-    await event.get_by_role("link", name="How things stood then").click()
+    await event.get_by_role("link", name="State after this event").click()
     await expect(page.locator(".things")).to_contain_text("timer of 10 ms")
     await page.keyboard.press("ArrowRight")
     await expect(page.locator("h1")).to_have_text("Timer fired")
@@ -66,12 +66,12 @@ async def a_history_file_is_opened(page: Page, client: Client) -> None:
         # As PowerShell saves what a program prints.
         file = Path(folder, "history.json")
         file.write_bytes(saved.stdout.decode().replace("\n", "\r\n").encode("utf-16"))
-        await page.get_by_role("link", name="Open a history").click()
+        await page.get_by_role("link", name="Import history").click()
         await page.get_by_label("History file").set_input_files(file)
         await expect(page.locator("#file h2").first).to_have_text("Order")
         event = page.locator("#file details", has_text="Timer started")
         await event.locator("summary").click()
-        await event.get_by_role("link", name="How things stood then").click()
+        await event.get_by_role("link", name="State after this event").click()
         await expect(page.locator(".things")).to_contain_text("timer of 10 ms")
         await page.go_back()
         await expect(page.locator("#file .events")).to_contain_text("visa was charged")
@@ -113,27 +113,27 @@ def codec_server() -> Iterator[str]:
 async def secrets_are_read(page: Page, client: Client) -> None:
     with codec_server() as address:
         await page.get_by_role("link", name="Codec server").click()
-        await page.get_by_label("Address").fill(address)
-        await page.get_by_role("button", name="Keep").click()
-        await page.get_by_role("link", name="Executions").click()
+        await page.get_by_label("Endpoint").fill(address)
+        await page.get_by_role("button", name="Save").click()
+        await page.get_by_role("link", name="Workflows").click()
         await page.get_by_role("link", name="secret").click()
         await expect(page.locator(".data .payload")).to_have_text('"the word"')
         await page.get_by_role("link", name="Signal").click()
-        await page.get_by_label("Name of the signal").fill("tell")
-        await page.get_by_label("Input, as JSON").fill('"nobody"')
+        await page.get_by_label("Signal name").fill("tell")
+        await page.get_by_label("Input (JSON)").fill('"nobody"')
         await page.get_by_role("button", name="Signal").click()
-        await expect(page.locator(".done")).to_contain_text("The signal is in its history")
+        await expect(page.locator(".done")).to_contain_text("Signal sent")
     async for event in client.get_workflow_handle("secret").fetch_history_events():
         if event.HasField("workflow_execution_signaled_event_attributes"):
             sent = event.workflow_execution_signaled_event_attributes.input.payloads
             assert [it.data for it in await Backwards().decode(sent)] == [b'"nobody"'], sent
 
 
-# The deployment is undone last: it adds runs to what others look at.
+# The deployment is undone last: it adds runs that the other tasks would see.
 TASKS = [
     why_is_order_7_stuck,
     which_activity_fails_most,
-    how_did_things_stand,
+    step_through_a_history,
     a_history_file_is_opened,
     secrets_are_read,
     undo_the_bad_deployment,

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Web pages over this server, used by a browser: `main.py [console] [web-ui]`. See run.sh.
 
-Exit code 0: every task could be done and every page said what it should, no call was refused, and no script failed.
+Exit code 0: every task succeeded, every page showed the expected text, no request failed, and no script failed.
 """
 
 from __future__ import annotations
@@ -26,15 +26,15 @@ from suite.server import free_port, server  # noqa: E402
 from web_ui import look, pages, web_ui  # noqa: E402
 from world import world  # noqa: E402
 
-# A folder for a picture of each page; without one there are none.
+# If set, a screenshot of each page is saved in this folder.
 PICTURES = os.environ.get("PICTURES")
 SECONDS = 30
-# Nobody here asks the makers of the browser anything.
+# Keep the browser from making background network requests.
 QUIET = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
 
 
 async def used(page: Page, name: str, use: Awaitable[None]) -> list[str]:
-    """What is refused, fails or breaks while a page is used."""
+    """Returns the HTTP errors, script errors and failed assertions seen while `use` runs."""
     troubles: list[str] = []
 
     def answered(response: Response) -> None:
@@ -84,7 +84,7 @@ async def main(parts: list[str]) -> int:
         browser = await playwright.chromium.launch(executable_path=shutil.which("chromium"), args=QUIET)
         for name in parts:
             began = time.monotonic()
-            # Whatever moves on a page is drawn without a graphics card here.
+            # Without a GPU, animations are rendered in software.
             page = await browser.new_page(reduced_motion="reduce")
             if name == "console":
                 found = await use_console(page, client, f"http://127.0.0.1:{port}")

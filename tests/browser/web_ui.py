@@ -1,4 +1,4 @@
-"""Temporal's Web UI over this server: each page that concerns what is served has to show what is there."""
+"""Temporal's Web UI over this server: each page of a supported feature must show the test data."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ async def web_ui(address: str) -> AsyncIterator[str]:
 
 
 async def pages(client: Client) -> dict[str, str]:
-    """Addresses, and what there is to see."""
+    """Maps each path to a text that its page must show."""
     runs = [await client.get_workflow_handle(name).describe() for name in ("order-1", "order-7")]
     done, stuck = (f"workflows/{run.id}/{run.run_id}" for run in runs)
     alone = [it async for it in client.list_activities("")][0]
@@ -94,7 +94,7 @@ async def pages(client: Client) -> dict[str, str]:
 
 
 async def look(page: Page, path: str, text: str) -> None:
-    """Follows a link, as people do: a page that is loaded anew starts all of the Web UI again."""
+    """Navigates by clicking a link, because a page load would restart the whole Web UI."""
     await page.evaluate(
         """(path) => {
           const link = Object.assign(document.createElement("a"), { href: path });

@@ -1,4 +1,4 @@
-"""Something of each kind for the pages to show."""
+"""Test data: one of each kind of thing that the pages show."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ class Parcel:
 
 
 class Backwards(PayloadCodec):
-    """What only its owner can read."""
+    """A codec that reverses the bytes, standing in for encryption."""
 
     async def encode(self, payloads: Sequence[Payload]) -> list[Payload]:
         encoding = {"encoding": b"binary/backwards"}
@@ -125,8 +125,8 @@ async def declined(client: Client, workflow_id: str) -> None:
 
 @contextlib.asynccontextmanager
 async def world(client: Client) -> AsyncIterator[None]:
-    """Makes it all, and keeps a worker for as long as it is looked at."""
-    # Failures are what is to be seen here, on pages.
+    """Creates the test data, and runs a worker until the context exits."""
+    # The failures are intentional, so do not log them.
     logging.getLogger("temporalio").setLevel(logging.CRITICAL)
     async with worker(client, "bad", LostParcel):
         for number in (1, 2):

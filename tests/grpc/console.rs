@@ -1,4 +1,4 @@
-//! The console, as a browser meets it. Only this server has one.
+//! Tests the console over HTTP, as a browser uses it. Temporal has no equivalent.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -16,21 +16,21 @@ use tokio::{
 
 use crate::kit::*;
 
-/// What came back.
+/// An HTTP response.
 struct Answer {
     status: u16,
     head: String,
     body: String,
 }
 
-/// A browser that keeps its one cookie.
+/// A minimal browser that stores the CSRF cookie.
 struct Browser {
     address: SocketAddr,
     token: String,
 }
 
 impl Browser {
-    /// Opens the first page, and has a form's token from it.
+    /// Loads a page to obtain a CSRF token.
     async fn new(server: &Server) -> Self {
         let mut browser = Self { address: server.console(), token: String::new() };
         let first = browser.get("/namespaces").await;
@@ -41,7 +41,7 @@ impl Browser {
 
     async fn ask(&self, method: &str, path: &str, headers: &str, body: &str) -> Answer {
         let cookie = format!("perdure-form-{}={}", self.address.port(), self.token);
-        // Version 1.0: an answer ends with its connection.
+        // With HTTP/1.0 the response ends when the connection closes.
         let request = format!(
             "{method} {path} HTTP/1.0\r\ncookie: {cookie}\r\n{headers}content-length: {}\r\n\r\n{body}",
             body.len()
@@ -59,7 +59,7 @@ impl Browser {
         self.ask("GET", path, &format!("host: {}\r\n", self.address), "").await
     }
 
-    /// The text of a page that must be there.
+    /// Loads a page, checks its status, headers and `expected` texts, and returns the body.
     async fn page(&self, path: &str, expected: &[&str]) -> String {
         let answer = self.get(path).await;
         assert_eq!(answer.status, 200, "{path}: {}", answer.body);
@@ -88,10 +88,10 @@ fn address(flow: &Flow, run: &str) -> String {
 }
 
 #[tokio::test]
-async fn every_page_says_what_there_is() {
+async fn every_page_shows_the_current_state() {
     let server = Server::with(&[]).await;
     let browser = Browser::new(&server).await;
-    browser.page("/namespaces/default/workflows", &["Nothing has been started", "temporal workflow start"]).await;
+    browser.page("/namespaces/default/workflows", &["No workflows in this namespace", "temporal workflow start"]).await;
 
     let (busy, done) = (Flow::new(&server), Flow::new(&server));
     let run = busy
@@ -110,9 +110,9 @@ async fn every_page_says_what_there_is() {
     let said = ["no worker polls task queue nobody-polls for activities", "timer of 1 h", "&lt;b&gt;1&lt;/b&gt;"];
     let page = browser.page(&address(&busy, &run), &said).await;
     assert!(!page.contains("<b>1</b></dd>"));
-    browser.page(&address(&done, &ended), &["Has completed after", "fine"]).await;
+    browser.page(&address(&done, &ended), &["Completed after", "fine"]).await;
     let events = format!("{}/events", address(&busy, &run));
-    browser.page(&format!("{events}/1"), &["Workflow started", "Nothing else was under way", "ArrowRight"]).await;
+    browser.page(&format!("{events}/1"), &["Workflow started", "Nothing else was pending", "ArrowRight"]).await;
     browser.page(&format!("{events}/6"), &["Timer started", "timer of 1 h", "Reset to here", "ArrowLeft"]).await;
     assert_eq!(browser.get(&format!("{events}/60")).await.status, 404);
     let reset = format!("{}/reset?event=6", address(&busy, &run));
@@ -132,12 +132,12 @@ async fn every_page_says_what_there_is() {
     browser.page("/namespaces", &[">default</a>"]).await;
     browser.page("/namespaces/default", &["Amount", "Int"]).await;
     browser.page("/namespaces/default/task-queues", &[&busy.queue]).await;
-    browser.page("/namespaces/default/task-queues/nobody-polls", &["1 task waits, and no worker polls it"]).await;
-    browser.page("/namespaces/default/batch-operations", &["There is no batch"]).await;
-    browser.page("/namespaces/default/failures", &["Nothing fails."]).await;
+    browser.page("/namespaces/default/task-queues/nobody-polls", &["1 task is waiting, and no worker polls it"]).await;
+    browser.page("/namespaces/default/batch-operations", &["No batch operations"]).await;
+    browser.page("/namespaces/default/failures", &["No failures."]).await;
     let batch = "/namespaces/default/start-batch?does=terminate&query=WorkflowType%3D%22Order%22";
-    browser.page(batch, &["0 executions", "this cannot be undone"]).await;
-    browser.page("/cluster", &["Everything is as it should be.", "Shard 4"]).await;
+    browser.page(batch, &["0 workflows", "this cannot be undone"]).await;
+    browser.page("/cluster", &["No problems found.", "Shard 4"]).await;
     browser.page("/sign-in", &["Sign in"]).await;
     for nowhere in ["/nowhere", "/namespaces/nowhere/workflows", "/namespaces/default/workflows/nobody"] {
         let answer = browser.get(nowhere).await;
@@ -147,14 +147,14 @@ async fn every_page_says_what_there_is() {
 }
 
 #[tokio::test]
-async fn changes_are_made_by_its_own_forms_alone() {
+async fn changes_require_the_csrf_token_and_origin() {
     let server = Server::with(&[]).await;
     let (browser, flow) = (Browser::new(&server).await, Flow::new(&server));
     let run = flow.start().await;
     let (signal, terminate) =
         (format!("{}/signal", address(&flow, &run)), format!("{}/terminate", address(&flow, &run)));
 
-    // Without the token, with another, from another page, for another server.
+    // Rejected: no token, a wrong token, another origin, another host.
     for fields in ["name=go", "name=go&token=", "name=go&token=00"] {
         assert_eq!(browser.post(&signal, fields).await.status, 403, "{fields}");
     }
@@ -167,13 +167,13 @@ async fn changes_are_made_by_its_own_forms_alone() {
     assert_eq!(flow.kinds().await.len(), 2, "nothing was changed");
 
     let refused = browser.post(&signal, &format!("{fields}&input=hello")).await;
-    assert!(refused.status == 200 && refused.body.contains("The input is no JSON"), "{}", refused.body);
+    assert!(refused.status == 200 && refused.body.contains("The input is not JSON"), "{}", refused.body);
     let sent = browser.post(&signal, &format!("{fields}&input=%7B%22a%22%3A+1%7D")).await;
     assert_eq!(sent.status, 303, "{}", sent.body);
     assert!(flow.kinds().await.contains(&EventType::WorkflowExecutionSignaled));
     let ended = browser.post(&terminate, &format!("reason=enough&token={}", browser.token)).await;
     assert_eq!(ended.status, 303, "{}", ended.body);
-    browser.page(&address(&flow, &run), &["Was terminated after", ": enough."]).await;
+    browser.page(&address(&flow, &run), &["Terminated after", ": enough."]).await;
     server.stop().await;
 }
 
@@ -187,14 +187,14 @@ async fn a_history_file_is_shown_and_not_kept() {
     let shown = browser.ask("POST", "/open", &headers(&browser.token), &json).await;
     assert!(shown.status == 200 && shown.body.contains("timer of 1 h"), "{}", shown.body);
     let event = browser.ask("POST", "/open?event=5", &headers(&browser.token), &json).await;
-    assert!(event.body.contains("How things stood then") && !event.body.contains("Reset to here"), "{}", event.body);
+    assert!(event.body.contains("State after this event") && !event.body.contains("Reset to here"), "{}", event.body);
     let beyond = browser.ask("POST", &format!("/open?from={}", usize::MAX), &headers(&browser.token), &json).await;
-    assert!(beyond.body.contains("It has no more than"), "{}", beyond.body);
+    assert!(beyond.body.contains("The file has no more than"), "{}", beyond.body);
     let none = browser.ask("POST", "/open", &headers(&browser.token), "hello").await;
-    assert!(none.body.contains("It is no history"), "{}", none.body);
+    assert!(none.body.contains("Not an event history"), "{}", none.body);
     assert_eq!(browser.ask("POST", "/open", &headers("00"), &json).await.status, 403);
 
-    // Refused by its size alone, before it comes.
+    // Rejected by `Content-Length`, before the body is sent.
     let mut io = TcpStream::connect(browser.address).await.unwrap();
     let cookie = format!("cookie: perdure-form-{}={}\r\n", browser.address.port(), browser.token);
     let head = format!("POST /open HTTP/1.0\r\n{}{cookie}content-length: 68000000\r\n\r\n", headers(&browser.token));
@@ -255,6 +255,6 @@ async fn a_schedule_is_paused_and_deleted() {
     browser.page(&own, &["while it is paused: holiday."]).await;
     let deleted = browser.post(&own, &format!("action=delete&token={}", browser.token)).await;
     assert_eq!(deleted.status, 303, "{}", deleted.body);
-    browser.page(list, &["There is no schedule"]).await;
+    browser.page(list, &["No schedules"]).await;
     server.stop().await;
 }

@@ -1,4 +1,4 @@
-//! What can be done to an execution. Each has a page that says what will happen before it does.
+//! Actions on an execution. Each has a confirmation page that describes its effect.
 
 use maud::{Markup, html};
 use perdure_proto::api::{
@@ -26,7 +26,7 @@ use crate::{
     words,
 };
 
-/// Something that can be done.
+/// An action on an execution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
     Signal,
@@ -37,28 +37,28 @@ enum Action {
     Reset,
 }
 
-/// All of them: the last part of the address, the name, what it does in a few words, whether the run must be open.
+/// Each action with its last URL segment, name, description, and whether the run must be open.
 const ACTIONS: [(Action, &str, &str, &str, bool); 6] = [
-    (Action::Signal, "signal", "Signal", "Send it a message", true),
-    (Action::Update, "update", "Update", "Ask it to change something, and wait for the answer", true),
-    (Action::Query, "query", "Query", "Ask how things stand; changes nothing", false),
-    (Action::Reset, "reset", "Reset", "Begin a new run at an earlier point", false),
-    (Action::Cancel, "cancel", "Cancel", "Ask it to end, and let it clean up", true),
-    (Action::Terminate, "terminate", "Terminate", "End it at once", true),
+    (Action::Signal, "signal", "Signal", "Send a signal to the workflow", true),
+    (Action::Update, "update", "Update", "Send an update and wait for its result", true),
+    (Action::Query, "query", "Query", "Read the workflow's state without changing it", false),
+    (Action::Reset, "reset", "Reset", "Start a new run from an earlier event", false),
+    (Action::Cancel, "cancel", "Cancel", "Request cancellation; the workflow can clean up", true),
+    (Action::Terminate, "terminate", "Terminate", "Terminate the workflow immediately", true),
 ];
 
-/// What the execution's page says after a change.
+/// The confirmation that the execution's page shows after each action.
 pub(crate) const DONE: &[(&str, &str)] = &[
-    ("signal", "The signal is in its history. A worker hands it to the code."),
-    ("cancel", "It was asked to end. How soon it does is up to its code."),
-    ("terminate", "It was terminated."),
-    ("reset", "This is the new run. If the one before was open, it was terminated."),
+    ("signal", "Signal sent. A worker will deliver it to the workflow code."),
+    ("cancel", "Cancellation requested. The workflow code decides when to stop."),
+    ("terminate", "Workflow terminated."),
+    ("reset", "This is the new run. If the previous run was open, it was terminated."),
 ];
 
-/// The ways to all of them that make sense now.
+/// Links to the actions that are currently available.
 pub(crate) fn links(address: &Address, is_open: bool) -> Markup {
     html! {
-        nav.actions aria-label="What can be done" {
+        nav.actions aria-label="Workflow actions" {
             @for (action, path, name, about, _) in ACTIONS.iter().filter(|(.., needs_open)| is_open || !needs_open) {
                 a.button.danger[*action == Action::Terminate] href=(address.clone().to(path)) title=(about) { (name) }
             }
@@ -66,13 +66,13 @@ pub(crate) fn links(address: &Address, is_open: bool) -> Markup {
     }
 }
 
-/// What an action has shown: a result, or why it was not done.
+/// The result of an action, or why it was rejected.
 enum Outcome {
     Result(Markup),
     Mistake(String),
 }
 
-/// Says what will happen; then does it.
+/// Shows the confirmation page on GET, and performs the action on POST.
 pub(crate) async fn page(
     visit: &Visit,
     (namespace, workflow, run_id): (&str, &str, &str),
@@ -121,51 +121,48 @@ pub(crate) async fn page(
                 }
             }
         } @else {
-            p.mistake { "It has ended, so this cannot be done any more." }
+            p.mistake { "The workflow is closed, so this action is no longer available." }
             p { a.button href=(address) { "Back" } }
         }
-        @if let Some(Outcome::Result(result)) = &outcome { section role="status" { h2 { "Answer" } (result) } }
+        @if let Some(Outcome::Result(result)) = &outcome { section role="status" { h2 { "Result" } (result) } }
     };
     Ok(Page::new(Section::Executions, namespace, format!("{name} {workflow}"), body).into())
 }
 
-/// What will happen, before it does.
+/// Describes the effect of an action.
 fn consequence(action: Action, workflow: &str, pending: usize) -> Vec<String> {
     match action {
         Action::Signal => vec![format!(
-            "The signal becomes a part of the history of {workflow}, and its code reacts to it as it was written to. It \
-             cannot be taken back."
+            "The signal is recorded in the history of {workflow} and delivered to its code. This cannot be undone."
         )],
-        Action::Update => vec![format!(
-            "A worker runs the code for this update in {workflow}. It may refuse the update; then nothing changes."
-        )],
+        Action::Update => {
+            vec![format!("A worker runs the update handler of {workflow}. If it rejects the update, nothing changes.")]
+        }
         Action::Query => {
-            vec!["A worker is asked. Nothing is changed, and nothing is written into the history.".to_owned()]
+            vec!["A worker answers the query. The workflow and its history do not change.".to_owned()]
         }
         Action::Cancel => vec![format!(
-            "{workflow} is told that it should end. Its code may finish what it has begun, clean up, or take no notice."
+            "{workflow} receives a cancellation request. Its code may finish its work, clean up, or ignore it."
         )],
         Action::Terminate => {
             let in_flight = words::many(
                 i64::try_from(pending).unwrap_or(i64::MAX),
-                "activity or child workflow is under way",
-                "activities and child workflows are under way",
+                "activity or child workflow is pending",
+                "activities and child workflows are pending",
             );
             let pending = (pending > 0).then(|| {
-                format!(
-                    "{in_flight}. Results of activities will be dropped; children end or go on as they were started to."
-                )
+                format!("{in_flight}. Activity results will be discarded; children follow their parent close policy.")
             });
-            let first = format!("{workflow} ends at once. Its code cannot clean up, and this cannot be undone.");
+            let first = format!("{workflow} is terminated at once, without cleanup. This cannot be undone.");
             let last = "To let it clean up, cancel it instead.".to_owned();
             std::iter::once(first).chain(pending).chain([last]).collect()
         }
         Action::Reset => vec![
             format!(
-                "A new run of {workflow} begins with the history up to the event that you pick, and its code goes on \
-                 from there. The present run is terminated if it is open."
+                "A new run of {workflow} starts with the history up to the event you choose and continues from \
+                 there. The current run is terminated if it is open."
             ),
-            "What activities have done since stays done, and may be done again.".to_owned(),
+            "Later activities are not rolled back and may run again.".to_owned(),
         ],
     }
 }
@@ -184,13 +181,13 @@ async fn fields(visit: &Visit, action: Action, run: &Run) -> Result<Markup, Prob
     let input = parts::input_field(visit);
     let reason = html! {
         label { "Reason" input type="text" name="reason" value=(visit.field("reason")) autocomplete="off"; }
-        p.hint { "For those who read the history later." }
+        p.hint { "Recorded in the event history." }
     };
     Ok(match action {
-        Action::Signal => html! { (name("Name of the signal", "")) (input) },
-        Action::Update => html! { (name("Name of the update", "")) (input) },
+        Action::Signal => html! { (name("Signal name", "")) (input) },
+        Action::Update => html! { (name("Update name", "")) (input) },
         Action::Query => html! {
-            (name("Name of the query", "__stack_trace tells where its code stands, in every SDK."))
+            (name("Query type", "__stack_trace returns the call stack in every SDK."))
             (input)
         },
         Action::Cancel | Action::Terminate => reason,
@@ -198,17 +195,17 @@ async fn fields(visit: &Visit, action: Action, run: &Run) -> Result<Markup, Prob
             let ResetPoints { points, chosen } = reset_points(visit, run).await?;
             html! {
                 label {
-                    "Begin again after event"
+                    "Reset to event"
                     select name="event" required {
                         @for (event, what) in &points {
                             option value=(event) selected[chosen == Some(*event)] { (event) ", " (what) }
                         }
                     }
                 }
-                @if points.is_empty() { p.mistake { "Its code has not run yet, so there is nothing to go back to." } }
+                @if points.is_empty() { p.mistake { "No workflow task has completed, so there is no reset point." } }
                 label.check {
                     input type="checkbox" name="reapply" value="yes" checked;
-                    "Hand signals and updates that came since to the new run"
+                    "Reapply signals and updates received after the reset point"
                 }
                 (reason)
             }
@@ -216,15 +213,15 @@ async fn fields(visit: &Visit, action: Action, run: &Run) -> Result<Markup, Prob
     })
 }
 
-/// Where a new run can begin.
+/// The events that an execution can be reset to.
 struct ResetPoints {
-    /// Events with what came of them, newest first.
+    /// Event ids with a description of the following event, newest first.
     points: Vec<(i64, String)>,
-    /// The one that goes with the event that the address names.
+    /// The reset point for the event in the URL.
     chosen: Option<i64>,
 }
 
-/// Where its code has run: around the event that the address names, else at the end of the history.
+/// Finds completed workflow tasks around the event in the URL, or else at the end of the history.
 async fn reset_points(visit: &Visit, run: &Run) -> Result<ResetPoints, Problem> {
     let named = if visit.is_post { visit.field("event") } else { visit.parameter("event") };
     let named = match named.parse() {
@@ -243,21 +240,21 @@ async fn reset_points(visit: &Visit, run: &Run) -> Result<ResetPoints, Problem> 
     let points = events.iter().enumerate().filter(|(_, event)| is_point(event)).map(|(index, event)| {
         let next = events.get(index + 1);
         let next = next.map(|next| format!("before: {} {}", events::name(next), events::about(next)));
-        (event.event_id, words::beginning(next.as_deref().unwrap_or("the last"), 80))
+        (event.event_id, words::beginning(next.as_deref().unwrap_or("last event"), 80))
     });
     let mut points: Vec<_> = points.collect();
     if let Some(chosen) = chosen.filter(|chosen| !points.iter().any(|(event, _)| event == chosen)) {
-        points.insert(0, (chosen, "the last before the event that you were at".to_owned()));
+        points.insert(0, (chosen, "last workflow task before the selected event".to_owned()));
     }
     points.reverse();
     Ok(ResetPoints { points, chosen })
 }
 
-/// What has happened.
+/// The result of a successful action.
 enum Done {
-    /// Something to read.
+    /// A result to display.
     Shown(Markup),
-    /// A change; this run shows it.
+    /// The execution changed: redirect to this run.
     Changed(String),
 }
 
@@ -317,7 +314,7 @@ async fn act(visit: &Visit, action: Action, run: &Run) -> Result<Done, Problem> 
         }
         Action::Reset => {
             let event = visit.field("event").parse();
-            let event = event.map_err(|_| Problem::Wrong("Pick the event that it should go back to.".to_owned()))?;
+            let event = event.map_err(|_| Problem::Wrong("Choose the event to reset to.".to_owned()))?;
             let reapply =
                 if visit.field("reapply").is_empty() { ResetReapplyType::None } else { ResetReapplyType::AllEligible };
             let request = ws::ResetWorkflowExecutionRequest {
@@ -353,7 +350,7 @@ async fn query(
     Ok(Done::Shown(result(answer.query_result.as_ref())))
 }
 
-/// An update, up to its outcome if that comes soon.
+/// Sends an update and waits for its outcome, up to the call's timeout.
 async fn change(
     visit: &Visit,
     namespace: String,
@@ -373,11 +370,11 @@ async fn change(
     Ok(Done::Shown(match answer.outcome.and_then(|outcome| outcome.value) {
         Some(outcome::Value::Success(payloads)) => result(Some(&payloads)),
         Some(outcome::Value::Failure(failure)) => values::failure(&failure, Extent::Whole),
-        None => html! { p { "It has taken the update and still works on it. Its page shows when that is done." } },
+        None => html! { p { "The update was accepted and is still running. See the workflow's page." } },
     }))
 }
 
 fn result(payloads: Option<&Payloads>) -> Markup {
     let is_empty = payloads.is_none_or(|payloads| payloads.payloads.is_empty());
-    html! { @if is_empty { p { "Done, without a result." } } @else { (payload::all(payloads, Extent::Whole)) } }
+    html! { @if is_empty { p { "Completed with no result." } } @else { (payload::all(payloads, Extent::Whole)) } }
 }

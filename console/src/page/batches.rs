@@ -1,4 +1,4 @@
-//! Batch operations: how far they are, and how to stop one.
+//! Batch operations: their progress, and stopping one.
 
 use maud::{Markup, html};
 use perdure_proto::api::{
@@ -18,12 +18,12 @@ use crate::{
     words,
 };
 
-/// Batches of a page.
+/// Batch operations per page.
 const PAGE_SIZE: i32 = 50;
 
-const DONE: &[(&str, &str)] = &[("stop", "It was stopped. What it has done stays done.")];
+const DONE: &[(&str, &str)] = &[("stop", "Batch operation stopped. Its changes are not rolled back.")];
 
-/// All of a namespace.
+/// Lists the batch operations of a namespace.
 pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem> {
     let request = ListBatchOperationsRequest {
         namespace: namespace.to_owned(),
@@ -37,13 +37,13 @@ pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem
     let next =
         (!answer.next_page_token.is_empty()).then(|| own.clone().with("page", &token_text(&answer.next_page_token)));
     let body = html! {
-        h1 { "Batches" }
+        h1 { "Batch operations" }
         div #list data-live {
             @if answer.operation_info.is_empty() {
-                (parts::nothing("There is no batch operation in this namespace.", &html! {
+                (parts::nothing("No batch operations in this namespace.", &html! {
                     p {
-                        "A batch does one thing to every execution that a filter finds. It is begun below a "
-                        a href=(Address::of(namespace, "workflows")) { "list of executions" } ", or with " code { "temporal" } ":"
+                        "A batch operation acts on every workflow that matches a filter. Start one from the "
+                        a href=(Address::of(namespace, "workflows")) { "workflow list" } ", or with " code { "temporal" } ":"
                     }
                     pre {
                         "temporal workflow cancel --query 'WorkflowType = \"Order\"' --reason 'sold out' \\\n    \
@@ -52,13 +52,13 @@ pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem
                 }))
             } @else {
                 table.list {
-                    (parts::head(&[Text("State"), Text("Batch"), Text("Does"), Text("Started"), Text("Ended")]))
+                    (parts::head(&[Text("Status"), Text("Job ID"), Text("Type"), Text("Started"), Text("Ended")]))
                     tbody {
                         @for info in &answer.operation_info {
                             tr {
                                 td { (state(info.state())) }
                                 td.main { a href=(own.clone().to(&info.job_id)) { (info.job_id) } }
-                                td data-name="Does" { (does(info.operation_type())) }
+                                td data-name="Type" { (does(info.operation_type())) }
                                 td data-name="Started" { (words::moment_of(info.start_time.as_ref(), visit.now)) }
                                 td data-name="Ended" { (words::moment_of(info.close_time.as_ref(), visit.now)) }
                             }
@@ -69,7 +69,7 @@ pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem
         }
         (parts::pages((!is_first).then_some(&own), next.as_ref()))
     };
-    let page = Page::new(Section::Batches, namespace, format!("Batches of {namespace}"), body);
+    let page = Page::new(Section::Batches, namespace, format!("Batch operations in {namespace}"), body);
     Ok(if is_first { page.live() } else { page })
 }
 
@@ -86,7 +86,7 @@ fn does(kind: BatchOperationType) -> String {
     words::plain(kind.as_str_name(), "BATCH_OPERATION_TYPE_")
 }
 
-/// One of them.
+/// Shows one batch operation, or stops it on POST.
 pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Answer, Problem> {
     let address = Address::of(namespace, "batch-operations").to(id);
     let caller = &visit.caller;
@@ -118,17 +118,17 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Ans
         div #batch data-live {
             div.title { h1 { (does(batch.operation_type())) } (state(batch.state())) }
             p.wait.(mood) {
-                "Has dealt with " (words::count(done + failed)) " of " (words::many(all, "execution", "executions"))
+                "Processed " (words::count(done + failed)) " of " (words::many(all, "workflow", "workflows"))
                 @if failed > 0 { "; " (words::count(failed)) " failed" } "."
             }
             progress.progress max=(all.max(1)) value=(done + failed) { (done + failed) }
             (parts::facts([
                 ("Filter", html! { @if !batch.query.is_empty() { a href=(executions) { code { (batch.query) } } } }),
                 ("Reason", parts::text(&batch.reason)),
-                ("Asked for by", parts::text(&batch.identity)),
+                ("Identity", parts::text(&batch.identity)),
                 ("Started", words::time_of(batch.start_time.as_ref())),
                 ("Ended", words::time_of(batch.close_time.as_ref())),
-                ("Id", html! { code { (id) } }),
+                ("Job ID", html! { code { (id) } }),
             ]))
         }
         @if batch.state() == State::Running {
@@ -137,7 +137,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Ans
                     summary { "Stop" }
                     form.stacked method="post" action=(address) {
                         (parts::token(visit))
-                        p { "It deals with no further execution. What it has done stays done." }
+                        p { "No more workflows are processed. Changes already made are not rolled back." }
                         label { "Reason" input type="text" name="reason" autocomplete="off"; }
                         button.danger { "Stop" }
                     }
@@ -145,6 +145,6 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Ans
             }
         }
     };
-    let page = Page::new(Section::Batches, namespace, format!("Batch {id}"), body);
+    let page = Page::new(Section::Batches, namespace, format!("Batch operation {id}"), body);
     Ok(if batch.state() == State::Running { page.live() } else { page }.into())
 }

@@ -1,4 +1,4 @@
-//! The cluster: its nodes and shards, and what is wrong with it, in plain words.
+//! The cluster page: nodes, shards and current problems.
 
 use futures::future::join_all;
 use maud::{Markup, html};
@@ -19,10 +19,10 @@ use super::{
 };
 use crate::{caller::ask, visit::Visit, words};
 
-/// Shards that are shown, each of which is asked.
+/// Maximum shards shown. Each costs a call.
 const SHARDS_MAX: u32 = 64;
 
-/// The page, as the node sees it that serves it.
+/// Renders the cluster as the serving node sees it.
 pub(crate) async fn page(visit: &Visit) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let cluster = async { ask!(caller, admins, describe_cluster, DescribeClusterRequest {}) };
@@ -40,22 +40,22 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, Problem> {
         div #cluster data-live {
             div.title { h1 { "Cluster" } }
             @for problem in &problems { p.wait.stuck { (problem) } }
-            @if problems.is_empty() { p.wait.done { "Everything is as it should be." } }
+            @if problems.is_empty() { p.wait.done { "No problems found." } }
             (parts::facts([
                 ("Name", parts::text(&cluster.name)),
                 ("Store", parts::text(&cluster.store)),
                 ("Shards", parts::text(cluster.shards.to_string())),
-                ("Last check of the database", match check {
+                ("Last database check", match check {
                     Some(check) => html! {
                         (words::moment_of(check.ended.as_ref(), visit.now)) ", "
                         (words::many(check.findings as i64, "finding", "findings")) " in "
                         (words::many(check.runs as i64, "run", "runs"))
                     },
                     None => html! {
-                        span.quiet { "none since the start; " code { "perdure db check --address" } " makes one" }
+                        span.quiet { "none since startup; " code { "perdure db check --address" } " runs one" }
                     },
                 }),
-                ("Id", html! { code { (cluster.id) } }),
+                ("ID", html! { code { (cluster.id) } }),
             ]))
             h2 { "Nodes" }
             (nodes(visit, &cluster.nodes, &node))
@@ -81,11 +81,11 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, Problem> {
 
 type Shard = (u32, Option<DescribeShardResponse>);
 
-/// What is not as it should be.
+/// Describes each current problem in a sentence.
 fn problems(cluster: &DescribeClusterResponse, node: &DescribeNodeResponse, shards: &[Shard]) -> Vec<String> {
     let mut problems = cluster.problems.clone();
     let silent = cluster.nodes.iter().filter(|node| node.told.is_none() && !node.internal_address.is_empty());
-    problems.extend(silent.map(|node| format!("The node at {} does not answer.", node.internal_address)));
+    problems.extend(silent.map(|node| format!("The node at {} is not responding.", node.internal_address)));
     let own = node.breaches.iter().map(|breach| (node.address.as_str(), breach));
     let others = cluster.nodes.iter().filter(|other| other.public_address != node.address);
     let others = others.flat_map(|node| {
@@ -94,16 +94,16 @@ fn problems(cluster: &DescribeClusterResponse, node: &DescribeNodeResponse, shar
     problems.extend(own.chain(others).map(|(address, breach)| broken(address, breach)));
     for (number, shard) in shards {
         match shard {
-            None => problems.push(format!("Shard {number} does not answer: executions in it wait.")),
+            None => problems.push(format!("Shard {number} is not responding: its executions are blocked.")),
             Some(shard) if shard.range_id == 0 => {
-                problems.push(format!("Shard {number} waits for its lease: executions in it wait."));
+                problems.push(format!("Shard {number} is acquiring its lease: its executions are blocked."));
             }
             Some(_) => {}
         }
     }
     if let Some(check) = node.last_check.as_ref().filter(|check| check.findings > check.repaired) {
         let left = words::many((check.findings - check.repaired) as i64, "finding", "findings");
-        problems.push(format!("The last check of the database has {left} that nobody has set right."));
+        problems.push(format!("The last database check left {left} unrepaired."));
     }
     problems
 }
@@ -111,7 +111,7 @@ fn problems(cluster: &DescribeClusterResponse, node: &DescribeNodeResponse, shar
 fn broken(address: &str, breach: &Breach) -> String {
     let times = words::many(breach.count as i64, "time", "times");
     format!(
-        "The node at {address} found {} broken {times}, last about {}: {}. Please report this.",
+        "The node at {address} found invariant {} violated {times}, most recently for {}: {}. Please report this.",
         breach.invariant, breach.about, breach.found
     )
 }
@@ -125,13 +125,13 @@ fn nodes(visit: &Visit, nodes: &[ClusterNode], own: &DescribeNodeResponse) -> Ma
             ]))
             tbody {
                 @for node in nodes {
-                    // A node that can have no neighbours tells the others nothing, but answers here.
+                    // A standalone node gossips no facts, so use its own response.
                     @let is_own = nodes.len() == 1 || node.public_address == own.address;
                     @let told = node.told.as_ref();
                     tr {
                         td {
                             @if is_own || told.is_some() { (parts::badge("Up", "s-well")) } @else {
-                                (parts::badge("Silent", "s-bad"))
+                                (parts::badge("Unreachable", "s-bad"))
                             }
                         }
                         td.main {
@@ -157,7 +157,7 @@ fn shards_table(visit: &Visit, shards: &[Shard]) -> Markup {
     html! {
         table.list {
             (parts::head(&[
-                Text("State"), Text("Shard"), Text("Owner"), Number("Started anew"), Number("In memory"),
+                Text("State"), Text("Shard"), Text("Owner"), Number("Reloads"), Number("Cached executions"),
                 Number("Tasks"), Number("Timers"), Text("Next timer"),
             ]))
             tbody {
@@ -165,19 +165,19 @@ fn shards_table(visit: &Visit, shards: &[Shard]) -> Markup {
                     tr {
                         @if let Some(shard) = shard {
                             td {
-                                @if shard.range_id == 0 { (parts::badge("Waits for its lease", "s-stuck")) } @else {
-                                    (parts::badge("Serves", "s-well"))
+                                @if shard.range_id == 0 { (parts::badge("Acquiring lease", "s-stuck")) } @else {
+                                    (parts::badge("Serving", "s-well"))
                                 }
                             }
                             td.main { "Shard " (number) }
                             td data-name="Owner" { (shard.owner) }
-                            td.number data-name="Started anew" { (words::count(shard.renewals as i64)) }
-                            td.number data-name="In memory" { (words::count(shard.executions as i64)) }
+                            td.number data-name="Reloads" { (words::count(shard.renewals as i64)) }
+                            td.number data-name="Cached executions" { (words::count(shard.executions as i64)) }
                             td.number data-name="Tasks" { (words::count(shard.tasks as i64)) }
                             td.number data-name="Timers" { (words::count(shard.timers as i64)) }
                             td data-name="Next timer" { (words::moment_of(shard.next_timer.as_ref(), visit.now)) }
                         } @else {
-                            td { (parts::badge("Silent", "s-bad")) }
+                            td { (parts::badge("Unreachable", "s-bad")) }
                             td.main colspan="7" { "Shard " (number) }
                         }
                     }

@@ -1,4 +1,4 @@
-//! Where a person names a codec server for his browser.
+//! The codec server settings, which are stored in a cookie.
 
 use maud::html;
 
@@ -10,7 +10,7 @@ use crate::{
     visit::{Visit, kept_name},
 };
 
-/// Takes a codec server, or forgets it.
+/// Shows the settings, or saves or clears them on POST.
 pub(crate) fn page(visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem> {
     let (token, credentials) = (visit.field("takes-token") == "yes", visit.field("takes-credentials") == "yes");
     let mistake = if !visit.is_post {
@@ -32,24 +32,25 @@ pub(crate) fn page(visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem>
     };
     let body = html! {
         h1 { "Codec server" }
-        (parts::done(visit, &[("kept", "Your browser asks it from now on.")]))
+        (parts::done(visit, &[("kept", "Saved. Your browser now uses this codec server.")]))
         p.lead {
-            "Payloads that only their owner can read, such as encrypted ones, are decoded by a codec server, and inputs \
-             encoded. Your browser asks it; this server never does."
+            "A codec server decodes custom-encoded payloads, such as encrypted ones, and encodes your inputs. Your \
+             browser calls it; this server never does."
         }
         @if let Some(mistake) = &mistake { p.mistake role="alert" { (mistake) } }
         form.stacked method="post" action="/codec" {
             (parts::token(visit))
             label {
-                "Address"
+                "Endpoint"
                 input type="text" name="endpoint" inputmode="url" autocomplete="off" autocapitalize="off"
                     spellcheck="false" placeholder="https://codec.example"
                     value=(if visit.is_post { visit.field("endpoint") } else { codec.map_or("", |codec| &codec.endpoint) });
             }
-            p.hint { "It has to let pages of this console in (CORS). Empty for that of the server, if it names one. Only your browser keeps it." }
-            (check("takes-token", codec.is_some_and(|codec| codec.takes_token), "Pass on the token that I have signed in with"))
-            (check("takes-credentials", codec.is_some_and(|codec| codec.takes_credentials), "Send cookies and the like with it"))
-            button.primary { "Keep" }
+            p.hint { "It must allow this console's origin (CORS). Leave empty to use the server's default, \
+             if any. The setting is stored only in your browser." }
+            (check("takes-token", codec.is_some_and(|codec| codec.takes_token), "Pass the user access token"))
+            (check("takes-credentials", codec.is_some_and(|codec| codec.takes_credentials), "Include cross-origin credentials"))
+            button.primary { "Save" }
         }
     };
     Ok(Page::new(Section::Elsewhere, "", "Codec server", body).into())

@@ -1,4 +1,4 @@
-//! One execution: what it waits for, what went on in it, and what can be done to it.
+//! The page of one execution: its diagnosis, history and actions.
 
 use futures::{StreamExt, TryStreamExt, stream};
 use maud::{Markup, html};
@@ -31,43 +31,43 @@ use crate::{
     words,
 };
 
-/// Activities that are listed; the time line has those of its page.
+/// Maximum pending activities listed. The timeline shows all those on the history page.
 const ACTIVITIES_MAX: usize = 50;
 
-/// A search attribute that workers fill in and nobody reads.
+/// A search attribute that is set automatically and hidden here.
 const OF_BUILDS: &str = "BuildIds";
 
-/// Which way a history is read.
+/// The order in which events are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Order {
     Oldest,
     Newest,
 }
 
-/// An execution as calls name it.
+/// Identifies an execution in requests.
 pub(crate) fn run(namespace: &str, workflow: &str, run: &str) -> Run {
     let execution = WorkflowExecution { workflow_id: workflow.to_owned(), run_id: run.to_owned() };
     Run { namespace: namespace.to_owned(), execution }
 }
 
-/// What the server says of an execution.
+/// Calls `DescribeWorkflowExecution`.
 pub(crate) async fn describe(caller: &Caller, run: &Run) -> Result<DescribeWorkflowExecutionResponse, Problem> {
     let request =
         DescribeWorkflowExecutionRequest { namespace: run.namespace.clone(), execution: Some(run.execution.clone()) };
     ask!(caller, workflows, describe_workflow_execution, request)
 }
 
-/// The run that a bare id means: the one that is open, else the last.
+/// Redirects a workflow id to its open run, or else its latest run.
 pub(crate) async fn latest(visit: &Visit, namespace: &str, workflow: &str) -> Result<Answer, Problem> {
     let described = describe(&visit.caller, &run(namespace, workflow, "")).await?;
     let execution = described.workflow_execution_info.and_then(|info| info.execution).unwrap_or_default();
     if execution.run_id.is_empty() {
-        return Err(Problem::Missing(format!("There is no run of {workflow}.")));
+        return Err(Problem::Missing(format!("Workflow {workflow} has no runs.")));
     }
     Ok(Reply::see(&Address::execution(namespace, workflow, &execution.run_id).to_string()).into())
 }
 
-/// The history as a file. Its first part is read before the answer begins, so that a refusal gets a page.
+/// Streams the history as a download. The first page is read before responding, so an error gets an error page.
 pub(crate) async fn download(visit: &Visit, namespace: &str, workflow: &str, run_id: &str) -> Result<Reply, Problem> {
     let mut parts = Box::pin(history::json(visit.caller.clone(), run(namespace, workflow, run_id)));
     let first = parts.try_next().await?;
@@ -83,7 +83,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, workflow: &str, run_id:
     let order = match visit.parameter("order") {
         "oldest" => Order::Oldest,
         "newest" => Order::Newest,
-        // The end of a long history says more than its beginning.
+        // The end of a long history is more useful than its beginning.
         _ if is_long => Order::Newest,
         _ => Order::Oldest,
     };
@@ -133,7 +133,7 @@ fn mood(wait: &Wait) -> &'static str {
     }
 }
 
-/// What it waits for. The queues are asked only where the sentence may turn on them.
+/// Builds the diagnosis. Task queues are described only if it may depend on their pollers.
 async fn wait(
     visit: &Visit,
     run: &Run,
@@ -209,11 +209,11 @@ fn facts(
         ("Task queue", queue),
         ("Started", words::time_of(info.start_time.as_ref())),
         ("Ended", words::time_of(info.close_time.as_ref())),
-        ("Took", parts::text(super::executions::took(info, visit))),
+        ("Duration", parts::text(super::executions::took(info, visit))),
         ("History", html! { (length) span.quiet { ", " (words::bytes(info.history_size_bytes.unsigned_abs())) } }),
-        ("Run", html! { code { (run_id) } }),
+        ("Run ID", html! { code { (run_id) } }),
         ("Parent", parent),
-        ("Children under way", children),
+        ("Pending children", children),
         ("Search attributes", pairs(attributes)),
         ("Memo", pairs(memo)),
     ])
@@ -222,7 +222,7 @@ fn facts(
 fn activities(visit: &Visit, pending: &[PendingActivityInfo]) -> Markup {
     html! {
         @if !pending.is_empty() {
-            h2 { "Activities under way" }
+            h2 { "Pending activities" }
             table.list {
                 (parts::head(&[Text("State"), Text("Activity"), Text("Attempt"), Text("Next"), Text("Last failure")]))
                 tbody {
@@ -264,7 +264,7 @@ fn state(info: &PendingActivityInfo, now: Timestamp) -> (&'static str, &'static 
     match info.state() {
         _ if info.paused => ("Paused", "s-stuck"),
         PendingActivityState::Started => ("Running", "s-running"),
-        PendingActivityState::CancelRequested => ("Cancelling", "s-quiet"),
+        PendingActivityState::CancelRequested => ("Cancel requested", "s-quiet"),
         _ if waits => ("Backing off", "s-bad"),
         _ => ("Waiting for a worker", "s-quiet"),
     }
@@ -272,11 +272,11 @@ fn state(info: &PendingActivityInfo, now: Timestamp) -> (&'static str, &'static 
 
 fn next(info: &PendingActivityInfo, now: Timestamp) -> Markup {
     match words::timestamp(info.next_attempt_schedule_time.as_ref()).filter(|next| *next > now) {
-        Some(next) => html! { "try " (words::moment(next, now)) },
+        Some(next) => html! { "retry " (words::moment(next, now)) },
         None => {
             html! {
                 @if info.last_started_time.is_some() {
-                    "begun " (words::moment_of(info.last_started_time.as_ref(), now))
+                    "started " (words::moment_of(info.last_started_time.as_ref(), now))
                 }
             }
         }
@@ -327,13 +327,13 @@ fn events_of(
     }
 }
 
-/// One event, and how things stood after it.
+/// The page of one event, with the state after it.
 pub(crate) async fn event(
     visit: &Visit,
     (namespace, workflow, run_id): (&str, &str, &str),
     id: &str,
 ) -> Result<Page, Problem> {
-    let number: i64 = id.parse().map_err(|_| Problem::Wrong(format!("{id:?} is no number of an event.")))?;
+    let number: i64 = id.parse().map_err(|_| Problem::Wrong(format!("{id:?} is not an event ID.")))?;
     let found = history::at(&visit.caller, &run(namespace, workflow, run_id), number).await?;
     let found = found.ok_or_else(|| Problem::Missing(format!("{workflow} has no event {number}.")))?;
     let address = Address::execution(namespace, workflow, run_id);

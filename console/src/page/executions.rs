@@ -1,4 +1,4 @@
-//! The executions of a namespace: the first thing that people see.
+//! The workflow list of a namespace, which is the console's start page.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -32,17 +32,17 @@ use crate::{
     words,
 };
 
-/// Executions of a page.
+/// Executions per page.
 const PAGE_SIZE: i32 = 50;
 
-/// From the address of the server to the namespace that people mean who name none.
+/// Redirects `/` to the `default` namespace, or else to the first visible one.
 pub(crate) async fn first(visit: &Visit) -> Result<Reply, Problem> {
     let names = namespaces::names(&visit.caller).await;
     let usual = names.iter().find(|name| *name == "default").or(names.first()).map_or("default", String::as_str);
     Ok(Reply::see(&Address::of(usual, "workflows").to_string()))
 }
 
-/// The list.
+/// Renders the list.
 pub(crate) async fn page(console: &Console, visit: &Visit, namespace: &str) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let filter = Filter { text: visit.parameter("query"), status: visit.parameter("status") };
@@ -60,7 +60,7 @@ pub(crate) async fn page(console: &Console, visit: &Visit, namespace: &str) -> R
         async { ask!(caller, workflows, count_workflow_executions, counted) },
         filter::attributes(caller, namespace),
     );
-    // A filter with a mistake in it stays where it was typed.
+    // Show an invalid filter's error beside the form, so that the user can edit it.
     let (listed, mistake) = match listed {
         Ok(listed) => (listed, None),
         Err(problem) if !filter.text.is_empty() => {
@@ -74,17 +74,17 @@ pub(crate) async fn page(console: &Console, visit: &Visit, namespace: &str) -> R
     let beginning = (!is_first).then(|| filter.address(namespace, filter.status));
     let is_filtered = !filter.text.is_empty() || !filter.status.is_empty();
     let body = html! {
-        h1 { "Executions" }
+        h1 { "Workflows" }
         (filter::form(namespace, &filter, &attributes, &executions))
         @if let Some(mistake) = &mistake { p.mistake role="alert" { (mistake) } }
         div #list data-live {
             @if let Ok(counts) = &counts { (statuses(namespace, &filter, counts)) }
             @if !executions.is_empty() {
                 (table(visit, namespace, &executions))
-                nav.actions aria-label="With these" {
-                    a.button href=(Address::of(namespace, "failures").with("query", filter.text)) { "What fails" }
+                nav.actions aria-label="Actions on these workflows" {
+                    a.button href=(Address::of(namespace, "failures").with("query", filter.text)) { "Failure summary" }
                     a.button href=(Address::of(namespace, "start-batch").with("query", filter.text).with("status", filter.status)) {
-                        "Do something to all of them"
+                        "Batch operation"
                     }
                 }
             } @else if mistake.is_none() {
@@ -93,11 +93,11 @@ pub(crate) async fn page(console: &Console, visit: &Visit, namespace: &str) -> R
         }
         (parts::pages(beginning.as_ref(), next.as_ref()))
     };
-    let page = Page::new(Section::Executions, namespace, format!("Executions in {namespace}"), body);
+    let page = Page::new(Section::Executions, namespace, format!("Workflows in {namespace}"), body);
     Ok(if is_first && mistake.is_none() { page.live() } else { page })
 }
 
-/// How many there are of each status; each leads to those.
+/// Counts by status, each linking to the filtered list.
 fn statuses(namespace: &str, filter: &Filter<'_>, counted: &CountWorkflowExecutionsResponse) -> Markup {
     let name = |payloads: &[Payload]| {
         payloads.first().map(|payload| payload::text(payload).trim_matches('"').to_owned()).unwrap_or_default()
@@ -125,13 +125,13 @@ fn statuses(namespace: &str, filter: &Filter<'_>, counted: &CountWorkflowExecuti
     }
 }
 
-/// Executions, one a row. Other pages have some too.
+/// A table of executions.
 pub(crate) fn table(visit: &Visit, namespace: &str, executions: &[WorkflowExecutionInfo]) -> Markup {
     html! {
         table.list {
             (parts::head(&[
-                Text("Status"), Text("Workflow"), Text("Type"), Text("Task queue"),
-                Text("Started"), Number("Took"),
+                Text("Status"), Text("Workflow ID"), Text("Type"), Text("Task queue"),
+                Text("Started"), Number("Duration"),
             ]))
             tbody {
                 @for info in executions {
@@ -142,7 +142,7 @@ pub(crate) fn table(visit: &Visit, namespace: &str, executions: &[WorkflowExecut
                         td data-name="Type" { (workflow(info.r#type.as_ref())) }
                         td data-name="Task queue" { (info.task_queue) }
                         td data-name="Started" { (words::moment_of(info.start_time.as_ref(), visit.now)) }
-                        td.number data-name="Took" { (took(info, visit)) }
+                        td.number data-name="Duration" { (took(info, visit)) }
                     }
                 }
             }
@@ -150,33 +150,33 @@ pub(crate) fn table(visit: &Visit, namespace: &str, executions: &[WorkflowExecut
     }
 }
 
-/// How long it took, or takes.
+/// The execution's duration, or its age if it is still open.
 pub(crate) fn took(info: &WorkflowExecutionInfo, visit: &Visit) -> String {
     let Some(start) = words::timestamp(info.start_time.as_ref()) else { return String::new() };
     match words::timestamp(info.close_time.as_ref()) {
         Some(close) => words::duration(close.since(start)),
         None => match visit.now.since(start).as_secs() {
-            0 => "just begun".to_owned(),
+            0 => "just started".to_owned(),
             seconds => format!("{} so far", words::duration(Duration::from_secs(seconds))),
         },
     }
 }
 
-/// What a list without executions says.
+/// The empty state of the list.
 fn nothing(console: &Console, namespace: &str, is_filtered: bool) -> Markup {
     if is_filtered {
         let advice = html! { p { a href=(Address::of(namespace, "workflows")) { "Show all" } } };
-        return parts::nothing("No execution fits this filter.", &advice);
+        return parts::nothing("No workflows match this filter.", &advice);
     }
     let server = &console.server;
     let advice = html! {
         p {
             "Connect a Temporal SDK to " code { (server) }
-            " and start one. It appears here by itself. To try it without writing code, with " code { "temporal" } ":"
+            " and start a workflow; it will appear here. To try it without code, use " code { "temporal" } ":"
         }
         pre {
             "temporal workflow start --type Hello --task-queue hello --workflow-id hello \\\n    --namespace " (namespace) " --address " (server)
         }
     };
-    parts::nothing("Nothing has been started in this namespace yet.", &advice)
+    parts::nothing("No workflows in this namespace yet.", &advice)
 }

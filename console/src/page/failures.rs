@@ -1,4 +1,4 @@
-//! Which activities and which code fail most, in the newest executions that a filter finds.
+//! The failure summary: the activity and workflow types that fail most in the newest executions matching a filter.
 
 use futures::{StreamExt, stream};
 use maud::html;
@@ -22,13 +22,13 @@ use crate::{
     words,
 };
 
-/// Executions that are looked at: each costs a call.
+/// Maximum executions examined. Each costs a call.
 const EXECUTIONS_MAX: i32 = 200;
 
-/// Calls at once.
+/// Maximum concurrent calls.
 const CALLS_AT_ONCE: usize = 8;
 
-/// The page.
+/// Renders the summary.
 pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let filter = Filter { text: visit.parameter("query"), status: "" };
@@ -52,19 +52,19 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Page, Problem
     });
     let failures = tally.await.sorted();
     let body = html! {
-        h1 { "What fails" }
+        h1 { "Failure summary" }
         p.lead {
-            "In the " (looked_at) " newest executions that run or have failed"
-            @if !filter.text.is_empty() { ", of those that fit " code { (filter.text) } }
+            "In the " (looked_at) " newest running or failed workflows"
+            @if !filter.text.is_empty() { " that match " code { (filter.text) } }
             ". " a href=(filter.address(namespace, "")) { "Back to the list" }
         }
         @if failures.is_empty() {
-            (parts::nothing("Nothing fails.", &html! {}))
+            (parts::nothing("No failures.", &html! {}))
         } @else {
             table.list {
                 (parts::head(&[
-                    Text("From"), Text("For example"), Text("In"), Number("Trying again"), Number("Failed"),
-                    Number("Attempts in vain"),
+                    Text("Source"), Text("Sample failure"), Text("Workflow"), Number("Retrying"), Number("Failed"),
+                    Number("Failed attempts"),
                 ]))
                 tbody {
                     @for (failure_source, failures) in &failures {
@@ -75,29 +75,29 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Page, Problem
                                     FailureSource::Code(name) => { (name) " " span.quiet { "workflow code" } }
                                 }
                             }
-                            td data-name="For example" { (words::beginning(&failures.text, 200)) }
-                            td data-name="In" {
+                            td data-name="Sample failure" { (words::beginning(&failures.text, 200)) }
+                            td data-name="Workflow" {
                                 (parts::execution(namespace, &failures.example.workflow_id, &failures.example.run_id))
                             }
-                            td.number data-name="Trying again" { (failures.trying) }
+                            td.number data-name="Retrying" { (failures.trying) }
                             td.number data-name="Failed" { (failures.failed) }
-                            td.number data-name="Attempts in vain" { (words::count(failures.attempts)) }
+                            td.number data-name="Failed attempts" { (words::count(failures.attempts)) }
                         }
                     }
                 }
             }
         }
     };
-    Ok(Page::new(Section::Executions, namespace, format!("What fails in {namespace}"), body))
+    Ok(Page::new(Section::Executions, namespace, format!("Failures in {namespace}"), body))
 }
 
-/// What there is to know of one execution.
+/// The failure data of one execution.
 enum Found {
     Open(Box<perdure_proto::api::workflowservice::DescribeWorkflowExecutionResponse>),
     Failed(Box<WorkflowExecutionInfo>, Box<perdure_proto::api::history::HistoryEvent>),
 }
 
-/// One that has gone meanwhile tells nothing.
+/// Reads an execution's failure data; `None` if that fails, for example because it was deleted.
 async fn look(caller: &Caller, namespace: &str, info: WorkflowExecutionInfo) -> Option<Found> {
     let id = info.execution.clone().unwrap_or_default();
     let run = execution::run(namespace, &id.workflow_id, &id.run_id);

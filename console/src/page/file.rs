@@ -1,4 +1,4 @@
-//! A history file that a person opens. The browser keeps it and sends it with each look at a part; nothing is stored here.
+//! History import. The browser keeps the file and uploads it for each page; the server stores nothing.
 
 use maud::{Markup, html};
 use perdure_kernel::Timestamp;
@@ -17,7 +17,7 @@ use crate::{
     words,
 };
 
-/// The page where a file is chosen; with one, what is in it.
+/// Renders the file picker, and the history if a file was uploaded.
 pub(crate) async fn page(visit: &Visit) -> Result<Page, Problem> {
     let shown = match &visit.file {
         Some(file) => match shown(visit, &file.bytes).await {
@@ -27,29 +27,29 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, Problem> {
         None => html! {},
     };
     let body = html! {
-        h1 { "Open a history" }
+        h1 { "Import history" }
         p.lead {
             "A file from " code { "temporal workflow show --output json" } " or from " em { "Download" }
-            " on an execution's page, up to " (words::bytes(SIZE_MAX as u64)) ". It is not stored."
+            " on a workflow's page, up to " (words::bytes(SIZE_MAX as u64)) ". It is not stored."
         }
         input type="file" id="history" aria-label="History file" accept=".json,application/json,text/plain"
             data-token=(visit.form_token) data-max=(SIZE_MAX);
         noscript { p.mistake { "This page needs JavaScript." } }
         div #file aria-live="polite" { (shown) }
     };
-    Ok(Page::new(Section::Elsewhere, "", "Open a history", body))
+    Ok(Page::new(Section::Elsewhere, "", "Import history", body))
 }
 
 async fn shown(visit: &Visit, bytes: &[u8]) -> Result<Markup, String> {
     let text = file::text(bytes).await?;
     if let Ok(id) = visit.parameter("event").parse() {
-        let found = file::moment(&text, id).await?.ok_or_else(|| format!("It has no event {id}."))?;
-        return Ok(html! { p { a href=(Address::file()) { "The whole history" } } (moment(&found, &Source::File)) });
+        let found = file::moment(&text, id).await?.ok_or_else(|| format!("The file has no event {id}."))?;
+        return Ok(html! { p { a href=(Address::file()) { "Full history" } } (moment(&found, &Source::File)) });
     }
     let from = visit.parameter("from").parse().unwrap_or_default();
     let part = file::part(&text, from).await?;
     if from > 0 && from >= part.length {
-        return Err(format!("It has no more than {from} events."));
+        return Err(format!("The file has no more than {from} events."));
     }
     Ok(history(&part, from))
 }
@@ -69,13 +69,13 @@ fn history(part: &Part, from: usize) -> Markup {
     let there = |from: usize| Address::file().with("from", &from.to_string());
     let next = from + EVENTS_MAX;
     html! {
-        h2 { (started.map(|started| events::workflow(started.workflow_type.as_ref())).unwrap_or("A history")) }
+        h2 { (started.map(|started| events::workflow(started.workflow_type.as_ref())).unwrap_or("Event history")) }
         (parts::facts([
-            ("Workflow", parts::text(started.map(|started| started.workflow_id.as_str()).unwrap_or_default())),
+            ("Workflow ID", parts::text(started.map(|started| started.workflow_id.as_str()).unwrap_or_default())),
             ("Task queue", parts::text(queue.unwrap_or_default())),
             ("Started", if began == Timestamp::default() { html! {} } else { words::time(began) }),
             (if has_ended { "Ended" } else { "Last event" }, words::time(end)),
-            ("Took", parts::text(words::duration(end.since(began)))),
+            ("Duration", parts::text(words::duration(end.since(began)))),
         ]))
         (line(events, false, end))
         (data(&Source::File, first.as_ref(), last.as_ref()))

@@ -1,4 +1,4 @@
-//! The filter of the executions: its field, help and completion, and what is asked of the server.
+//! The workflow list's filter: its input field, help and completion, and the visibility queries built from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,24 +15,24 @@ use crate::{
     words,
 };
 
-/// Values offered for an attribute.
+/// Maximum values suggested for an attribute.
 const VALUES_MAX: usize = 50;
 
-/// Filters that people begin with.
+/// Example filters.
 const EXAMPLES: [(&str, &str); 5] = [
-    ("Of a type", "WorkflowType = \"Order\""),
-    ("Whose id begins so", "WorkflowId STARTS_WITH \"order-\""),
-    ("That took long", "ExecutionDuration > \"1h\""),
-    ("That began on a day", "StartTime BETWEEN \"2026-01-01T00:00:00Z\" AND \"2026-01-02T00:00:00Z\""),
-    ("That failed on a task queue", "ExecutionStatus = \"Failed\" AND TaskQueue = \"orders\""),
+    ("By type", "WorkflowType = \"Order\""),
+    ("By ID prefix", "WorkflowId STARTS_WITH \"order-\""),
+    ("By duration", "ExecutionDuration > \"1h\""),
+    ("By start date", "StartTime BETWEEN \"2026-01-01T00:00:00Z\" AND \"2026-01-02T00:00:00Z\""),
+    ("Failed, on one task queue", "ExecutionStatus = \"Failed\" AND TaskQueue = \"orders\""),
 ];
 
-/// What a person looks for.
+/// The user's filter.
 #[derive(Clone, Debug)]
 pub(crate) struct Filter<'a> {
-    /// As he typed it.
+    /// The text as typed.
     pub(crate) text: &'a str,
-    /// The status that he has picked beside it; empty for all.
+    /// The selected status; empty for all.
     pub(crate) status: &'a str,
 }
 
@@ -42,7 +42,7 @@ impl Filter<'_> {
         format!("{} {}", self.condition(None), split_order(self.text).1).trim().to_owned()
     }
 
-    /// What has to hold of an execution, and `also` this.
+    /// The filter's condition without `ORDER BY`, combined with `also`.
     pub(crate) fn condition(&self, also: Option<&str>) -> String {
         let typed = split_order(self.text).0;
         let status = parts::status_text(self.status).map(|_| format!("ExecutionStatus = \"{}\"", self.status));
@@ -53,18 +53,18 @@ impl Filter<'_> {
         all.join(" AND ")
     }
 
-    /// The query that counts what the text lets through, by status.
+    /// The query that counts the text's matches by status.
     pub(crate) fn counts(&self) -> String {
         format!("{} GROUP BY ExecutionStatus", split_order(self.text).0).trim_start().to_owned()
     }
 
-    /// The address of a list.
+    /// The URL of the list with this text and `status`.
     pub(crate) fn address(&self, namespace: &str, status: &str) -> Address {
         Address::of(namespace, "workflows").with("query", self.text).with("status", status)
     }
 }
 
-/// The condition of a query, and the order that it asks for: a part of its own, which cannot stand in brackets.
+/// Splits a query into its condition and its `ORDER BY` clause, which cannot be parenthesized.
 fn split_order(text: &str) -> (&str, &str) {
     const ORDER: &str = "order by";
     let mut quote = None;
@@ -88,14 +88,14 @@ fn split_order(text: &str) -> (&str, &str) {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Attribute {
     pub(crate) kind: IndexedValueType,
-    /// Whether the namespace has it of its own; others are in every namespace.
+    /// True for a custom attribute, false for a system attribute.
     pub(crate) is_own: bool,
 }
 
-/// By their names.
+/// Search attributes by name.
 pub(crate) type Attributes = BTreeMap<String, Attribute>;
 
-/// The search attributes of a namespace; none where somebody may not see them.
+/// The search attributes of a namespace; empty if the user may not list them.
 pub(crate) async fn attributes(caller: &Caller, namespace: &str) -> Attributes {
     let request = ListSearchAttributesRequest { namespace: namespace.to_owned() };
     let Ok(answer) = ask!(caller, operators, list_search_attributes, request) else { return BTreeMap::new() };
@@ -105,7 +105,7 @@ pub(crate) async fn attributes(caller: &Caller, namespace: &str) -> Attributes {
     all.map(|((name, kind), is_own)| (name, attribute(kind, is_own))).collect()
 }
 
-/// What the script completes: attributes, their types, and the values that are known of them.
+/// Completion data for the script, as JSON: attributes with their types and known values.
 fn completions(attributes: &Attributes, shown: &[WorkflowExecutionInfo]) -> String {
     let mut seen: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for name in parts::status_names() {
@@ -132,7 +132,7 @@ pub(crate) fn type_name(kind: IndexedValueType) -> String {
     }
 }
 
-/// The field with its help. It works without a script; with one it completes what is typed.
+/// The filter field and its help. Only completion needs JavaScript.
 pub(crate) fn form(
     namespace: &str,
     filter: &Filter<'_>,
@@ -154,7 +154,7 @@ pub(crate) fn form(
         }
         details.help {
             summary { "How to filter" }
-            p { "Filters are those of " code { "temporal workflow list --query" } ". Some to begin with:" }
+            p { "The syntax is that of " code { "temporal workflow list --query" } ". Examples:" }
             ul.examples {
                 @for (what, example) in EXAMPLES {
                     li {
@@ -166,7 +166,7 @@ pub(crate) fn form(
             }
             @if !attributes.is_empty() {
                 p {
-                    "Attributes of this namespace: "
+                    "Search attributes in this namespace: "
                     @for (index, (name, attribute)) in attributes.iter().enumerate() {
                         @if index > 0 { ", " }
                         code { (name) } " " span.quiet { (type_name(attribute.kind)) }

@@ -1,4 +1,4 @@
-//! What pages show of a history, wherever it comes from: an execution or a file.
+//! Renders histories, from an execution or an imported file.
 
 use maud::{Markup, html};
 use perdure_kernel::Timestamp;
@@ -18,20 +18,20 @@ use crate::{
     values, words,
 };
 
-/// What is listed of what was under way.
+/// Maximum pending operations listed.
 const IN_FLIGHT_MAX: usize = 100;
 
-/// Where a history comes from, and so where the pages of its events are.
+/// The source of a history, which determines the URLs of its events.
 #[derive(Clone, Debug)]
 pub(crate) enum Source {
     /// The page of an execution.
     Execution(Address),
-    /// A file that a person has opened.
+    /// An imported file.
     File,
 }
 
 impl Source {
-    /// The page of an event.
+    /// The URL of an event's page.
     pub(crate) fn event(&self, id: i64) -> Address {
         match self {
             Self::Execution(address) => address.clone().to("events").to(&id.to_string()),
@@ -40,7 +40,7 @@ impl Source {
     }
 }
 
-/// What it was given, and what came of it.
+/// The workflow's input, and its result or failure.
 pub(crate) fn data(source: &Source, first: Option<&HistoryEvent>, last: Option<&HistoryEvent>) -> Markup {
     let started = first.and_then(|event| match &event.attributes {
         Some(Attributes::WorkflowExecutionStartedEventAttributes(it)) => it.input.as_ref(),
@@ -69,7 +69,7 @@ pub(crate) fn data(source: &Source, first: Option<&HistoryEvent>, last: Option<&
     }
 }
 
-/// The time line of some events. It goes on to `now` if the last of them is not the end.
+/// The timeline of `events`. With `goes_on` it extends to `now`.
 pub(crate) fn line(events: &[HistoryEvent], goes_on: bool, now: Timestamp) -> Markup {
     let spans = spans(events);
     let at = |event: Option<&HistoryEvent>| {
@@ -78,13 +78,13 @@ pub(crate) fn line(events: &[HistoryEvent], goes_on: bool, now: Timestamp) -> Ma
     let last = if goes_on { now } else { at(events.last()) };
     html! {
         @if !spans.is_empty() {
-            h2 { "Time line" }
+            h2 { "Timeline" }
             (time_line::bars(&spans, (at(events.first()), last), now))
         }
     }
 }
 
-/// An event in a line, with all that it tells behind that.
+/// An event as a one-line summary that expands to its details.
 pub(crate) fn row(event: &HistoryEvent, source: &Source, began: Timestamp) -> Markup {
     let at = words::timestamp(event.event_time.as_ref()).unwrap_or(began);
     let whole = source.event(event.event_id);
@@ -106,7 +106,7 @@ pub(crate) fn row(event: &HistoryEvent, source: &Source, began: Timestamp) -> Ma
                     span.at title=(at.to_proto().to_string()) { "+" (words::duration(at.since(began))) }
                 }
                 div.told {
-                    p { (words::time(at)) " " a href=(whole) { "How things stood then" } }
+                    p { (words::time(at)) " " a href=(whole) { "State after this event" } }
                     (values::event(event, Extent::Beginning(&whole.to_string())))
                 }
             }
@@ -114,7 +114,7 @@ pub(crate) fn row(event: &HistoryEvent, source: &Source, began: Timestamp) -> Ma
     }
 }
 
-/// One event with all of its payloads, and how things stood after it.
+/// One event with its full payloads, and the state after it.
 pub(crate) fn moment(moment: &Moment, source: &Source) -> Markup {
     let Moment { event, state, around } = moment;
     let (id, at) = (event.event_id, words::timestamp(event.event_time.as_ref()).unwrap_or_default());
@@ -141,28 +141,28 @@ pub(crate) fn moment(moment: &Moment, source: &Source) -> Markup {
             @if let Some(reset) = reset { a.button href=(reset) { "Reset to here" } }
         }
         div.data {
-            section { h2 { "What happened" } (values::event(event, Extent::Whole)) }
-            section { h2 { "How things stood then" } (stood(state, source, at)) }
+            section { h2 { "Event details" } (values::event(event, Extent::Whole)) }
+            section { h2 { "State after this event" } (stood(state, source, at)) }
         }
     }
 }
 
 fn stood(state: &State, source: &Source, now: Timestamp) -> Markup {
     let (mood, code) = match &state.code {
-        Code::Idle => ("well", "Its code had nothing to do but wait.".to_owned()),
-        Code::Due(since) if *since == now => ("well", "Its code was to go on, as soon as a worker took it.".to_owned()),
+        Code::Idle => ("well", "No workflow task was pending.".to_owned()),
+        Code::Due(since) if *since == now => ("well", "A workflow task had just been scheduled.".to_owned()),
         Code::Due(since) => {
-            ("troubled", format!("Its code had waited for a worker for {}.", words::duration(now.since(*since))))
+            ("troubled", format!("A workflow task had waited {} for a worker.", words::duration(now.since(*since))))
         }
-        Code::Runs(worker) if worker.is_empty() => ("well", "A worker was running its code.".to_owned()),
-        Code::Runs(worker) => ("well", format!("Worker {worker} was running its code.")),
-        Code::Ended => ("done", "It had ended.".to_owned()),
+        Code::Runs(worker) if worker.is_empty() => ("well", "A worker was running a workflow task.".to_owned()),
+        Code::Runs(worker) => ("well", format!("Worker {worker} was running a workflow task.")),
+        Code::Ended => ("done", "The workflow was closed.".to_owned()),
     };
     html! {
         p.wait.(mood) { (code) }
-        (things("Under way", state.in_flight(), source, now))
-        (things("Not seen by its code yet", state.unseen(), source, now))
-        @if state.in_flight().len() + state.unseen().len() == 0 { p.quiet { "Nothing else was under way." } }
+        (things("Pending", state.in_flight(), source, now))
+        (things("Not yet delivered to the workflow", state.unseen(), source, now))
+        @if state.in_flight().len() + state.unseen().len() == 0 { p.quiet { "Nothing else was pending." } }
     }
 }
 
@@ -184,7 +184,7 @@ fn things<'a>(name: &str, spans: impl ExactSizeIterator<Item = &'a Span>, source
     }
 }
 
-/// How far something was.
+/// The elapsed or remaining time of a pending operation.
 fn since(span: &Span, now: Timestamp) -> String {
     let so_far = words::duration(now.since(span.from));
     match span.due {

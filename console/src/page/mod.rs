@@ -1,4 +1,4 @@
-//! The pages, a file each, and the frame that all have.
+//! The pages, one per file, and their shared layout.
 
 pub(crate) mod actions;
 pub(crate) mod batches;
@@ -34,53 +34,53 @@ pub(crate) enum Section {
     Batches,
     Namespaces,
     Cluster,
-    /// None of the menu.
+    /// Not in the menu.
     Elsewhere,
 }
 
-/// The menu: sections of a namespace, with the last part of their addresses.
+/// Menu entries of a namespace, with their last URL segment.
 const OF_NAMESPACE: [(Section, &str, &str); 4] = [
-    (Section::Executions, "workflows", "Executions"),
+    (Section::Executions, "workflows", "Workflows"),
     (Section::Schedules, "schedules", "Schedules"),
     (Section::Queues, "task-queues", "Task queues"),
-    (Section::Batches, "batch-operations", "Batches"),
+    (Section::Batches, "batch-operations", "Batch operations"),
 ];
 
-/// And of the whole server.
+/// Menu entries of the cluster.
 const OF_SERVER: [(Section, &str, &str); 2] =
     [(Section::Namespaces, "/namespaces", "Namespaces"), (Section::Cluster, "/cluster", "Cluster")];
 
-/// A page without its frame.
+/// A page without the shared layout.
 #[derive(Clone, Debug)]
 pub(crate) struct Page {
     pub(crate) status: StatusCode,
     pub(crate) title: String,
     pub(crate) section: Section,
-    /// Whose page it is; empty for none.
+    /// The page's namespace; empty for none.
     pub(crate) namespace: String,
-    /// Whether it brings itself up to date while somebody looks at it.
+    /// Whether the page refreshes itself while it is visible.
     pub(crate) is_live: bool,
     pub(crate) body: Markup,
 }
 
 impl Page {
-    /// A page that stays as it is.
+    /// A page that does not refresh.
     pub(crate) fn new(section: Section, namespace: &str, title: impl Into<String>, body: Markup) -> Self {
         let (title, namespace) = (title.into(), namespace.to_owned());
         Self { status: StatusCode::OK, title, section, namespace, is_live: false, body }
     }
 
-    /// The same, up to date while somebody looks at it. What changes stands in elements with `data-live` and an id.
+    /// Makes the page refresh itself. Only elements with `data-live` and an id are replaced.
     pub(crate) fn live(self) -> Self {
         Self { is_live: true, ..self }
     }
 }
 
-/// What a request comes to.
+/// The result of a handler.
 #[derive(Debug)]
 pub(crate) enum Answer {
     Page(Page),
-    /// A file, or the way to another page.
+    /// A download or a redirect.
     Other(Reply),
 }
 
@@ -99,7 +99,7 @@ pub(crate) fn framed(console: &Console, visit: &Visit, page: &Page, namespaces: 
             }
         }
     };
-    // The same page of another namespace, where there is one.
+    // Switching namespaces stays in the same section, if it is a per-namespace one.
     let (_, same, _) = OF_NAMESPACE.into_iter().find(|(it, ..)| *it == page.section).unwrap_or(OF_NAMESPACE[0]);
     let chooser = html! {
         details.chooser {
@@ -116,20 +116,20 @@ pub(crate) fn framed(console: &Console, visit: &Visit, page: &Page, namespaces: 
     };
     let foot = html! {
         a href="/codec" { "Codec server" }
-        a href=(Address::file()) { "Open a history" }
+        a href=(Address::file()) { "Import history" }
         a href="/sign-in" { (if visit.credential.is_some() { "Sign out" } else { "Sign in" }) }
     };
     Reply::page(page.status, document(console, page, Some(visit), &html! { (chooser) (menu) }, &foot))
 }
 
-/// A page without a menu, for whoever is not let in.
+/// A page without the menu, for requests that were rejected before routing.
 pub(crate) fn bare(console: &Console, page: &Page) -> Reply {
     Reply::page(page.status, document(console, page, None, &html! {}, &html! {}))
 }
 
 fn document(console: &Console, page: &Page, visit: Option<&Visit>, menu: &Markup, foot: &Markup) -> Markup {
     let codec = visit.and_then(|visit| visit.codec.as_ref());
-    // The script passes it on, and cannot read what the browser keeps.
+    // The script needs the token but cannot read the HttpOnly cookie.
     let token = codec.filter(|codec| codec.takes_token).and_then(|_| visit?.credential.as_deref());
     html! {
         (DOCTYPE)
@@ -145,7 +145,7 @@ fn document(console: &Console, page: &Page, visit: Option<&Visit>, menu: &Markup
             }
             body data-live[page.is_live] data-namespace=(page.namespace) data-codec=[codec.map(|codec| &codec.endpoint)]
                 data-codec-token=[token] data-codec-credentials[codec.is_some_and(|codec| codec.takes_credentials)] {
-                a.skip href="#main" { "To the page" }
+                a.skip href="#main" { "Skip to content" }
                 header.top {
                     a.brand href="/" { img src=(assets::address("icon.svg")) alt="" width="24" height="24"; "Perdure" }
                     (menu)

@@ -20,10 +20,10 @@ use crate::{
     words,
 };
 
-/// Namespaces of the menu, and of the list.
+/// Maximum namespaces in the menu and the list.
 const NAMESPACES_MAX: i32 = 200;
 
-/// The names that a caller may see; none where he may see nothing.
+/// The names of the namespaces that the caller may read; empty on an error.
 pub(crate) async fn names(caller: &Caller) -> Vec<String> {
     let request = ListNamespacesRequest { page_size: NAMESPACES_MAX, ..Default::default() };
     let Ok(answer) = ask!(caller, workflows, list_namespaces, request) else { return Vec::new() };
@@ -45,15 +45,15 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page, Problem> {
     let body = html! {
         h1 { "Namespaces" }
         table.list {
-            (parts::head(&[Text("State"), Text("Namespace"), Text("Keeps what has ended for"), Text("About")]))
+            (parts::head(&[Text("State"), Text("Namespace"), Text("Retention"), Text("Description")]))
             tbody {
                 @for namespace in &namespaces {
                     @let info = namespace.namespace_info.clone().unwrap_or_default();
                     tr {
                         td { (state(info.state())) }
                         td.main { a href=(Address::default().to("namespaces").to(&info.name)) { (info.name) } }
-                        td data-name="Keeps for" { (retention(namespace)) }
-                        td data-name="About" { (info.description) }
+                        td data-name="Retention" { (retention(namespace)) }
+                        td data-name="Description" { (info.description) }
                     }
                 }
             }
@@ -64,7 +64,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page, Problem> {
 
 fn state(state: NamespaceState) -> maud::Markup {
     match state {
-        NamespaceState::Registered => parts::badge("In use", "s-well"),
+        NamespaceState::Registered => parts::badge("Registered", "s-well"),
         NamespaceState::Deprecated => parts::badge("Deprecated", "s-stuck"),
         NamespaceState::Deleted => parts::badge("Being deleted", "s-bad"),
         NamespaceState::Unspecified => parts::badge("Unknown", "s-quiet"),
@@ -74,10 +74,10 @@ fn state(state: NamespaceState) -> maud::Markup {
 fn retention(namespace: &perdure_proto::api::workflowservice::DescribeNamespaceResponse) -> String {
     let config = namespace.config.as_ref();
     let time = span(config.and_then(|config| config.workflow_execution_retention_ttl.as_ref()));
-    if time > Duration::ZERO { words::duration(time) } else { "ever".to_owned() }
+    if time > Duration::ZERO { words::duration(time) } else { "unlimited".to_owned() }
 }
 
-/// One of them.
+/// The page of one namespace.
 pub(crate) async fn page(visit: &Visit, name: &str) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let request = DescribeNamespaceRequest { namespace: name.to_owned(), ..Default::default() };
@@ -93,19 +93,19 @@ pub(crate) async fn page(visit: &Visit, name: &str) -> Result<Page, Problem> {
     let body = html! {
         div.title { h1 { (name) } (state(info.state())) }
         nav.actions {
-            @for (path, text) in [("workflows", "Executions"), ("schedules", "Schedules"), ("task-queues", "Task queues"), ("batch-operations", "Batches")] {
+            @for (path, text) in [("workflows", "Workflows"), ("schedules", "Schedules"), ("task-queues", "Task queues"), ("batch-operations", "Batch operations")] {
                 a.button href=(Address::of(name, path)) { (text) }
             }
         }
         (parts::facts([
-            ("About", parts::text(&info.description)),
+            ("Description", parts::text(&info.description)),
             ("Owner", parts::text(&info.owner_email)),
-            ("Keeps what has ended for", parts::text(retention(&described))),
-            ("Id", html! { code { (info.id) } }),
+            ("Retention", parts::text(retention(&described))),
+            ("ID", html! { code { (info.id) } }),
         ]))
         h2 { "Search attributes" }
         @if own.is_empty() {
-            p { "It has none of its own." }
+            p { "No custom search attributes." }
         } @else {
             table.list {
                 (parts::head(&[Text("Type"), Text("Attribute")]))
@@ -123,7 +123,7 @@ pub(crate) async fn page(visit: &Visit, name: &str) -> Result<Page, Problem> {
         }
         @if !everywhere.is_empty() {
             p {
-                "Every namespace has "
+                "System search attributes: "
                 @for (index, (attribute, kind)) in everywhere.into_iter().enumerate() {
                     @if index > 0 { ", " }
                     code { (attribute) } " " span.quiet { (filter::type_name(kind)) }

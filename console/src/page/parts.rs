@@ -1,4 +1,4 @@
-//! Small things that several pages have.
+//! Components shared by several pages.
 
 use maud::{Markup, html};
 use perdure_proto::api::{common::Payloads, enums::WorkflowExecutionStatus as Status};
@@ -6,7 +6,7 @@ use perdure_proto::api::{common::Payloads, enums::WorkflowExecutionStatus as Sta
 use super::Problem;
 use crate::{address::Address, json, payload, visit::Visit};
 
-/// By which a form is known to be ours.
+/// The hidden field with the CSRF token.
 pub(crate) fn token(visit: &Visit) -> Markup {
     html! { input type="hidden" name="token" value=(visit.form_token); }
 }
@@ -15,15 +15,15 @@ pub(crate) fn token(visit: &Visit) -> Markup {
 pub(crate) fn input_field(visit: &Visit) -> Markup {
     html! {
         label {
-            "Input, as JSON" textarea name="input" rows="4" spellcheck="false" placeholder="{\"name\": \"value\"}" {
+            "Input (JSON)" textarea name="input" rows="4" spellcheck="false" placeholder="{\"name\": \"value\"}" {
                 (visit.field("input"))
             }
         }
-        p.hint { "Empty for none. Text needs quotes." }
+        p.hint { "Leave empty for no input. A string needs quotes." }
     }
 }
 
-/// The input that a form brings: what the codec server has made of it, else what was typed.
+/// A form's input: the codec server's encoding if present, or else the typed JSON.
 pub(crate) fn input(visit: &Visit) -> Result<Option<Payloads>, Problem> {
     match json::payloads_from_json(visit.field("encoded")) {
         Some(encoded) => Ok(Some(encoded)),
@@ -31,7 +31,7 @@ pub(crate) fn input(visit: &Visit) -> Result<Option<Payloads>, Problem> {
     }
 }
 
-/// Statuses with their names in filters, as people read them, and with their classes in the sheet of styles.
+/// Each status with its name in filters, its label and its CSS class.
 const STATUSES: [(Status, &str, &str, &str); 8] = [
     (Status::Running, "Running", "Running", "s-running"),
     (Status::Paused, "Paused", "Paused", "s-stuck"),
@@ -39,8 +39,8 @@ const STATUSES: [(Status, &str, &str, &str); 8] = [
     (Status::Failed, "Failed", "Failed", "s-bad"),
     (Status::TimedOut, "TimedOut", "Timed out", "s-bad"),
     (Status::Terminated, "Terminated", "Terminated", "s-stuck"),
-    (Status::Canceled, "Canceled", "Cancelled", "s-quiet"),
-    (Status::ContinuedAsNew, "ContinuedAsNew", "Continued", "s-quiet"),
+    (Status::Canceled, "Canceled", "Canceled", "s-quiet"),
+    (Status::ContinuedAsNew, "ContinuedAsNew", "Continued as new", "s-quiet"),
 ];
 
 /// The names of statuses in filters, in the order in which they are shown.
@@ -48,27 +48,27 @@ pub(crate) fn status_names() -> impl Iterator<Item = &'static str> {
     STATUSES.iter().map(|(_, name, ..)| *name)
 }
 
-/// A status by its name in filters.
+/// The label of a status, given its name in filters.
 pub(crate) fn status_text(name: &str) -> Option<&'static str> {
     STATUSES.iter().find(|(_, known, ..)| *known == name).map(|(_, _, text, _)| *text)
 }
 
-/// A status, so that it can be told by its colour and by its name.
+/// A status badge, with both a colour and a label.
 pub(crate) fn status(status: Status) -> Markup {
     let known = STATUSES.iter().find(|(it, ..)| *it == status);
     let (text, class) = known.map_or(("Unknown", "s-quiet"), |(_, _, text, class)| (text, class));
     html! { span.status.(class) { (text) } }
 }
 
-/// A column of a list, by its name.
+/// A table column and its heading.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Column {
     Text(&'static str),
-    /// Numbers stand at the right.
+    /// Right-aligned.
     Number(&'static str),
 }
 
-/// The names above a list.
+/// A table's header row.
 pub(crate) fn head(columns: &[Column]) -> Markup {
     html! {
         thead {
@@ -84,24 +84,24 @@ pub(crate) fn head(columns: &[Column]) -> Markup {
     }
 }
 
-/// Something with a colour of its own.
+/// A coloured badge.
 pub(crate) fn badge(text: &str, class: &str) -> Markup {
     html! { span.status.(class) { (text) } }
 }
 
-/// The way to an execution, by its name.
+/// A link to an execution, labelled with its workflow id.
 pub(crate) fn execution(namespace: &str, workflow: &str, run: &str) -> Markup {
     html! { a href=(Address::execution(namespace, workflow, run)) { (workflow) } }
 }
 
-/// A message about a change that was made, as the address tells it after the way back.
+/// The confirmation selected by the `done` parameter, which is set by the redirect after a change.
 pub(crate) fn done(visit: &Visit, texts: &[(&str, &str)]) -> Markup {
     let done = visit.parameter("done");
     let text = texts.iter().find(|(name, _)| *name == done).map(|(_, text)| *text);
     html! { @if let Some(text) = text { p.done role="status" { (text) } } }
 }
 
-/// Names and values, side by side. What has no value is left out.
+/// A list of labelled values. Empty values are omitted.
 pub(crate) fn facts(facts: impl IntoIterator<Item = (&'static str, Markup)>) -> Markup {
     html! {
         dl.facts {
@@ -112,23 +112,23 @@ pub(crate) fn facts(facts: impl IntoIterator<Item = (&'static str, Markup)>) -> 
     }
 }
 
-/// Text as the value of a fact.
+/// Plain text as a value for [`facts`].
 pub(crate) fn text(text: impl AsRef<str>) -> Markup {
     html! { (text.as_ref()) }
 }
 
-/// What a list says when there is nothing in it.
+/// The empty state of a list.
 pub(crate) fn nothing(what: &str, advice: &Markup) -> Markup {
     html! { div.nothing { p { strong { (what) } } (advice) } }
 }
 
-/// The ways to the beginning of a list and to its next page.
+/// Links to a list's first and next page.
 pub(crate) fn pages(first: Option<&Address>, next: Option<&Address>) -> Markup {
     html! {
         @if first.is_some() || next.is_some() {
-            nav.pages aria-label="More" {
-                @if let Some(first) = first { a href=(first) { "From the beginning" } }
-                @if let Some(next) = next { a.next rel="next" href=(next) { "More" } }
+            nav.pages aria-label="Pagination" {
+                @if let Some(first) = first { a href=(first) { "First page" } }
+                @if let Some(next) = next { a.next rel="next" href=(next) { "Next page" } }
             }
         }
     }

@@ -1,4 +1,4 @@
-//! What went wrong, on a page that says what to do about it.
+//! Error pages, each with a remedy.
 
 use http::StatusCode;
 use maud::html;
@@ -7,20 +7,20 @@ use tonic::{Code, Status};
 use super::{Page, Section, sign_in};
 use crate::visit::Visit;
 
-/// Why there is no page, or why something was not done.
+/// Why a page or an action failed.
 #[derive(Clone, Debug)]
 pub(crate) enum Problem {
-    /// The services say no.
+    /// A service returned an error.
     Refused(Status),
-    /// There is nothing at this address.
+    /// No route matches the URL.
     NoPage,
-    /// Something that was asked for is not there.
+    /// The requested object does not exist.
     Missing(String),
-    /// The request cannot be understood; the text says what it should be.
+    /// The request is invalid. The text says what is expected.
     Wrong(String),
-    /// A change that no page of this console has asked for.
+    /// The CSRF check failed.
     NotOurForm,
-    /// A request for another server.
+    /// The `Host` check failed.
     Stranger,
 }
 
@@ -31,15 +31,15 @@ impl From<Status> for Problem {
 }
 
 impl Problem {
-    /// The same for a caller of the services.
+    /// Converts the problem to a gRPC status.
     pub(crate) fn into_status(self) -> Status {
         match self {
             Self::Refused(status) => status,
-            _ => Status::internal("not a refusal"),
+            _ => Status::internal("not a gRPC error"),
         }
     }
 
-    /// What a form says above its fields when what was typed there is refused; other problems have pages of their own.
+    /// The message that a form shows for rejected input. Other problems are returned, to get an error page.
     pub(crate) fn about_input(self) -> Result<String, Self> {
         match self {
             Self::Wrong(text) => Ok(text),
@@ -48,7 +48,7 @@ impl Problem {
         }
     }
 
-    /// Whether somebody has to show who he is.
+    /// True if the error page should offer to sign in.
     fn asks_who(&self) -> bool {
         matches!(self, Self::Refused(status) if is_about_the_caller(status))
     }
@@ -58,36 +58,36 @@ fn is_about_the_caller(status: &Status) -> bool {
     matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)
 }
 
-/// The page about a problem.
+/// Renders the error page.
 pub(crate) fn page(problem: &Problem, visit: Option<&Visit>) -> Page {
     let (status, title, what, advice) = match problem {
         Problem::Refused(refusal) => refused(refusal),
         Problem::NoPage => (
             StatusCode::NOT_FOUND,
-            "There is no such page",
-            "Nothing stands at this address.".to_owned(),
-            "Begin with the executions, in the menu.",
+            "Page not found",
+            "There is no page at this URL.".to_owned(),
+            "Start from Workflows in the menu.",
         ),
         Problem::Missing(what) => (
             StatusCode::NOT_FOUND,
-            "That is not there",
+            "Not found",
             what.clone(),
-            "It may have been deleted: what has ended is kept for the namespace's retention.",
+            "It may have been deleted: closed workflows are kept only for the namespace's retention period.",
         ),
         Problem::Wrong(what) => {
-            (StatusCode::BAD_REQUEST, "That cannot be understood", what.clone(), "Go back, change it and try again.")
+            (StatusCode::BAD_REQUEST, "Invalid request", what.clone(), "Go back, change it and try again.")
         }
         Problem::NotOurForm => (
             StatusCode::FORBIDDEN,
             "Nothing was changed",
-            "This change was not asked for by a page of this console, or the page was too old.".to_owned(),
-            "Go back, load the page again and repeat it. Cookies have to be allowed for this address.",
+            "The request did not come from this console, or the page had expired (CSRF check).".to_owned(),
+            "Go back, reload the page and try again. Cookies must be enabled for this site.",
         ),
         Problem::Stranger => (
             StatusCode::MISDIRECTED_REQUEST,
-            "This console answers to this machine alone",
-            "It listens on this machine only, and was called by another name.".to_owned(),
-            "Open it as localhost. For others to reach it, start the server with --ui-ip.",
+            "This console is only available on localhost",
+            "It listens on a loopback address, but the request named another host.".to_owned(),
+            "Open it as localhost. To allow remote access, start the server with --ui-ip.",
         ),
     };
     let body = html! {
@@ -107,32 +107,32 @@ fn refused(refusal: &Status) -> (StatusCode, &'static str, String, &'static str)
     match refusal.code() {
         Code::PermissionDenied | Code::Unauthenticated => (
             StatusCode::FORBIDDEN,
-            "You are not let in here",
-            "The server asks who you are, or does not let you do this.".to_owned(),
-            "Enter the token that you would give the temporal command with --api-key, or ask whoever runs this cluster \
+            "Access denied",
+            "You are not signed in, or you lack permission for this action.".to_owned(),
+            "Enter the token that you would give the temporal command with --api-key, or ask the cluster's operator \
              for a role in this namespace.",
         ),
         Code::NotFound => (
             StatusCode::NOT_FOUND,
-            "That is not there",
+            "Not found",
             what,
-            "It may have been deleted: what has ended is kept for the namespace's retention.",
+            "It may have been deleted: closed workflows are kept only for the namespace's retention period.",
         ),
         Code::InvalidArgument | Code::FailedPrecondition | Code::AlreadyExists | Code::OutOfRange => {
-            (StatusCode::BAD_REQUEST, "The server does not take this", what, "Go back, change it and try again.")
+            (StatusCode::BAD_REQUEST, "Request rejected", what, "Go back, change it and try again.")
         }
         Code::ResourceExhausted => (
             StatusCode::SERVICE_UNAVAILABLE,
-            "The server has no room for this now",
+            "Resource exhausted",
             what,
-            "Load the page again in a moment. If this goes on, look at the page of the cluster.",
+            "Reload the page in a moment. If the error persists, check the Cluster page.",
         ),
-        Code::Unimplemented => (StatusCode::NOT_IMPLEMENTED, "This release does not do this", what, "A newer one may."),
+        Code::Unimplemented => (StatusCode::NOT_IMPLEMENTED, "Not implemented", what, "A newer release may have it."),
         _ => (
             StatusCode::BAD_GATEWAY,
-            "The server could not answer",
+            "Server error",
             what,
-            "Load the page again. If this goes on, its log says more.",
+            "Reload the page. If the error persists, check the server log.",
         ),
     }
 }
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_services_say_stays_text() {
+    fn error_messages_are_escaped() {
         let shown = page(&Problem::Refused(Status::invalid_argument("<img src=x>")), None);
         assert_eq!(shown.status, StatusCode::BAD_REQUEST);
         let text = shown.body.into_string();
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_form_keeps_what_is_about_its_fields() {
+    fn input_errors_are_shown_in_the_form() {
         assert_eq!(Problem::Refused(Status::not_found("gone")).about_input().ok().as_deref(), Some("gone"));
         assert!(Problem::Refused(Status::permission_denied("no")).about_input().is_err());
         assert!(Problem::NotOurForm.about_input().is_err());

@@ -1,4 +1,4 @@
-//! Task queues: what waits in them, who polls them, and what holds them up.
+//! Task queues: backlog, pollers, and the cause of a backlog.
 
 use std::collections::BTreeMap;
 
@@ -28,13 +28,13 @@ use crate::{
     words,
 };
 
-/// Open executions and workers that are looked through for names of task queues: no call lists them.
+/// Maximum open executions and workers scanned for task queue names. No RPC lists task queues.
 const SOURCES_MAX: i32 = 1000;
 
-/// Task queues that are listed.
+/// Maximum task queues listed.
 const QUEUES_MAX: usize = 50;
 
-/// The types of tasks, as people call them.
+/// Task queue types and their labels.
 const TYPES: [(TaskQueueType, &str); 2] =
     [(TaskQueueType::Workflow, "workflows"), (TaskQueueType::Activity, "activities")];
 
@@ -75,13 +75,13 @@ async fn names(caller: &Caller, namespace: &str) -> Result<Vec<String>, Problem>
         names.entry(worker.task_queue).or_default();
     }
     names.remove("");
-    // Those with most work first.
+    // Queues with the most open executions come first.
     let mut names: Vec<_> = names.into_iter().collect();
     names.sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
     Ok(names.into_iter().take(QUEUES_MAX).map(|(name, _)| name).collect())
 }
 
-/// All that are in use.
+/// Lists the task queues in use.
 pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let names = names(caller, namespace).await?;
@@ -93,13 +93,13 @@ pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem
         div #list data-live {
             @if queues.is_empty() {
                 (parts::nothing("No task queue is in use.", &html! {
-                    p { "Those of open executions and of workers appear here." }
+                    p { "Task queues used by running workflows or by workers appear here." }
                 }))
             } @else {
                 table.list {
                     (parts::head(&[
-                        Text("State"), Text("Task queue"), Number("Waiting"),
-                        Number("Oldest"), Text("Workers"),
+                        Text("State"), Text("Task queue"), Number("Backlog"),
+                        Number("Backlog age"), Text("Workers"),
                     ]))
                     tbody {
                         @for (name, sides) in &queues {
@@ -109,8 +109,8 @@ pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem
                             tr {
                                 td { (state(trouble.as_deref(), sides, visit.now)) }
                                 td.main { a href=(Address::of(namespace, "task-queues").to(name)) { (name) } }
-                                td.number data-name="Waiting" { (words::count(backlog)) }
-                                td.number data-name="Oldest" {
+                                td.number data-name="Backlog" { (words::count(backlog)) }
+                                td.number data-name="Backlog age" {
                                     @if backlog > 0 { (words::duration(age.unwrap_or_default())) }
                                 }
                                 td data-name="Workers" { (pollers(sides, visit.now)) }
@@ -121,7 +121,7 @@ pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem
             }
         }
     };
-    Ok(Page::new(Section::Queues, namespace, format!("Task queues of {namespace}"), body).live())
+    Ok(Page::new(Section::Queues, namespace, format!("Task queues in {namespace}"), body).live())
 }
 
 fn stats(side: &DescribeTaskQueueResponse) -> TaskQueueStats {
@@ -132,23 +132,23 @@ fn polls(poller: &PollerInfo, now: Timestamp) -> bool {
     words::timestamp(poller.last_access_time.as_ref()).is_some_and(|seen| now.since(seen) < POLL_TIME)
 }
 
-/// What holds a queue up, if something does.
+/// Explains a queue's backlog, if it has one with a known cause.
 fn trouble(kind: &str, side: &DescribeTaskQueueResponse, now: Timestamp) -> Option<String> {
     let stats = stats(side);
     if stats.approximate_backlog_count == 0 {
         return None;
     }
-    let waiting = words::many(stats.approximate_backlog_count, "task waits", "tasks wait");
+    let waiting = words::many(stats.approximate_backlog_count, "task is waiting", "tasks are waiting");
     if !side.pollers.iter().any(|poller| polls(poller, now)) {
         return Some(format!("{waiting}, and no worker polls it for {kind}."));
     }
     if stats.rate_limiting_active {
         let rate = side.effective_rate_limit.as_ref().map(|limit| limit.requests_per_second).unwrap_or_default();
-        return Some(format!("{waiting}: a rate limit of {rate} a second holds {kind} back."));
+        return Some(format!("{waiting}: {kind} are rate limited to {rate} per second."));
     }
     (stats.tasks_add_rate > stats.tasks_dispatch_rate).then(|| {
         format!(
-            "{waiting}: {kind} come faster ({:.1} a second) than workers take them ({:.1} a second).",
+            "{waiting}: {kind} are added faster ({:.1} per second) than they are dispatched ({:.1} per second).",
             stats.tasks_add_rate, stats.tasks_dispatch_rate
         )
     })
@@ -157,9 +157,9 @@ fn trouble(kind: &str, side: &DescribeTaskQueueResponse, now: Timestamp) -> Opti
 fn state(trouble: Option<&str>, sides: &[Side], now: Timestamp) -> Markup {
     let is_polled = sides.iter().any(|(_, side)| side.pollers.iter().any(|poller| polls(poller, now)));
     match (trouble, is_polled) {
-        (Some(_), true) => parts::badge("Behind", "s-stuck"),
-        (Some(_), false) => parts::badge("Held up", "s-bad"),
-        (None, true) => parts::badge("Served", "s-well"),
+        (Some(_), true) => parts::badge("Backlogged", "s-stuck"),
+        (Some(_), false) => parts::badge("Stalled", "s-bad"),
+        (None, true) => parts::badge("Healthy", "s-well"),
         (None, false) => parts::badge("No workers", "s-quiet"),
     }
 }
@@ -176,7 +176,7 @@ fn pollers(sides: &[Side], now: Timestamp) -> String {
     words::many(known.len() as i64, "worker", "workers")
 }
 
-/// One of them.
+/// The page of one task queue.
 pub(crate) async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page, Problem> {
     let sides = describe(&visit.caller, namespace, name).await?;
     let troubles: Vec<String> = sides.iter().filter_map(|(kind, side)| trouble(kind, side, visit.now)).collect();
@@ -185,15 +185,15 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<P
         div #queue data-live {
             div.title { h1 { (name) } (state(troubles.first().map(String::as_str), &sides, visit.now)) }
             @for trouble in &troubles { p.wait.stuck { (trouble) } }
-            @if troubles.is_empty() { p.wait.done { "Nothing waits here longer than it takes to hand it out." } }
+            @if troubles.is_empty() { p.wait.done { "Workers are keeping up with this task queue." } }
             @for (kind, side) in &sides {
                 @let stats = stats(side);
                 h2 { "For " (kind) }
                 (parts::facts([
-                    ("Waiting", parts::text(words::many(stats.approximate_backlog_count, "task", "tasks"))),
-                    ("Oldest", parts::text(words::proto_duration(stats.approximate_backlog_age.as_ref()).unwrap_or_default())),
-                    ("Added", parts::text(format!("{:.1} a second", stats.tasks_add_rate))),
-                    ("Handed out", parts::text(format!("{:.1} a second", stats.tasks_dispatch_rate))),
+                    ("Backlog", parts::text(words::many(stats.approximate_backlog_count, "task", "tasks"))),
+                    ("Backlog age", parts::text(words::proto_duration(stats.approximate_backlog_age.as_ref()).unwrap_or_default())),
+                    ("Add rate", parts::text(format!("{:.1} per second", stats.tasks_add_rate))),
+                    ("Dispatch rate", parts::text(format!("{:.1} per second", stats.tasks_dispatch_rate))),
                 ]))
                 @if side.pollers.is_empty() {
                     p.quiet { "No worker polls it for " (kind) "." }
@@ -204,8 +204,8 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<P
                             @for poller in &side.pollers {
                                 tr {
                                     td {
-                                        @if polls(poller, visit.now) { (parts::badge("Polls", "s-well")) } @else {
-                                            (parts::badge("Gone", "s-quiet"))
+                                        @if polls(poller, visit.now) { (parts::badge("Polling", "s-well")) } @else {
+                                            (parts::badge("Inactive", "s-quiet"))
                                         }
                                     }
                                     td.main { (poller.identity) }
@@ -219,7 +219,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<P
                 }
             }
         }
-        p { a.button href=(Address::of(namespace, "workflows").with("query", &query)) { "Its executions" } }
+        p { a.button href=(Address::of(namespace, "workflows").with("query", &query)) { "View workflows" } }
     };
     Ok(Page::new(Section::Queues, namespace, format!("Task queue {name}"), body).live())
 }

@@ -1,4 +1,4 @@
-//! Schedules: when they are due, what they did last, and a hand on them.
+//! Schedules: upcoming and recent runs, and actions.
 
 use maud::{Markup, html};
 use perdure_proto::api::{
@@ -25,19 +25,19 @@ use crate::{
     words,
 };
 
-/// Schedules of a page.
+/// Schedules per page.
 const PAGE_SIZE: i32 = 50;
 
-/// Coming and past actions that are shown.
+/// Maximum upcoming and recent runs shown.
 const TIMES_MAX: usize = 10;
 
 const DONE: &[(&str, &str)] = &[
-    ("pause", "It is paused: nothing is started until it goes on."),
-    ("unpause", "It goes on."),
-    ("trigger", "Its action was asked for now."),
+    ("pause", "Schedule paused. It starts no workflows until it is unpaused."),
+    ("unpause", "Schedule unpaused."),
+    ("trigger", "Schedule triggered."),
 ];
 
-/// All of a namespace.
+/// Lists the schedules of a namespace.
 pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem> {
     let request = ListSchedulesRequest {
         namespace: namespace.to_owned(),
@@ -56,7 +56,7 @@ pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem
         @if visit.parameter("done") == "delete" { p.done role="status" { "The schedule was deleted." } }
         div #list data-live {
             @if answer.schedules.is_empty() {
-                (parts::nothing("There is no schedule in this namespace.", &html! {
+                (parts::nothing("No schedules in this namespace.", &html! {
                     p { "A schedule starts workflows at times of your choice:" }
                     pre {
                         "temporal schedule create --schedule-id nightly --cron '0 3 * * *' \\\n    --type Report \
@@ -65,16 +65,16 @@ pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem
                 }))
             } @else {
                 table.list {
-                    (parts::head(&[Text("State"), Text("Schedule"), Text("Starts"), Text("Next"), Text("Last")]))
+                    (parts::head(&[Text("State"), Text("Schedule"), Text("Workflow type"), Text("Next run"), Text("Last run")]))
                     tbody {
                         @for entry in &answer.schedules {
                             @let info = entry.info.clone().unwrap_or_default();
                             tr {
                                 td { (state(info.paused)) }
                                 td.main { a href=(own.clone().to(&entry.schedule_id)) { (entry.schedule_id) } }
-                                td data-name="Starts" { (workflow(info.workflow_type.as_ref())) }
-                                td data-name="Next" { (words::moment_of(info.future_action_times.first(), visit.now)) }
-                                td data-name="Last" {
+                                td data-name="Workflow type" { (workflow(info.workflow_type.as_ref())) }
+                                td data-name="Next run" { (words::moment_of(info.future_action_times.first(), visit.now)) }
+                                td data-name="Last run" {
                                     (words::moment_of(info.recent_actions.last().and_then(|last| last.actual_time.as_ref()), visit.now))
                                 }
                             }
@@ -85,7 +85,7 @@ pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem
         }
         (parts::pages((!is_first).then_some(&own), next.as_ref()))
     };
-    let page = Page::new(Section::Schedules, namespace, format!("Schedules of {namespace}"), body);
+    let page = Page::new(Section::Schedules, namespace, format!("Schedules in {namespace}"), body);
     Ok(if is_first { page.live() } else { page })
 }
 
@@ -93,7 +93,7 @@ fn state(paused: bool) -> Markup {
     if paused { parts::badge("Paused", "s-stuck") } else { parts::badge("Active", "s-running") }
 }
 
-/// One of them, and what is done to it.
+/// Shows one schedule, or applies an action on POST.
 pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Answer, Problem> {
     let address = Address::of(namespace, "schedules").to(id);
     if visit.is_post {
@@ -114,7 +114,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Ans
         div #head data-live {
             div.title { h1 { (id) } (state(schedule_state.paused)) }
             @if !info.invalid_schedule_error.is_empty() {
-                p.wait.stuck { "It cannot run: " (info.invalid_schedule_error) }
+                p.wait.stuck { "Invalid schedule: " (info.invalid_schedule_error) }
             } @else if schedule_state.paused {
                 p.wait.stuck {
                     "Starts nothing while it is paused" @if !schedule_state.notes.is_empty() { ": " (schedule_state.notes) } "."
@@ -124,21 +124,21 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Ans
                     "Starts " (workflow(starts.and_then(|start| start.workflow_type.as_ref()))) " " (words::moment_of(next, visit.now)) "."
                 }
             } @else {
-                p.wait.well { "Is never due again." }
+                p.wait.well { "No upcoming runs." }
             }
             (parts::facts([
-                ("When", spec(&schedule.spec.clone().unwrap_or_default())),
-                ("Workflow id", parts::text(starts.map(|start| start.workflow_id.as_str()).unwrap_or_default())),
+                ("Spec", spec(&schedule.spec.clone().unwrap_or_default())),
+                ("Workflow ID", parts::text(starts.map(|start| start.workflow_id.as_str()).unwrap_or_default())),
                 ("Task queue", parts::text(starts.and_then(|start| start.task_queue.as_ref()).map(|queue| queue.name.as_str()).unwrap_or_default())),
-                ("Has started", parts::text(words::many(info.action_count, "workflow", "workflows"))),
-                ("Skipped while one ran", parts::text(some(info.overlap_skipped))),
-                ("Missed", parts::text(some(info.missed_catchup_window))),
-                ("Made", words::time_of(info.create_time.as_ref())),
+                ("Started", parts::text(words::many(info.action_count, "workflow", "workflows"))),
+                ("Skipped (overlap)", parts::text(some(info.overlap_skipped))),
+                ("Missed (catch-up window)", parts::text(some(info.missed_catchup_window))),
+                ("Created", words::time_of(info.create_time.as_ref())),
             ]))
             div.data {
                 @if !info.future_action_times.is_empty() {
                     section {
-                        h2 { "Coming" }
+                        h2 { "Upcoming runs" }
                         ul.plain {
                             @for at in info.future_action_times.iter().take(TIMES_MAX) {
                                 li {
@@ -152,7 +152,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Ans
                 }
                 @if !info.recent_actions.is_empty() {
                     section {
-                        h2 { "Past" }
+                        h2 { "Recent runs" }
                         ul.plain {
                             @for action in info.recent_actions.iter().rev().take(TIMES_MAX) {
                                 li { (past(namespace, action)) }
@@ -162,10 +162,10 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Ans
                 }
             }
         }
-        h2 { "What can be done" }
+        h2 { "Actions" }
         (hand(visit, &address, schedule_state.paused))
         details.whole {
-            summary { "All of it" } (values::message("temporal.api.schedule.v1.Schedule", &schedule, Extent::Whole))
+            summary { "Full definition" } (values::message("temporal.api.schedule.v1.Schedule", &schedule, Extent::Whole))
         }
     };
     Ok(Page::new(Section::Schedules, namespace, format!("Schedule {id}"), body).live().into())
@@ -184,13 +184,13 @@ fn past(namespace: &str, action: &ScheduleActionResult) -> Markup {
     }
 }
 
-/// When it is due, in words where there are some; else with the calendars as they are.
+/// Renders a spec: intervals in words, calendars in cron syntax.
 fn spec(spec: &ScheduleSpec) -> Markup {
     let zone = if spec.timezone_name.is_empty() { "UTC" } else { &spec.timezone_name };
     html! {
         @for interval in &spec.interval {
             div { "every " (words::proto_duration(interval.interval.as_ref()).unwrap_or_default())
-                @if let Some(phase) = words::proto_duration(interval.phase.as_ref()) { ", " (phase) " later" } }
+                @if let Some(phase) = words::proto_duration(interval.phase.as_ref()) { ", offset " (phase) } }
         }
         @for cron in &spec.cron_string { div { code { (cron) } " " (zone) } }
         @for calendar in &spec.structured_calendar {
@@ -199,7 +199,7 @@ fn spec(spec: &ScheduleSpec) -> Markup {
     }
 }
 
-/// A calendar in the form of cron, where it has years or seconds with these at the ends.
+/// A calendar in cron syntax, with seconds first and years last if they are set.
 fn calendar_text(calendar: &StructuredCalendarSpec) -> String {
     let part = |ranges: &[Range], (first, last): (i32, i32)| {
         let ranges = ranges.iter().map(|range| {
@@ -227,7 +227,7 @@ fn calendar_text(calendar: &StructuredCalendarSpec) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 
-/// What can be done, each with what will happen.
+/// The action forms, each with a description of its effect.
 fn hand(visit: &Visit, address: &Address, paused: bool) -> Markup {
     let form = |action: &str, name: &str, what: &str, asks: Option<&str>, danger: bool| {
         html! {
@@ -243,19 +243,18 @@ fn hand(visit: &Visit, address: &Address, paused: bool) -> Markup {
             }
         }
     };
-    let goes_on = "It starts workflows again whenever it is due. Times that passed meanwhile are not made up for, beyond its \
-                   catch-up window.";
-    let pauses = "Nothing is started until it goes on. Workflows that it has started are left alone.";
-    let starts = "Its workflow is started at once, whatever runs already, and its times stay as they are.";
-    let deletes = "The schedule is gone for good. Workflows that it has started are left alone.";
+    let goes_on = "The schedule starts workflows again. Runs missed outside its catch-up window are skipped.";
+    let pauses = "No workflows start until the schedule is unpaused. Running workflows are not affected.";
+    let starts = "Starts the workflow now, even if another is running. Upcoming runs do not change.";
+    let deletes = "The schedule is deleted permanently. Running workflows are not affected.";
     html! {
         div.acts {
             @if paused {
-                (form("unpause", "Go on", goes_on, Some("Note"), false))
+                (form("unpause", "Unpause", goes_on, Some("Note"), false))
             } @else {
                 (form("pause", "Pause", pauses, Some("Note"), false))
             }
-            (form("trigger", "Start now", starts, None, false))
+            (form("trigger", "Trigger", starts, None, false))
             (form("delete", "Delete", deletes, None, true))
         }
     }
@@ -267,7 +266,7 @@ async fn act(visit: &Visit, namespace: &str, id: &str) -> Result<&'static str, P
     let note = |usual: &str| Some(visit.field("reason")).filter(|text| !text.is_empty()).unwrap_or(usual).to_owned();
     let (done, patch) = match visit.field("action") {
         "pause" => ("pause", SchedulePatch { pause: note("paused in the console"), ..Default::default() }),
-        "unpause" => ("unpause", SchedulePatch { unpause: note("goes on, says the console"), ..Default::default() }),
+        "unpause" => ("unpause", SchedulePatch { unpause: note("unpaused in the console"), ..Default::default() }),
         "trigger" => {
             let overlap_policy = ScheduleOverlapPolicy::AllowAll.into();
             let now = TriggerImmediatelyRequest { overlap_policy, ..Default::default() };
@@ -278,7 +277,7 @@ async fn act(visit: &Visit, namespace: &str, id: &str) -> Result<&'static str, P
             ask!(caller, workflows, delete_schedule, request)?;
             return Ok("delete");
         }
-        _ => return Err(Problem::Wrong("A schedule can be paused, started now, or deleted.".to_owned())),
+        _ => return Err(Problem::Wrong("A schedule can be paused, unpaused, triggered or deleted.".to_owned())),
     };
     let request = PatchScheduleRequest {
         namespace,

@@ -1,4 +1,4 @@
-//! Where a person shows who he is: the token that he enters is kept by his browser, and shown with every call.
+//! Sign-in. The user's token is stored in a cookie and sent with every call.
 
 use maud::{Markup, html};
 
@@ -9,23 +9,23 @@ use crate::{
     visit::{Visit, kept_name},
 };
 
-/// Bytes of a token that browsers keep.
+/// Maximum token length in bytes, to fit in a cookie.
 const TOKEN_MAX: usize = 4000;
 
-/// Takes a token, or gives it back.
+/// Shows the form, or stores or clears the token on POST.
 pub(crate) fn page(visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem> {
     if !visit.is_post {
         let body = html! {
             section.problem {
                 h1 { (if visit.credential.is_some() { "Sign out" } else { "Sign in" }) }
                 @if visit.credential.is_some() {
-                    p { "Your browser shows this server a token that you have entered." }
-                    form method="post" action="/sign-in" { (parts::token(visit)) button { "Forget the token" } }
-                    p { "Or enter another one:" }
+                    p { "You are signed in with a token stored in your browser." }
+                    form method="post" action="/sign-in" { (parts::token(visit)) button { "Sign out" } }
+                    p { "Or enter another token:" }
                 } @else {
                     p {
-                        "Servers that ask who you are take the token that you would give the temporal command with \
-                            --api-key. Others let you in without."
+                        "If the server requires authorization, enter the token that you would give the temporal \
+                         command with --api-key. Otherwise you do not need to sign in."
                     }
                 }
                 (form(visit, "/"))
@@ -37,16 +37,16 @@ pub(crate) fn page(visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem>
     let token = token.strip_prefix("Bearer ").unwrap_or(token);
     if token.len() > TOKEN_MAX || !token.bytes().all(|byte| byte.is_ascii_graphic() && !b";,\"\\%".contains(&byte)) {
         return Err(Problem::Wrong(format!(
-            "A token is one line of letters, digits and marks without blanks, at most {TOKEN_MAX}."
+            "A token is at most {TOKEN_MAX} letters, digits and punctuation marks, without spaces."
         )));
     }
-    // Only to pages of this console: `//elsewhere` is another server.
+    // Prevent open redirects: `//elsewhere` is another host.
     let then = Some(visit.field("then"))
         .filter(|then| then.starts_with('/') && !then.starts_with("//") && !then.contains('\\'));
     Ok(Reply::see(then.unwrap_or("/")).keep(&kept_name("token", acceptor), token, acceptor.secure).into())
 }
 
-/// The field for a token. The way leads to `then` afterwards.
+/// The sign-in form, which redirects to `then`.
 pub(crate) fn form(visit: &Visit, then: &str) -> Markup {
     html! {
         form.stacked method="post" action="/sign-in" {

@@ -1,4 +1,4 @@
-//! One thing done to every execution that a filter finds: says what will happen, then begins the batch.
+//! Starts a batch operation on the executions that match a filter, after a confirmation page.
 
 use maud::{Markup, html};
 use perdure_proto::api::{
@@ -27,27 +27,27 @@ enum BatchAction {
     Undo,
 }
 
-/// All of it: the name in addresses, the name, and what happens to each execution.
+/// Each operation with its name in URLs, its label and its effect on an execution.
 const ALL: [(BatchAction, &str, &str, &str); 4] = [
     (
         BatchAction::Undo,
         "undo",
-        "Undo a deployment",
-        "Each begins a new run at the point before this build first ran its code, and the present run is terminated if it \
-         is open. Signals and updates that came since are handed to the new run. What activities have done since stays \
-         done, and may be done again.",
+        "Reset by build ID",
+        "Each workflow is reset to the point before this build first processed it, and its current run is terminated \
+         if it is open. Later signals and updates are reapplied to the new run. Later activities are not rolled back \
+         and may run again.",
     ),
-    (BatchAction::Signal, "signal", "Signal", "Each is sent the signal. It cannot be taken back."),
-    (BatchAction::Cancel, "cancel", "Cancel", "Each is told that it should end, and its code may clean up."),
+    (BatchAction::Signal, "signal", "Signal", "Each workflow receives the signal. This cannot be undone."),
+    (BatchAction::Cancel, "cancel", "Cancel", "Each workflow receives a cancellation request and can clean up."),
     (
         BatchAction::Terminate,
         "terminate",
         "Terminate",
-        "Each ends at once. Its code cannot clean up, and this cannot be undone.",
+        "Each workflow is terminated immediately. Its code cannot clean up, and this cannot be undone.",
     ),
 ];
 
-/// The page.
+/// Shows the confirmation page on GET, and starts the batch on POST.
 pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Answer, Problem> {
     let given = |name| if visit.is_post { visit.field(name) } else { visit.parameter(name) };
     let filter = Filter { text: given("query"), status: given("status") };
@@ -69,12 +69,12 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Answer, Probl
     let count = ask!(caller, workflows, count_workflow_executions, request)?.count;
     let own = Address::of(namespace, "start-batch");
     let body = html! {
-        h1 { "Do something to " (words::many(count, "execution", "executions")) }
+        h1 { "Batch operation on " (words::many(count, "workflow", "workflows")) }
         p.lead {
-            @if query.is_empty() { "All of the namespace. " } @else { "Those that fit " code { (query) } ". " }
-            a href=(filter.address(namespace, filter.status)) { "Look at them" }
+            @if query.is_empty() { "All workflows in the namespace. " } @else { "Workflows that match " code { (query) } ". " }
+            a href=(filter.address(namespace, filter.status)) { "View them" }
         }
-        nav.chips aria-label="What to do" {
+        nav.chips aria-label="Operation" {
             @for (other, path, name, _) in ALL {
                 a href=(own.clone().with("does", path).with("query", filter.text).with("status", filter.status))
                     aria-current=[(other == does).then_some("true")] { (name) }
@@ -89,12 +89,12 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Answer, Probl
         @if does == BatchAction::Undo && build.is_empty() {
             form.stacked action=(own) {
                 (kept)
-                (text("Build", "build", ""))
+                (text("Build ID", "build", ""))
                 p.hint {
-                    "The build id of the workers that should not have been deployed. " code { "BuildIds" }
-                    " of an execution has those that ran its code."
+                    "The build ID of the bad deployment. A workflow's " code { "BuildIds" }
+                    " search attribute lists the builds that processed it."
                 }
-                button.primary { "Go on" }
+                button.primary { "Continue" }
             }
         } @else {
             form.stacked method="post" action=(own) {
@@ -102,35 +102,35 @@ pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Answer, Probl
                 (kept)
                 input type="hidden" name="build" value=(build);
                 @if does == BatchAction::Signal {
-                    (text("Name of the signal", "name", visit.field("name")))
+                    (text("Signal name", "name", visit.field("name")))
                     (parts::input_field(visit))
                 }
                 (text("Reason", "reason", visit.field("reason")))
-                p.hint { "For those who read the histories later." }
+                p.hint { "Recorded in the event histories." }
                 div.consequence {
                     p { (consequence) }
                     p {
-                        "Executions that begin to fit before the batch gets to them are dealt with too. It can be \
-                         stopped on its page."
+                        "Workflows that start to match before the batch reaches them are included. You can stop the \
+                         batch from its page."
                     }
                 }
                 div.buttons {
                     button.danger[does == BatchAction::Terminate].primary[does != BatchAction::Terminate] {
-                        (name) ": " (words::many(count, "execution", "executions"))
+                        (name) ": " (words::many(count, "workflow", "workflows"))
                     }
                     a.button href=(filter.address(namespace, filter.status)) { "Back" }
                 }
             }
         }
     };
-    Ok(Page::new(Section::Batches, namespace, "Start a batch", body).into())
+    Ok(Page::new(Section::Batches, namespace, "Start a batch operation", body).into())
 }
 
-/// What has to hold of those that are dealt with: who has ended cannot be told anything.
+/// The batch's visibility query. Only running executions can be signalled, cancelled or terminated.
 fn condition(filter: &Filter<'_>, does: BatchAction, build: &str) -> String {
     match does {
         BatchAction::Undo if build.is_empty() => filter.condition(None),
-        // As workers without a deployment are told apart; quoted like JSON.
+        // `BuildIds` records workers without a deployment as `unversioned:ID`. The value is quoted as JSON.
         BatchAction::Undo => {
             let build = serde_json::Value::from(format!("unversioned:{build}"));
             filter.condition(Some(&format!("BuildIds = {build}")))
@@ -154,7 +154,7 @@ async fn start(visit: &Visit, namespace: &str, does: BatchAction, filter: &Filte
     let identity = IDENTITY.to_owned();
     let operation = match does {
         BatchAction::Undo if visit.field("build").is_empty() => {
-            return Err(Problem::Wrong("Name the build that is to be undone.".to_owned()));
+            return Err(Problem::Wrong("Enter the build ID to reset by.".to_owned()));
         }
         BatchAction::Undo => {
             let target = Some(Target::BuildId(visit.field("build").to_owned()));

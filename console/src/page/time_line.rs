@@ -1,4 +1,5 @@
-//! The time line of an execution. Bars are placed by attributes of SVG: the page's policy forbids styles of its own.
+//! An execution's timeline. Bars are positioned with SVG attributes, because the Content Security Policy forbids inline
+//! styles.
 
 use maud::{Markup, html};
 use perdure_kernel::Timestamp;
@@ -9,13 +10,13 @@ use crate::{
     words,
 };
 
-/// The least width of a bar, in hundredths: what took a moment is to be seen.
+/// Minimum width of a bar in percent, so that short operations stay visible.
 const WIDTH_MIN: f64 = 0.5;
 
-/// Marks on the scale.
+/// Intervals on the time axis.
 const MARKS: u32 = 4;
 
-/// Bars for `spans`, between the first instant that the page has and the last.
+/// Renders `spans` as bars on an axis from `first` to `last`.
 pub(crate) fn bars(spans: &[Span], (first, last): (Timestamp, Timestamp), now: Timestamp) -> Markup {
     let scale = Scale::of(spans, first, last);
     html! {
@@ -32,7 +33,7 @@ pub(crate) fn bars(spans: &[Span], (first, last): (Timestamp, Timestamp), now: T
             }
             span {}
         }
-        ol.spans tabindex="0" aria-label="Time line" {
+        ol.spans tabindex="0" aria-label="Timeline" {
             @for span in spans { (bar(span, &scale, now)) }
         }
     }
@@ -63,10 +64,10 @@ fn bar(span: &Span, scale: &Scale, now: Timestamp) -> Markup {
         (None, _) => format!("{} so far", words::duration(now.since(span.from))),
     };
     let (class, end) = match span.end {
-        End::Open => ("open", "under way"),
-        End::Well => ("well", "done"),
+        End::Open => ("open", "pending"),
+        End::Well => ("well", "completed"),
         End::Badly => ("badly", "failed"),
-        End::GivenUp => ("given-up", "cancelled"),
+        End::GivenUp => ("given-up", "canceled"),
     };
     let attempts = if span.attempt > 1 { format!(", attempt {}", span.attempt) } else { String::new() };
     html! {
