@@ -1,5 +1,5 @@
-# Rules for Prometheus: `rule_files: [alerts.yaml]`. Each says what to do.
-# A counter of faults is not there before the first one, which `increase` alone does not see: hence `unless ... offset`.
+# Rules for Prometheus: `rule_files: [alerts.yaml]`. Each description gives the remedy.
+# An error counter does not exist before its first increment, which `increase` misses: hence `unless ... offset`.
 groups:
   - name: perdure
     rules:
@@ -9,59 +9,59 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is down"
-          description: The last lines of its log say why.
+          description: Check the last lines of its log for the cause.
       - alert: PerdurePromiseBroken
         expr: sum by (invariant) (invariants_broken_total) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.invariant }} does not hold"
-          description: A fault of the server. `perdure describe cluster` shows what was found; check the database.
+          summary: "Invariant {{ $labels.invariant }} was violated"
+          description: This is a server bug. `perdure describe cluster` shows the violation; check the database.
       - alert: PerdureClusterTroubled
         expr: max(membership_problems) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Nodes do not reach each other, or a clock is off
-          description: "`perdure describe cluster` says which, and what to look at."
+          summary: Nodes cannot reach each other, or their clocks are skewed
+          description: "`perdure describe cluster` names the nodes and what to check."
       - alert: PerdureDatabaseFails
         expr: sum by (instance) (rate(persistence_errors[5m])) > 0.1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Calls of the database fail on {{ $labels.instance }}"
-          description: Changes wait or are refused. Look at the database's log, its disk and its connections.
+          summary: "Database calls are failing on {{ $labels.instance }}"
+          description: Writes are delayed or rejected. Check the database's log, disk and connections.
       - alert: PerdureDatabaseSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(persistence_latency_bucket[5m]))) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The database takes more than a second for one call of a hundred
-          description: Look at its load and its disk.
+          summary: Database p99 latency is above 1 s
+          description: Check the database's load and disk.
       - alert: PerdureLimitReached
         expr: sum by (namespace, resource_exhausted_cause) (rate(service_errors_resource_exhausted[5m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Requests of {{ $labels.namespace }} are refused: {{ $labels.resource_exhausted_cause }}"
+          summary: "Requests to {{ $labels.namespace }} are being throttled: {{ $labels.resource_exhausted_cause }}"
           description: Raise the limit in the dynamic configuration, or add a node.
       - alert: PerdureTasksWait
         expr: histogram_quantile(0.99, sum by (le, namespace, taskqueue) (rate(asyncmatch_latency_bucket[5m]))) > 60
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Tasks of {{ $labels.taskqueue }} wait more than a minute for a worker"
-          description: "`perdure describe queue {{ $labels.taskqueue }}` says what holds them up. Start more workers."
+          summary: "p99 backlog latency of task queue {{ $labels.taskqueue }} is above 1 min"
+          description: "`perdure describe queue {{ $labels.taskqueue }}` shows the cause. Start more workers."
       - alert: PerdureActorRestarts
         expr: sum by (instance, kind) (increase(actor_restarts_total[15m]) > 0 or actor_restarts_total unless actor_restarts_total offset 15m) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A part of {{ $labels.instance }} failed and was started anew"
-          description: The log has the fault.
+          summary: "An actor on {{ $labels.instance }} failed and was restarted"
+          description: Check the log for the error.
       - alert: PerdureDatabaseWrong
         expr: sum by (failure) (increase(scavenger_validation_failures[1h]) > 0 or scavenger_validation_failures unless scavenger_validation_failures offset 1h) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A check of the database found {{ $labels.failure }}"
+          summary: "A database check found {{ $labels.failure }}"
           description: "`perdure db check` names the executions."
       - alert: PerdureCertificateExpires
         expr: max(certificates_expiring) > 0 or max(certificates_expired) > 0
@@ -75,11 +75,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The dynamic configuration of {{ $labels.instance }} has errors"
-          description: The last good one holds. `perdure config check` names the lines.
+          description: The last valid configuration stays in effect. `perdure config check` names the lines.
       - alert: PerdureFilesRunOut
         expr: process_open_fds / process_max_fds > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} soon has no room for new connections"
-          description: Raise the limit of open files.
+          summary: "{{ $labels.instance }} is running out of file descriptors"
+          description: Raise the open file limit (`ulimit -n`), or new connections will fail.

@@ -1,4 +1,4 @@
-# What each rule is for, told to it as Prometheus would hear it: promtool test rules tests/dashboards/alerts.yaml
+# Unit tests of the alert rules: promtool test rules tests/dashboards/alerts.yaml
 rule_files: [../../dashboards/alerts.yaml]
 evaluation_interval: 1m
 tests:
@@ -16,7 +16,7 @@ tests:
       - {series: 'asyncmatch_latency_bucket{namespace="n", taskqueue="q", le="50"}', values: '0x60'}
       - {series: 'asyncmatch_latency_bucket{namespace="n", taskqueue="q", le="100"}', values: '0+10x60'}
       - {series: 'asyncmatch_latency_bucket{namespace="n", taskqueue="q", le="+Inf"}', values: '0+10x60'}
-      # The first of its kind: it is there with its first fault.
+      # The series first appears with the first restart.
       - {series: 'actor_restarts_total{instance="a", kind="shard"}', values: '_x50 1x10'}
       - {series: 'actor_restarts_total{instance="b", kind="shard"}', values: '1x60'}
       - {series: 'scavenger_validation_failures{instance="a", failure="not_shown"}', values: '_x50 1x10'}
@@ -43,7 +43,7 @@ tests:
         eval_time: 55m
         exp_samples:
           - {labels: 'ALERTS{alertname="PerdureDatabaseWrong", alertstate="firing", failure="not_shown", severity="warning"}', value: 1}
-  # All is well.
+  # A healthy cluster fires no alert.
   - interval: 1m
     input_series:
       - {series: 'up{job="perdure", instance="a"}', values: '1x90'}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Has Temporal's development server and ours do the same work, and compares what their metrics say of it.
+"""Runs the same workload on Temporal's development server and on Perdure, and compares their metrics.
 
 Exit code 0: what is counted here under a name of Temporal's is counted there as well. 1: differences.
 """
@@ -28,12 +28,12 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "sdk" / "python"))
 from suite import server  # noqa: E402
 
 QUEUE = "metrics"
-# Temporal shows what it has counted once a second.
+# Temporal publishes its metrics once a second.
 PATIENCE = 20
 SECOND = timedelta(seconds=1)
 ONCE = RetryPolicy(maximum_attempts=1)
 
-# What the work leads to for certain, each time. Labels that only Temporal has are left out.
+# Counters that the workload determines exactly. Labels that only Temporal has are left out.
 COUNTED = [
     "command",
     "heartbeat_timeout",
@@ -45,9 +45,9 @@ COUNTED = [
     "workflow_success",
     "workflow_timeout",
 ]
-# A request between services that comes as often on both. How often a task is offered is the server's affair.
+# An internal request with the same count on both. How often a task is offered depends on the server.
 ASKED = "RecordActivityTaskStarted"
-# Names under which both servers must show something, whatever it is.
+# Metrics that both servers must export, with any value.
 SHOWN = ["service_requests", "service_latency_bucket", "persistence_requests", "state_transition_count_bucket"]
 
 
@@ -105,7 +105,7 @@ async def work(client: Client) -> None:
         activities=[works, fails, hangs],
         workflow_runner=UnsandboxedWorkflowRunner(),
         graceful_shutdown_timeout=timedelta(),
-        # Those go past task queues.
+        # Eager activities bypass task queues.
         disable_eager_activity_execution=True,
     )
     async with worker:

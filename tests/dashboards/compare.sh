@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What metrics of Temporal's server and of ours say of the same work.
+# Compares the metrics of Temporal's server and Perdure for the same workload.
 # PERDURE_BIN is the server under test (default: target/debug/perdure, built beforehand).
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

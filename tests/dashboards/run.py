@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Asks a real Prometheus every expression of dashboards/, over a run in which a node dies.
+"""Evaluates every expression in dashboards/ on a real Prometheus, over a run in which a node dies.
 
-    tests/dashboards/run.py                 fails if one has no answer, and tells which
+    tests/dashboards/run.py                 fails and names each expression that returns no data
 
-Three nodes of one cluster run here, on a PostgreSQL of the tests, with the load of `perdure chaos` and requests that go
-wrong in ways of their own. One node is killed and comes back. PERDURE_BIN is the server under test (default:
+Three nodes of one cluster run here, on a PostgreSQL of the tests, with the `perdure chaos` load and requests that fail
+in various ways. One node is killed and restarted. PERDURE_BIN is the server under test (default:
 target/debug/perdure, built beforehand); `prometheus` is Debian's package of that name.
 """
 
@@ -54,10 +54,10 @@ clusterMetadata:
   clusterInformation: {{active: {{enabled: true, initialFailoverVersion: 1, rpcAddress: "127.0.0.1:{grpc}"}}}}
 """
 
-# What is there after a fault only, or where there are certificates. tests/dashboards/alerts.yaml tries the rules about it.
+# Metrics that exist only after a fault or with TLS. tests/dashboards/alerts.yaml tests their rules.
 SELDOM = ["invariants_broken_total", "actor_restarts_total", "scavenger_validation_failures", "certificates_"]
 
-# What Temporal's own dashboards ask beyond that. compare.py holds the counts themselves against Temporal's.
+# Further queries from Temporal's own dashboards. compare.py compares the counts with Temporal's.
 OF_TEMPORAL = [
     'sum by (commandType) (rate(command{service_name="history", operation="RespondWorkflowTaskCompleted"}[5s]))',
     *(
@@ -66,7 +66,7 @@ OF_TEMPORAL = [
     ),
 ]
 
-# A namespace in which few requests are too many.
+# A namespace with a very low rate limit.
 DYNAMIC = "frontend.namespaceRPS: [{value: 1, constraints: {namespace: busy}}]\n"
 
 
@@ -119,7 +119,7 @@ class Node:
 
 
 def go_wrong(node):
-    """Requests that are refused, and workflows that end in other ways than well."""
+    """Causes rejected requests, a terminated workflow and a timed-out one."""
     base = f"http://127.0.0.1:{node.http}/namespaces"
     start = {"workflowType": {"name": "Lonely"}, "taskQueue": {"name": "nobody"}}
     ask(f"{base}/default/workflows/terminated", start)
@@ -133,7 +133,7 @@ def go_wrong(node):
 
 
 def expressions():
-    """Of panels and rules, as Grafana and Prometheus would ask them: (where, expression)."""
+    """Yields (source, expression) for each panel and rule, as Grafana and Prometheus would send it."""
     dashboard = json.loads((ROOT / "dashboards/perdure.json").read_text())
     for panel in dashboard["panels"]:
         for target in panel.get("targets", []):
@@ -141,7 +141,7 @@ def expressions():
             yield f"panel {panel['title']!r}", text
     for text in OF_TEMPORAL:
         yield "Temporal's dashboard", text
-    # Of a rule, what it holds against its limit: a rule itself has no answer while all is well.
+    # Strip the threshold: a complete rule returns no data on a healthy cluster.
     for name, text in re.findall(r"- alert: (\S+)\n\s+expr: (.+)", (ROOT / "dashboards/alerts.yaml").read_text()):
         if not any(metric in text for metric in SELDOM):
             yield f"rule {name}", re.sub(r" (>|==) [\d.]+$", "", text)
@@ -205,19 +205,19 @@ def run(folder, port, running):
     nodes[2].start()
     running.append(nodes[2].process)
     if load.wait() != 0:
-        return ["the load did not come to its end: a promise was broken"]
+        return ["the load did not complete: an invariant was violated"]
 
     wrong = []
     for where, expression in expressions():
         query = urllib.parse.urlencode({"query": expression, "start": began, "end": time.time(), "step": "1s"})
         try:
             if not ask(f"{api}/query_range?{query}")["data"]["result"]:
-                wrong.append(f"{where} has no answer: {expression}")
+                wrong.append(f"{where} returns no data: {expression}")
         except urllib.error.HTTPError as error:
-            wrong.append(f"{where} cannot be asked: {error.read().decode()}")
+            wrong.append(f"{where} cannot be evaluated: {error.read().decode()}")
     rules = [rule for group in ask(f"{api}/rules")["data"]["groups"] for rule in group["rules"]]
     wrong += [f"rule {rule['name']}: {rule['lastError']}" for rule in rules if rule["health"] != "ok"]
-    print(f"{len(list(expressions()))} expressions asked, {len(rules)} rules evaluated")
+    print(f"{len(list(expressions()))} expressions queried, {len(rules)} rules evaluated")
     return wrong
 
 
