@@ -1,4 +1,4 @@
-//! Who may make which call: what the guard says becomes an answer, a count and a line in the log.
+//! Authorization of calls: turns the guard's decision into a response, a metric and a log line.
 
 use std::{any::Any, net::IpAddr, panic::AssertUnwindSafe, sync::Arc};
 
@@ -13,41 +13,41 @@ use tonic::{Status, metadata::MetadataMap};
 
 use crate::{refusals::Refusals, status};
 
-/// The call that shows each caller what he may read.
+/// Allowed for every caller, with the result filtered to the namespaces that it may read.
 const LIST_NAMESPACES: &str = "/temporal.api.workflowservice.v1.WorkflowService/ListNamespaces";
 
-/// What makes a namespace readable.
+/// A caller may read a namespace if it may make this call.
 const DESCRIBE_NAMESPACE: &str = "/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace";
 
-/// Services whose calls are looked at once they are read, since their namespace counts.
+/// Services that are authorized after the request is decoded, because the decision needs its namespace.
 const READ_FIRST: &str = "/temporal.api.";
 
-/// What a caller is told whose call made a plugin panic.
+/// The error text returned when an authorization plugin panics.
 const PLUGIN_FAILED: &str = "Authorization failed with an internal error.";
 
-/// Whoever is at the other end of a connection.
+/// The remote end of a connection.
 #[derive(Debug, Default)]
 pub(crate) struct Peer {
     pub(crate) visitor: Visitor,
     pub(crate) address: Option<IpAddr>,
 }
 
-/// What a caller was let in with.
+/// The result of a successful authorization.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Pass {
-    /// Nobody asks, or not him.
+    /// Authorization is off, or the caller is exempt.
     #[default]
     Everything,
-    /// What is known of the caller and the call, for further decisions about the same call.
+    /// The caller's claims and the call's context, for further decisions about the same call.
     Claims(Option<Arc<Claims>>, CallContext),
 }
 
-/// Asks the guard, where there is one.
+/// Consults the guard, if there is one.
 pub(crate) struct Access {
     guard: Option<Arc<Guard>>,
     clock: Arc<dyn Clock>,
     refusals: Refusals,
-    /// Of clients who did not get as far as a call.
+    /// Throttles the log of failed TLS handshakes.
     pub(crate) handshakes: Refusals,
 }
 
@@ -56,12 +56,12 @@ impl Access {
         Self { guard, clock, refusals: Refusals::default(), handshakes: Refusals::default() }
     }
 
-    /// Whether callers are asked who they are.
+    /// Whether authorization is enabled.
     pub(crate) fn is_guarded(&self) -> bool {
         self.guard.is_some()
     }
 
-    /// Lets a call through, about the namespace that it names.
+    /// Authorizes a call in the namespace that it names.
     pub(crate) async fn of_call(
         &self,
         (headers, extensions): (&MetadataMap, &Extensions),
@@ -83,7 +83,7 @@ impl Access {
             let claims = guard.claims(&peer.visitor, header, started).await?;
             let context = context(guard, peer, headers.as_ref());
             match guard.decide_in_context(claims.as_deref(), &target, &context).await {
-                // He is shown what he may read.
+                // The handler filters the list to the namespaces that the caller may read.
                 Err(refusal) if api == LIST_NAMESPACES && !refusal.failed => Ok(Pass::Claims(claims, context)),
                 decision => decision.map(|()| Pass::Claims(claims, context)),
             }
@@ -94,7 +94,7 @@ impl Access {
         decided.map_err(|refusal| self.refuse(refusal, peer.address))
     }
 
-    /// The same for services that know no namespaces, before anything of the call is read.
+    /// Authorizes a call to a service without namespaces, before its body is read.
     pub(crate) async fn of_path(&self, path: &str, headers: &HeaderMap, peer: &Peer) -> Result<(), Status> {
         let Some(guard) = self.guard.as_ref().filter(|_| !path.starts_with(READ_FIRST) && !peer.visitor.is_trusted())
         else {
@@ -114,12 +114,12 @@ impl Access {
         decided.map_err(|refusal| self.refuse(refusal, peer.address))
     }
 
-    /// Whether a namespace is shown to the caller.
+    /// Whether the caller may read a namespace.
     pub(crate) async fn may_read(&self, pass: &Pass, namespace: &str) -> ServiceResult<bool> {
         self.may(pass, DESCRIBE_NAMESPACE, namespace).await
     }
 
-    /// Whether a worker may do in other namespaces what its commands ask for there.
+    /// Authorizes a worker's commands that target other namespaces.
     pub(crate) async fn of_commands(&self, pass: &Pass, own: &str, commands: &[Command]) -> ServiceResult<()> {
         if matches!(pass, Pass::Everything) {
             return Ok(());
@@ -143,7 +143,7 @@ impl Access {
         }
     }
 
-    /// The operator learns why; the caller does not.
+    /// Logs the cause of a denial. The caller is not told the cause.
     fn refuse(&self, refusal: Refusal, address: Option<IpAddr>) -> Status {
         let Refusal { reason, cause, failed } = refusal;
         let labels = [("service_name", "frontend"), ("operation", "Authorization")];
@@ -164,7 +164,7 @@ fn context(guard: &Guard, peer: &Peer, headers: &HeaderMap) -> CallContext {
     guard.context(peer.address, headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes())))
 }
 
-/// Runs code of an embedder's plugins. `None` if it panics: that fails this call, and not the connection with all others.
+/// Runs an embedder's plugin. Returns `None` if it panics, which fails this call but not the connection.
 async fn contained<T>(api: &str, asked: impl Future<Output = T>) -> Option<T> {
     let told = |panic: Box<dyn Any + Send>| {
         tracing::error!(api, panic = panic_text(panic.as_ref()), "a claim mapper or an authorizer panicked");
@@ -172,12 +172,12 @@ async fn contained<T>(api: &str, asked: impl Future<Output = T>) -> Option<T> {
     AssertUnwindSafe(asked).catch_unwind().await.map_err(told).ok()
 }
 
-/// What a caller is told who may not do something.
+/// The error for an unauthorized caller.
 pub(crate) fn unauthorized() -> ServiceError {
     ServiceError::new(ErrorKind::PermissionDenied, status::UNAUTHORIZED)
 }
 
-/// What a command does in the namespace that it names.
+/// The RPC that a command is equivalent to, and the namespace that it targets.
 fn elsewhere(command: &Command) -> Option<(&'static str, &str)> {
     Some(match command.attributes.as_ref()? {
         Attributes::StartChildWorkflowExecutionCommandAttributes(start) => {

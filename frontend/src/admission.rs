@@ -1,4 +1,4 @@
-//! How much comes in: rates, long polls in flight, and the counts that tell of it.
+//! Admission control: rate limits, limits on concurrent long polls, and their metrics.
 
 use std::{
     array,
@@ -14,16 +14,16 @@ use perdure_kernel::{Namespace, NamespaceId, Timestamp};
 
 use crate::operations::Operation;
 
-/// Namespaces whose counts are kept; beyond it all are dropped and built again.
+/// Maximum namespaces tracked. Beyond it, all gates are dropped and rebuilt.
 const GATES_MAX: usize = 10_000;
-/// `namespace` label of calls that are about no namespace, or one that was not found.
+/// The `namespace` label of calls without a namespace, or with an unknown one.
 const NO_NAMESPACE: &str = "_unknown_";
 const SERVICE_NAME: &str = "frontend";
 
-/// Lets so many requests a second through, and a burst of them at once. One atomic, no lock.
+/// A lock-free rate limiter with a burst allowance (GCRA), in one atomic.
 ///
-/// It keeps the instant up to which requests already let through have used the rate; a request is let
-/// through while that instant is less than a burst away.
+/// It stores the time up to which admitted requests have consumed the rate. A request is admitted while that time is
+/// less than one burst ahead of now.
 #[derive(Debug, Default)]
 pub(crate) struct TokenBucket(AtomicI64);
 
@@ -36,7 +36,7 @@ impl TokenBucket {
         if rate <= 0.0 {
             return false;
         }
-        // `as` saturates: a rate of nearly nothing becomes an interval of for ever.
+        // `as` saturates, so a rate near zero gives the maximum interval.
         let interval = (1e9 / rate) as i64;
         let burst = (burst_ratio.max(0.0) * 1e9) as i64;
         let now = now.as_nanos();
@@ -58,7 +58,7 @@ pub(crate) struct OperationMetrics {
     pub(crate) pending: Gauge,
 }
 
-/// What the frontend keeps for a namespace.
+/// A namespace's admission state and metrics.
 pub(crate) struct Gate {
     namespace: String,
     pub(crate) rate: TokenBucket,
@@ -101,7 +101,7 @@ impl Gate {
         })
     }
 
-    /// Takes a long poll's place; `false` when all `max` are taken. Given back with [`Gate::end_long_poll`].
+    /// Acquires a long poll slot; `false` if all `max` are in use. Release it with [`Gate::end_long_poll`].
     pub(crate) fn begin_long_poll(&self, operation: Operation, max: u32) -> bool {
         self.long_polls[operation.index()]
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| (count < max).then(|| count + 1))
@@ -123,7 +123,7 @@ impl Gate {
         counter!("service_error_with_type", &labels).increment(1);
     }
 
-    /// Counts a refusal for want of room.
+    /// Counts a `RESOURCE_EXHAUSTED` error.
     pub(crate) fn count_exhausted(&self, operation: Operation, cause: String, scope: String) {
         let labels = [
             ("service_name", SERVICE_NAME.to_owned()),

@@ -1,4 +1,4 @@
-//! What every request passes before its handler, and after it.
+//! The steps that run before and after every request's handler.
 
 use std::{
     any::Any,
@@ -47,13 +47,13 @@ use crate::{
 /// Nanoseconds in a second.
 const SECOND: u64 = 1_000_000_000;
 
-/// The span of the client that the call is a part of.
+/// The header with the client's parent span.
 const PARENT: &str = "traceparent";
 
-/// How long the client waits.
+/// The header with the client's timeout.
 pub(crate) static TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
 
-/// What handlers share.
+/// State shared by all handlers.
 pub(crate) struct Shared {
     pub(crate) history: HistoryClient,
     pub(crate) matching: MatchingClient,
@@ -70,9 +70,9 @@ pub(crate) struct Shared {
     pub(crate) client_names: ClientNames,
     pub(crate) leaving: Leaving,
     pub(crate) unread: Option<Unread>,
-    /// On a test server.
+    /// Set on a test server.
     pub(crate) test: Option<TestTime>,
-    /// The namespaces that a test server has given its search attributes.
+    /// The namespaces in which a test server has registered its search attributes.
     pub(crate) prepared_for_tests: Mutex<HashSet<NamespaceId>>,
     pub(crate) access: Arc<Access>,
     /// Stands in for the namespace of calls that have none.
@@ -80,7 +80,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Fills in what a client's start leaves to the server.
+    /// Fills in the server-side defaults of a start request.
     pub(crate) fn fill_start<T>(
         &self,
         call: &Call<T>,
@@ -100,19 +100,19 @@ impl Shared {
     }
 }
 
-/// A request that was let in.
+/// An admitted request.
 pub(crate) struct Call<T> {
-    /// Who asks. Its namespace is nameless for calls about the cluster.
+    /// The caller. Its namespace has an empty name for cluster-level calls.
     pub(crate) caller: Caller,
-    /// When the call came.
+    /// When the call arrived.
     pub(crate) now: Timestamp,
-    /// Whether the client finds the next run of a chain behind any closing event.
+    /// Whether the client follows a run chain from any close event.
     pub(crate) follows_runs: bool,
-    /// What the caller was let in with.
+    /// The result of authorization.
     pub(crate) pass: Pass,
     /// The request's task token.
     pub(crate) token: T,
-    /// To be handed on with the request.
+    /// The in-flight permit, to be passed on with the request.
     pub(crate) permit: Option<Permit>,
 }
 
@@ -161,8 +161,9 @@ impl<'a> Envelope<'a> {
 }
 
 impl Shared {
-    /// Lets a request in: asks who may make it, places it in its namespace, then checks the namespace's state, rates,
-    /// client version and room. What comes back with it measures the call and turns its result into an answer.
+    /// Admits a request: authorizes it, resolves its namespace, then checks the namespace state, rate limits, client
+    /// version and in-flight limit. Also returns a [`Measure`], which records metrics and converts the result to a
+    /// response.
     pub(crate) async fn enter<Q: Scoped>(
         &self,
         rpc: Operation,
@@ -228,7 +229,7 @@ impl Shared {
         Ok((measure, Call { caller, now, follows_runs, pass, token: (), permit: Some(permit) }))
     }
 
-    /// Answers an RPC that is not served. Who may not make it learns no more than of others.
+    /// Answers an unimplemented RPC. It is authorized first, like any other call.
     pub(crate) async fn unserved<Q: Scoped>(&self, rpc: &str, api: &'static str, request: Request<Q>) -> Status {
         let (headers, extensions, request) = request.into_parts();
         let token = request.token();
@@ -241,7 +242,7 @@ impl Shared {
         self.access.of_call((headers, extensions), api, || self.named(envelope), request).await
     }
 
-    /// The name of the namespace that a request is about, as far as it tells; empty for one that is about the cluster.
+    /// The request's namespace name, if it can be determined; empty for a cluster-level call.
     fn named(&self, envelope: Envelope<'_>) -> String {
         match envelope.scope {
             Scope::Cluster => String::new(),
@@ -295,7 +296,7 @@ impl Shared {
         }
     }
 
-    /// A namespace of a test server, which gets the usual search attributes when it is first named.
+    /// Resolves a namespace on a test server, registering the test search attributes on first use.
     async fn test_namespace(&self, name: &str, retention: Duration) -> ServiceResult<Arc<Namespace>> {
         let mut prepared = self.prepared_for_tests.lock().await;
         let namespace = self.found_or_made(name, retention).await?;
@@ -308,7 +309,7 @@ impl Shared {
         self.namespaces.resolve(name).await
     }
 
-    /// The namespace of a name, made when there is none.
+    /// Resolves a namespace, creating it if it does not exist.
     async fn found_or_made(&self, name: &str, retention: Duration) -> ServiceResult<Arc<Namespace>> {
         let missing = match self.namespaces.resolve(name).await {
             Err(error) if matches!(error.kind, ErrorKind::NamespaceNotFound { .. }) => error,
@@ -320,15 +321,15 @@ impl Shared {
             ..Default::default()
         };
         match self.namespaces.register(request).await {
-            // Another call may have been quicker.
+            // A concurrent call may have created it.
             Ok(_) => self.namespaces.resolve(name).await,
             Err(error) if error.kind == ErrorKind::NamespaceAlreadyExists => self.namespaces.resolve(name).await,
-            // A name that cannot be: as on any server.
+            // The name is invalid: report it as not found, as any server would.
             Err(_) => Err(missing),
         }
     }
 
-    /// The namespace of a token; the one that the request names, when it names one, must be the same.
+    /// The namespace of a task token. If the request also names a namespace, the two must match.
     fn by_token(&self, named: Option<Arc<Namespace>>, id: &str) -> ServiceResult<Arc<Namespace>> {
         if id.is_empty() {
             return Err(name_not_set());
@@ -369,7 +370,7 @@ pub(crate) fn too_many_requests() -> ServiceError {
     )
 }
 
-/// Measures a call until it is dropped, and holds its place among the long polls.
+/// Measures a call until dropped, and holds its long poll slot.
 pub(crate) struct Measure {
     gate: Arc<Gate>,
     operation: Operation,
@@ -420,7 +421,7 @@ impl Measure {
         Err(rate_limited(ResourceExhaustedScope::Namespace, "namespace rate limit exceeded"))
     }
 
-    /// The handler's result as the client gets it.
+    /// Converts the handler's result to the client's response.
     pub(crate) fn finish<R>(self, result: ServiceResult<impl Outcome<R>>) -> Result<Response<R>, Status> {
         match result {
             Ok(outcome) => Ok(outcome.into_response()),
@@ -436,7 +437,7 @@ impl Measure {
         if is_unexpected(&error.kind) {
             self.recording.fail(&error);
             self.gate.metrics(self.operation).errors.increment(1);
-            // What is not stored is not for each request to tell: shards say it once.
+            // Shards log an unwritable database once, so do not log it for each request.
             if !is_not_stored(&error.kind) {
                 tracing::warn!(
                     operation = self.operation.label(),
@@ -494,13 +495,13 @@ fn rate_limited(scope: ResourceExhaustedScope, message: &'static str) -> Service
     ServiceError::exhausted(ResourceExhaustedCause::RpsLimit, scope, message)
 }
 
-/// Whether the database takes no writes: see [`ServiceError::not_stored`].
+/// True if the database is rejecting writes: see [`ServiceError::not_stored`].
 fn is_not_stored(kind: &ErrorKind) -> bool {
     matches!(kind, ErrorKind::ResourceExhausted { cause: ResourceExhaustedCause::PersistenceStorageLimit, .. })
 }
 
-/// Clients repeat a request that may succeed later for as long as they have time, and then tell their user of that time
-/// alone. A database that takes no writes needs somebody who sees to it, so the user is told at once, and why.
+/// Makes the error for an unwritable database non-retryable. Clients retry a retryable error until their deadline and
+/// then report only the timeout. This failure needs an operator, so the user must see its cause immediately.
 fn without_repeats(error: ServiceError) -> ServiceError {
     let ServiceError { kind, message } = error;
     let kind = match kind {
@@ -576,7 +577,7 @@ fn parent(headers: &MetadataMap) -> Option<Parent> {
     Parent::read(headers.as_ref().get(PARENT)?.to_str().ok()?)
 }
 
-/// What the `grpc-timeout` header says.
+/// The timeout in the `grpc-timeout` header.
 fn time_left(headers: &MetadataMap) -> Option<Duration> {
     timeout(headers.as_ref().get(&TIMEOUT)?.to_str().ok()?)
 }
@@ -597,7 +598,7 @@ pub(crate) fn timeout(text: &str) -> Option<Duration> {
     Some(Duration::from_nanos(amount.saturating_mul(nanos)))
 }
 
-/// Makes request ids for clients that send none. A counter, mixed: no lock.
+/// Generates request ids for clients that send none, from a lock-free counter and a mixing function.
 #[derive(Debug)]
 pub(crate) struct Ids(AtomicU64);
 
@@ -614,7 +615,7 @@ impl Ids {
     }
 }
 
-/// The namespace of calls about the cluster: nameless, with default limits.
+/// The placeholder namespace of cluster-level calls: unnamed, with default limits.
 pub(crate) fn no_namespace() -> Arc<Namespace> {
     let namespace = Namespace::new(NamespaceId::from(""), "");
     Arc::new(Namespace { state: NamespaceState::Unspecified, ..namespace })
@@ -638,7 +639,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_for_an_answer_hears_at_once_that_nothing_can_be_stored() {
+    fn an_unwritable_database_is_not_retryable_for_clients() {
         let refusal = ServiceError::not_stored("no room is left on its disk");
         assert_eq!(refusal.kind.retry(), perdure_kernel::error::Retry::Yes, "the server itself tries again");
         let told = without_repeats(refusal.clone());

@@ -1,4 +1,4 @@
-//! The version headers that clients send, and what they exclude.
+//! Checks the version headers that clients send.
 
 use std::{cmp::Ordering, sync::Arc};
 
@@ -13,7 +13,7 @@ use crate::status;
 pub const SERVER_VERSION: &str = "1.32.0";
 const SERVER_VERSION_PARSED: Version<'static> = Version { numbers: [1, 32, 0], pre_release: "" };
 
-// Names that are made once cost a request a third of what texts do.
+// Prebuilt header names cost a request a third of what string lookups do.
 static CLIENT_NAME: HeaderName = HeaderName::from_static("client-name");
 static CLIENT_VERSION: HeaderName = HeaderName::from_static("client-version");
 static SERVER_VERSIONS: HeaderName = HeaderName::from_static("supported-server-versions");
@@ -31,7 +31,7 @@ pub const SUPPORTED_CLIENTS: &[(&str, &str, u64)] = &[
     ("Nexus-go-sdk", "<2.0.0", 2),
 ];
 
-/// Names that clients of Temporal give themselves beyond [`SUPPORTED_CLIENTS`].
+/// Other known Temporal client names, besides [`SUPPORTED_CLIENTS`].
 const OTHER_CLIENTS: &[&str] = &["", "temporal-python", "temporal-dotnet", "temporal-ruby", "temporal-rust"];
 
 /// Shared copies of the client names that occur, so that a request need not allocate its own.
@@ -67,7 +67,7 @@ pub(crate) fn check(headers: &MetadataMap) -> Result<(), CheckError> {
         }
     }
     let range = text(headers, &SERVER_VERSIONS);
-    // What every SDK sends: not worth a parse.
+    // Fast path for the range that every SDK sends.
     if range.is_empty() || range == ">=1.0.0 <2.0.0" {
         return Ok(());
     }
@@ -78,17 +78,17 @@ pub(crate) fn check(headers: &MetadataMap) -> Result<(), CheckError> {
     }
 }
 
-/// Whether the client says that it finds the next run of a chain behind any closing event.
+/// Whether the client declares that it follows a run chain from any close event.
 pub(crate) fn follows_runs(headers: &MetadataMap) -> bool {
     text(headers, &FEATURES).split(',').any(|feature| feature == "follows-next-run-id")
 }
 
-/// Why a client is turned away.
+/// Why a client is rejected.
 #[derive(Debug)]
 pub(crate) enum CheckError {
     /// A header cannot be read.
     Invalid(ServiceError),
-    /// The versions do not fit.
+    /// The versions are incompatible.
     Status(Box<Status>),
 }
 

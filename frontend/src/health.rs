@@ -21,12 +21,12 @@ const ADMIN_SERVICE: &str = "temporal.api.adminservice.v1.AdminService";
 #[derive(Clone, Debug)]
 pub(crate) struct Health {
     reporter: HealthReporter,
-    /// Set for good when the server stops. Held while a status changes, so that `NOT_SERVING` is the last.
+    /// Set permanently when the server stops. Locked during status changes, so that `NOT_SERVING` is final.
     stopping: Arc<Mutex<bool>>,
 }
 
 impl Health {
-    /// All are serving but WorkflowService.
+    /// Initially every service except WorkflowService is serving.
     pub(crate) async fn new() -> Self {
         let health = Self { reporter: HealthReporter::new(), stopping: Arc::default() };
         health.set(&[SERVER, OPERATOR_SERVICE, ADMIN_SERVICE], ServingStatus::Serving).await;

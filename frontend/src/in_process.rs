@@ -1,4 +1,4 @@
-//! The public services for somebody within this process who speaks for others, such as a console for its readers.
+//! In-process access to the public services on behalf of a remote user, as the console needs.
 
 use std::{
     convert::Infallible,
@@ -19,8 +19,8 @@ use crate::{
     access::{Access, Peer},
 };
 
-/// The services, as one visitor may use them: a gRPC client's transport without a connection. Cheap to clone; clones
-/// share what is known of the visitor.
+/// A gRPC client transport without a socket, bound to one visitor. Cheap to clone; clones share the visitor's cached
+/// claims.
 #[derive(Clone)]
 pub struct InProcessChannel {
     routes: Routes,
@@ -35,8 +35,8 @@ impl fmt::Debug for InProcessChannel {
 }
 
 impl Frontend {
-    /// The services for `visitor`, who has come from `address`. He is asked who he is like any client: by his
-    /// certificate, and by the headers of each call.
+    /// A channel for `visitor`, connected from `address`. Its calls are authorized like any client's: by the
+    /// certificate and each call's headers.
     pub fn within(&self, visitor: Visitor, address: Option<IpAddr>) -> InProcessChannel {
         InProcessChannel {
             routes: self.routes(),

@@ -1,11 +1,11 @@
 //! The public gRPC services: validation, admission and error mapping.
 //!
-//! A request passes [`call`](crate) (namespace, state, rates, client version, room), then the handler of its
-//! RPC: check it, ask a history shard or a task queue, answer. Handlers keep no state and never touch
-//! executions or tasks in a store; lists and counts they read from visibility. [`status::to_status`] turns every
-//! refusal into the status and detail that clients of Temporal decode.
+//! A request passes admission in [`call`](crate) (namespace, state, rate limits, client version, in-flight limit). Its
+//! handler then validates it, calls a history shard or a task queue, and responds. Handlers keep no state and never
+//! access executions or tasks in a store; they list and count through the visibility store. [`status::to_status`]
+//! converts every error to the status and detail that Temporal's clients decode.
 //!
-//! [`WORKFLOW_SERVED`] and its siblings list which RPCs are answered; `docs/compatibility.md` says how far.
+//! [`WORKFLOW_SERVED`] and its siblings list the implemented RPCs; `docs/compatibility.md` has the details.
 
 mod access;
 mod admin;

@@ -41,7 +41,7 @@ macro_rules! class {
 enum Class {
     /// Answered at once.
     Short,
-    /// Makes new executions: not in deprecated namespaces.
+    /// Starts executions, which deprecated namespaces do not allow.
     Starts,
     /// Waits for a worker or an event: its number in flight is bounded per namespace.
     Waits,
@@ -165,7 +165,7 @@ impl Operation {
         self.class() == Class::Visibility
     }
 
-    /// Whether a worker calls it with work in hand, and should go on trying.
+    /// Whether a worker calls it to report on a task, and should keep retrying.
     pub(crate) fn is_of_workers(self) -> bool {
         matches!(
             self,

@@ -1,17 +1,17 @@
-//! Requests over the size limit, answered as grpc-go answers them: SDKs look for its code and words to tell
-//! a message that is too large from other errors. Most of them compress what they send.
+//! Reports oversized requests as grpc-go does. SDKs match its code and text to distinguish an oversized message from
+//! other errors. Most SDKs compress their requests.
 
 use http::{HeaderName, Response};
 use tonic::{Code, Status, body::Body};
 
-/// What tonic says of a message, with its size and the limit in it.
+/// Prefix of tonic's error for an oversized message. The size and limit follow.
 const TOO_LONG: &str = "Error, decoded message length too large: found ";
-/// What it says of one that is too large once it is unpacked, with the limit in it.
+/// Prefix of tonic's error for a message that is oversized after decompression. The limit follows.
 const UNPACKED_TOO_LONG: &str = "Error decompressing: size limit, of ";
 
-/// Rewrites the refusals that tonic makes before a handler is called.
+/// Rewrites the errors that tonic returns before calling a handler.
 pub(crate) fn reword(response: Response<Body>) -> Response<Body> {
-    // Only a refusal has its status in the headers; this is all that other responses cost.
+    // Only an error has its status in the headers, so other responses cost just this lookup.
     static STATUS: HeaderName = HeaderName::from_static("grpc-status");
     let Some(code) = response.headers().get(&STATUS) else { return response };
     if code != "11" && code != "8" {

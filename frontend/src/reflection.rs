@@ -1,5 +1,4 @@
-//! gRPC server reflection, built when somebody first asks: its tables are several megabytes that a server
-//! seldom needs.
+//! gRPC server reflection. It is built on first use, because its tables take several megabytes and are rarely needed.
 
 use std::{
     convert::Infallible,
@@ -16,7 +15,7 @@ use tonic::{Status, body::Body, codec::CompressionEncoding, server::NamedService
 use tonic_reflection::server::{Builder, Error};
 use tower::Service;
 
-/// The services that clients are told of, beside reflection itself.
+/// The services that are listed, besides reflection itself.
 const LISTED: &[&str] = &[
     "grpc.health.v1.Health",
     "temporal.api.workflowservice.v1.WorkflowService",
@@ -24,7 +23,7 @@ const LISTED: &[&str] = &[
     "grpc.reflection.v1.ServerReflection",
     "grpc.reflection.v1alpha.ServerReflection",
 ];
-/// Packages of our own that are no business of clients.
+/// Prefix of internal packages, which are hidden from clients.
 const HIDDEN_PACKAGE: &str = "perdure.";
 
 type Built = Arc<OnceLock<Option<Routes>>>;

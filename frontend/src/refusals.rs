@@ -1,29 +1,29 @@
-//! Lines in the log about callers who are turned away: one a minute for each address, however often it tries.
+//! Throttles log lines about rejected callers to one per address per minute.
 
 use std::{collections::HashMap, net::IpAddr, sync::Mutex, time::Duration};
 
 use perdure_runtime::lock;
 use tokio::time::Instant;
 
-/// How often the same address is named.
+/// Minimum interval between lines for one address.
 const INTERVAL: Duration = Duration::from_secs(60);
 
-/// Addresses remembered at a time. When all have been named of late, others wait for their turn.
+/// Maximum addresses tracked. While all were logged recently, new addresses are not logged.
 const ADDRESSES_MAX: usize = 1_000;
 
-/// Remembers who was named when.
+/// Records when each address was last logged.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals(Mutex<HashMap<Option<IpAddr>, Named>>);
 
 #[derive(Debug)]
 struct Named {
     at: Instant,
-    /// Refusals since then.
+    /// Rejections since the last line.
     more: u32,
 }
 
 impl Refusals {
-    /// Whether a refusal of `address` is worth a line now, and how many there were since the last one.
+    /// If a rejection of `address` should be logged now, returns the number suppressed since the last line.
     pub(crate) fn worth_a_line(&self, address: Option<IpAddr>) -> Option<u32> {
         let now = Instant::now();
         let mut named = lock(&self.0);

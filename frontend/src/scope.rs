@@ -12,9 +12,9 @@ use crate::operations::Operation;
 /// What a request says about its namespace.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Scope<'a> {
-    /// Nothing: it is about the cluster.
+    /// A cluster-level request.
     Cluster,
-    /// It names one that is not looked up (it is about to be made, or is read past the cache).
+    /// It names a namespace that is not looked up: one about to be created, or read without the cache.
     Unresolved(&'a str),
     /// It may name one.
     Optional(&'a str),
@@ -26,7 +26,7 @@ pub(crate) enum Scope<'a> {
     ByToken(&'a str),
 }
 
-/// A request that can be placed in a namespace.
+/// A request whose namespace can be determined.
 pub(crate) trait Scoped: Send + Sync + 'static {
     /// What its task token decodes to; nothing for requests without one.
     type Token;
@@ -34,7 +34,7 @@ pub(crate) trait Scoped: Send + Sync + 'static {
     /// The namespace as the request has it.
     fn scope(&self) -> Scope<'_>;
 
-    /// The token, read.
+    /// Decodes the task token.
     fn token(&self) -> ServiceResult<Self::Token>;
 
     /// The namespace id in a token.
@@ -189,7 +189,7 @@ scoped! { |request| Scope::Named(&request.namespace) =>
     ws::ListBatchOperationsRequest,
 }
 
-// Not served yet: their namespace counts for who may ask.
+// Not implemented yet, but authorization needs their namespace.
 scoped! { |request| Scope::Named(&request.namespace) =>
     ws::UpdateWorkerBuildIdCompatibilityRequest,
     ws::GetWorkerBuildIdCompatibilityRequest,

@@ -42,40 +42,41 @@ use crate::{
     workflow::service::Workflow,
 };
 
-/// Bytes of one request.
+/// Maximum request size in bytes.
 pub const REQUEST_SIZE_MAX: usize = 4 * 1024 * 1024;
 
-/// What a frontend is made of.
+/// A frontend's dependencies.
 pub struct FrontendParts {
     /// Reaches history shards.
     pub history: HistoryClient,
     /// Reaches task queues.
     pub matching: MatchingClient,
-    /// Knows the namespaces.
+    /// The namespace registry.
     pub namespaces: Arc<dyn NamespaceService>,
-    /// Where closed workflows go.
+    /// Archives of closed workflows.
     pub archives: Arc<Archives>,
-    /// Answers lists and counts.
+    /// The visibility store.
     pub visibility: Arc<dyn VisibilityStore>,
-    /// Tells about the cluster.
+    /// Static cluster information.
     pub cluster: ClusterInfo,
-    /// Tells the time.
+    /// The clock.
     pub clock: Arc<dyn Clock>,
-    /// Gives the settings in force.
+    /// Returns the current settings.
     pub settings: SettingsSource,
     /// Bounds the requests in flight, long polls included.
     pub permits: Permits,
     /// The server's own jobs.
     pub jobs: Arc<dyn JobService>,
-    /// Tells what only the node knows.
+    /// Returns the local node's status.
     pub node: NodeSource,
-    /// Asks all nodes of the cluster.
+    /// Collects the status of all nodes.
     pub others: ClusterSource,
-    /// Where other nodes go on when this one is killed; `None` where there are none.
+    /// Delays delivery confirmation of workflow tasks, so that another node redelivers them if this one is killed;
+    /// `None` for a standalone node.
     pub unread: Option<Unread>,
-    /// Says who may make which call; `None` where everybody may do everything.
+    /// Authorizes calls; `None` disables authorization.
     pub guard: Option<Arc<Guard>>,
-    /// What a test server does otherwise; `None` for any other.
+    /// Test server behaviour; `None` for a normal server.
     pub test: Option<TestTime>,
     /// Seed of the request ids made for clients that send none. Differs between processes.
     pub seed: u64,
@@ -89,7 +90,7 @@ pub struct Frontend {
     served: Served,
     health: Health,
     settings: SettingsSource,
-    /// Numbers them.
+    /// Counter that numbers connections.
     connections: Arc<AtomicU64>,
 }
 
@@ -100,8 +101,8 @@ impl Frontend {
         Self::assemble(parts, Health::new().await)
     }
 
-    /// Not async: the code of async functions is compiled anew in every crate that awaits them, and this is all of the
-    /// public API.
+    /// Not async, because an async function is recompiled in every crate that awaits it, and this one instantiates the
+    /// whole public API.
     fn assemble(parts: FrontendParts, health: Health) -> Self {
         let (leaving, settings) = (Leaving::new(), Arc::clone(&parts.settings));
         let access = Arc::new(Access::new(parts.guard, Arc::clone(&parts.clock)));
@@ -157,14 +158,14 @@ impl Frontend {
         self.served.routes.clone()
     }
 
-    /// Tells health checks that requests are welcome. They are not any more once this server leaves.
+    /// Makes health checks pass, unless the server is already stopping.
     pub async fn set_serving(&self) {
         if !self.leaving().has_begun() {
             self.health.set_serving().await;
         }
     }
 
-    /// Fails health checks for good, because this server is stopping. Requests are still answered.
+    /// Fails health checks permanently, because this server is stopping. Requests are still answered.
     pub async fn set_stopping(&self) {
         self.health.set_stopping().await;
     }
@@ -174,7 +175,7 @@ impl Frontend {
         self.health.set_not_serving().await;
     }
 
-    /// Serves one connection until it ends: a client's, however it got here.
+    /// Serves one client connection, over any transport, until it ends.
     pub async fn connection(&self, io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
         self.serve(io, None, Peer::default(), self.leaving().connection_guard()).await;
     }
@@ -209,9 +210,9 @@ impl Frontend {
         &self.served.access
     }
 
-    /// Lets clients go, with everything behind this frontend still working: nobody is accepted any more, long polls
-    /// are answered at once, and every client is told to make its next calls elsewhere. Ends when all have their
-    /// answers and are gone, or after `limit`; says how many connections were left then.
+    /// Drains clients while the services behind the frontend still work: closes listeners, answers long polls
+    /// immediately and sends GOAWAY. Returns when all connections have closed or after `limit`, with the number still
+    /// open.
     pub async fn leave(&self, limit: Duration) -> usize {
         self.set_stopping().await;
         self.leaving().begin();

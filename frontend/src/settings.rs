@@ -1,10 +1,10 @@
-//! What can be set from outside.
+//! The frontend's settings.
 
 use std::sync::Arc;
 
 pub use perdure_kernel::settings::{ConnectionSettings, FrontendSettings};
 
-/// Gives the settings in force. Called for every request: it should load a pointer, no more.
+/// Returns the current settings. Called for every request, so it should only load a pointer.
 pub type SettingsSource = Arc<dyn Fn() -> Arc<FrontendSettings> + Send + Sync>;
 
 /// What `GetClusterInfo` and `ListClusters` tell about this cluster.
@@ -20,7 +20,7 @@ pub struct ClusterInfo {
     pub history_shard_count: u32,
     /// Name of the store that holds executions, such as `sqlite`.
     pub persistence_store: String,
-    /// Name of the store that answers lists.
+    /// Name of the visibility store.
     pub visibility_store: String,
     /// Failover version of this cluster's first writes.
     pub initial_failover_version: i64,

@@ -1,4 +1,4 @@
-//! Refusals as gRPC statuses with Temporal's error details.
+//! Converts errors to gRPC statuses with Temporal's error details.
 
 use bytes::Bytes;
 use perdure_kernel::{ErrorKind, ServiceError};
@@ -19,8 +19,8 @@ use tonic::{
 
 /// Marks an error text that was cut.
 const TRUNCATED_SUFFIX: &str = "... <truncated>";
-/// Bytes of a namespace that does not exist in a status. The caller may have sent anything, and many clients take no
-/// response whose headers are longer than 16 KiB.
+/// Maximum bytes of an unknown namespace's name in a status. The caller chooses the name, and many clients reject
+/// response headers over 16 KiB.
 const NAMESPACE_LENGTH_MAX: usize = 1000;
 /// Response header with the cause of `RESOURCE_EXHAUSTED`.
 pub const RESOURCE_EXHAUSTED_CAUSE_HEADER: &str = "x-resource-exhausted-cause";
@@ -76,17 +76,17 @@ pub(crate) fn client_version_not_supported(name: &str, version: &str, supported:
     )
 }
 
-/// What a caller is told who may not do something, and no more.
+/// The only text that an unauthorized caller gets.
 pub(crate) const UNAUTHORIZED: &str = "Request unauthorized.";
 
-/// The caller may not do this. The reason is what an authorizer wants him to know, mostly nothing.
+/// The status for an unauthorized call. `reason` is the authorizer's text for the caller, usually none.
 pub(crate) fn unauthorized(reason: Option<String>) -> Status {
     let failure = details::PermissionDeniedFailure { reason: reason.unwrap_or_default() };
     let detail = any("PermissionDeniedFailure", &failure);
     with_detail(Code::PermissionDenied, UNAUTHORIZED.to_owned(), detail, MetadataMap::new())
 }
 
-/// The gRPC code of a kind of refusal.
+/// The gRPC code of an error kind.
 pub(crate) fn code(kind: &ErrorKind) -> Code {
     match kind {
         ErrorKind::InvalidArgument | ErrorKind::QueryFailed { .. } => Code::InvalidArgument,
@@ -98,7 +98,7 @@ pub(crate) fn code(kind: &ErrorKind) -> Code {
             Code::FailedPrecondition
         }
         ErrorKind::ResourceExhausted { .. } => Code::ResourceExhausted,
-        // The first operation that failed by itself gives the whole its code.
+        // The code is that of the first operation that failed rather than being aborted.
         ErrorKind::MultiOperation { operations } => {
             let failed = operations.iter().flatten().map(|error| &error.kind);
             let mut culprits = failed.filter(|kind| **kind != ErrorKind::MultiOperationAborted);
@@ -111,7 +111,7 @@ pub(crate) fn code(kind: &ErrorKind) -> Code {
         ErrorKind::Unimplemented => Code::Unimplemented,
         ErrorKind::DataLoss => Code::DataLoss,
         ErrorKind::Internal => Code::Internal,
-        // The last two never leave the cluster; should one slip through, trying again is what helps.
+        // The last two are internal to the cluster. If one leaks, the client should retry.
         ErrorKind::Unavailable | ErrorKind::StaleTask | ErrorKind::StickyWorkerUnavailable => Code::Unavailable,
     }
 }
@@ -172,7 +172,7 @@ fn detail(kind: ErrorKind) -> Option<Any> {
     })
 }
 
-/// What one of several operations came to.
+/// The status of one operation of a multi-operation.
 fn operation_status(error: Option<ServiceError>) -> OperationStatus {
     let Some(ServiceError { kind, message }) = error else { return OperationStatus::default() };
     OperationStatus {
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_tell_what_each_came_to() {
+    fn each_operation_has_its_status() {
         let operations = vec![None, Some(ServiceError::not_found("gone")), Some(ServiceError::operation_aborted())];
         let status = to_status(ServiceError::multi_operation(operations), 4000);
         assert_eq!((status.code(), status.message()), (Code::NotFound, "Update-with-Start could not be executed."));
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn exhaustion_is_told_in_headers_too() {
+    fn resource_exhausted_sets_headers() {
         let error =
             ServiceError::exhausted(ResourceExhaustedCause::RpsLimit, ResourceExhaustedScope::System, "slow down");
         let status = to_status(error, 4000);

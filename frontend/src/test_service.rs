@@ -1,4 +1,4 @@
-//! `temporal.api.testservice.v1.TestService`: tests stop the clock of their server and let it jump.
+//! `temporal.api.testservice.v1.TestService`: lets tests control the server's time skipping.
 
 use std::{future::Future, time::Duration};
 
@@ -24,12 +24,12 @@ pub(crate) const TEST_ATTRIBUTES: [(&str, IndexedValueType); 7] = [
     ("CustomTextField", IndexedValueType::Text),
 ];
 
-/// What a test server does otherwise.
+/// The behaviour that is specific to a test server.
 #[derive(Clone, Debug)]
 pub struct TestTime {
-    /// Its clock, which is everybody's.
+    /// The time-skipping clock, shared by all namespaces.
     pub time: TimeSkipper,
-    /// Whether a namespace is there as soon as somebody names it, and then how long it keeps what is closed.
+    /// If set, a namespace is created on first use, with this retention.
     pub any_namespace: Option<Duration>,
 }
 
@@ -51,7 +51,7 @@ impl Test {
     }
 }
 
-/// As Temporal's test server has it: clients know no better code for it.
+/// Uses the same code as Temporal's test server.
 fn not_locked(error: NotLocked) -> Status {
     Status::unknown(error.to_string())
 }

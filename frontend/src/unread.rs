@@ -1,10 +1,9 @@
-//! Workflow tasks that their workers may not have read yet.
+//! Delays delivery confirmation of workflow tasks that their workers may not have read yet.
 //!
-//! When a process is killed, its clients find their connections broken and read no more from them: what they had received
-//! and not read is lost. So the arrival of a workflow task is told a moment later than its socket had it. If this process
-//! dies before that, the task goes to a worker again by way of another node. The first worker may have read it all the
-//! same: then two have it, and the first one to be done counts. What an activity does cannot be undone, so its arrival is
-//! told at once.
+//! When a process is killed, its clients see broken connections and discard data that they received but did not read. A
+//! workflow task is therefore confirmed shortly after it is written to the socket. If this process dies first, another
+//! node redelivers the task. The first worker may have read it anyway; then two workers run it and the first to finish
+//! wins. An activity's side effects cannot be undone, so activity tasks are confirmed immediately.
 
 use std::time::Duration;
 
@@ -14,29 +13,30 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-/// How long a worker has to read what its socket has.
+/// How long a worker is given to read a task from its socket.
 const READ_WITHIN: Duration = Duration::from_millis(300);
 
-/// Arrivals are told together so often.
+/// Confirmations are batched at this interval.
 const TOLD_EVERY: Duration = Duration::from_millis(50);
 
-/// Tasks whose arrival is told later; that of more is told at once.
+/// Maximum delayed confirmations. Further tasks are confirmed immediately.
 const UNREAD_MAX: usize = 50_000;
 
-/// Tells of the arrival of workflow tasks when their workers have had time to read them.
+/// Confirms the delivery of workflow tasks once their workers have had time to read them.
 #[derive(Clone)]
 pub struct Unread(mpsc::Sender<Sent>);
 
-/// A task that its socket has, and the instant at which it is taken to be read.
+/// The time at which a sent task counts as read, and its delivery.
 type Sent = (Instant, Delivery);
 
 impl Unread {
-    /// Tells until `system` stops, and then of all at once: in an orderly stop clients read what they have.
+    /// Runs until `system` stops, then confirms all remaining tasks: in a graceful shutdown clients read what they
+    /// received.
     pub fn start(system: &ActorSystem) -> Self {
         let (unread, mut sent) = mpsc::channel::<Sent>(UNREAD_MAX);
         let stopping = system.stopping();
         system.spawn_task(Placement::Thread(0), "unread workflow tasks", move || async move {
-            // Outlives the wait for it, which the stop breaks off.
+            // Declared outside the wait, which shutdown cancels.
             let mut next = None;
             let telling = async {
                 while let Some((at, delivery)) = sent.recv().await {
@@ -61,7 +61,7 @@ impl Unread {
         Self(unread)
     }
 
-    /// Has `delivery` hear of an arrival later, and of a loss at once.
+    /// Wraps `delivery` so that success is reported after the delay, and loss immediately.
     pub(crate) fn delay(&self, delivery: Delivery) -> Delivery {
         let unread = self.0.clone();
         Delivery::telling(move |delivery_outcome| {
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn an_arrival_is_told_later_and_a_loss_at_once() {
+    fn delivery_is_confirmed_late_and_loss_reported_at_once() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         tokio::task::LocalSet::new().block_on(&runtime, async {
             let system = ActorSystem::local(Arc::new(TokioClock::new(Timestamp::EPOCH)));
@@ -107,7 +107,7 @@ mod tests {
             sleep(TOLD_EVERY * 2).await;
             assert_eq!(std::mem::take(&mut *lock(&delivery_outcomes)), [DeliveryOutcome::Arrived]);
 
-            // In an orderly stop nothing gets lost, and nobody waits.
+            // A graceful shutdown confirms immediately and loses nothing.
             sent(&unread, &delivery_outcomes).arrived();
             assert!(system.shutdown(Duration::from_secs(1)).await.complete);
             sent(&unread, &delivery_outcomes).arrived();

@@ -1,4 +1,4 @@
-//! Lists and counts for handlers: queries, pages and their tokens.
+//! Visibility queries for handlers: parsing, listing, counting and page tokens.
 
 use bytes::Bytes;
 use perdure_kernel::{
@@ -21,7 +21,7 @@ use crate::{
     validate::invalid,
 };
 
-/// The query of a request, in the names of its namespace and of a kind of execution.
+/// Parses a query, using the attribute names of the namespace and archetype.
 pub(crate) fn query(call: &Call<()>, archetype: Option<&ArchetypeNames>, text: &str) -> ServiceResult<Query> {
     let names = Names { custom: &call.caller.namespace.search_attributes, archetype };
     Query::parse(text, &names).map_err(|error| invalid(error.to_string()))
@@ -35,8 +35,8 @@ pub(crate) fn require_filters(shared: &Shared, call: &Call<()>) -> ServiceResult
     Ok(())
 }
 
-/// A page of what passes, and the token of the next one. A size that is not given or too great is the
-/// greatest there is; a full page has a token though there may be nothing after it.
+/// Returns a page of matches and the next page's token. An unset or excessive size becomes the maximum. A full page
+/// always has a token, even if no more matches follow.
 pub(crate) async fn page(
     shared: &Shared,
     call: &Call<()>,
@@ -85,7 +85,7 @@ fn invalid_token() -> ServiceError {
     invalid("Invalid NextPageToken.")
 }
 
-/// How many pass, and by group when the query groups: the group's value and its count.
+/// Counts the matches. For a `GROUP BY` query, also returns each group's value and count.
 pub(crate) async fn count(
     shared: &Shared,
     call: &Call<()>,
@@ -105,8 +105,7 @@ pub(crate) async fn count(
     Ok((groups.iter().map(|(_, count)| count).sum(), groups))
 }
 
-/// The search attributes of a record that its users know: not those that they have removed, nor what the
-/// server keeps for itself.
+/// A record's user-visible search attributes, without removed and internal ones.
 pub(crate) fn shown_attributes(call: &Call<()>, record: &VisibilityRecord) -> SearchAttributes {
     let custom = &call.caller.namespace.search_attributes;
     let is_shown = |name: &str| custom.contains_key(name) || predefined_type(name).is_some();
@@ -114,8 +113,7 @@ pub(crate) fn shown_attributes(call: &Call<()>, record: &VisibilityRecord) -> Se
     SearchAttributes { indexed_fields: fields.map(|(name, payload)| (name.clone(), payload.clone())).collect() }
 }
 
-/// The value of a group. Where the attribute is missing there is none, except that of the division, whose
-/// absence means workflows.
+/// The value of a group. A missing attribute has no value, except that a missing namespace division means workflows.
 fn group_value(by: &GroupBy, value: &str) -> Payload {
     match by {
         GroupBy::Keyword(name) if value.is_empty() && name != NAMESPACE_DIVISION => Payload {
@@ -126,7 +124,7 @@ fn group_value(by: &GroupBy, value: &str) -> Payload {
     }
 }
 
-/// A keyword as search attributes hold it.
+/// Encodes a keyword as a search attribute payload.
 fn keyword(value: &str) -> Payload {
     let mut json = String::with_capacity(value.len() + 2);
     json.push('"');
@@ -160,7 +158,7 @@ fn write_token(next: Position) -> Bytes {
 fn failed(error: &StoreError) -> ServiceError {
     tracing::warn!(%error, "visibility cannot be read");
     match error.kind {
-        // Clients repeat what is unavailable, here in vain.
+        // Not `Unavailable`: clients would retry, which cannot help.
         StoreErrorKind::Corrupt => ServiceError::internal(format!("the list cannot be read: {}", error.message)),
         StoreErrorKind::LeaseLost
         | StoreErrorKind::Conflict

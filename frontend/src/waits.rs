@@ -1,5 +1,4 @@
-//! Calls that wait for something to happen. They end when this server goes away: with what there is, so that
-//! their clients ask again elsewhere.
+//! Long polls. When the server drains they return early with what they have, so clients retry on another node.
 
 use std::{future::Future, time::Duration};
 
@@ -14,10 +13,10 @@ use crate::{
     unread::Unread,
 };
 
-/// How long the holder of a poll that is called off may take to answer it.
+/// How long a task queue may take to answer a cancelled poll.
 const CALLED_OFF_WAIT: Duration = Duration::from_secs(1);
 
-/// What a handler comes to: a message, or one that must reach its client.
+/// A handler's result: a plain message, or one that needs delivery confirmation.
 pub(crate) trait Outcome<R> {
     fn into_response(self) -> Response<R>;
 }
@@ -28,14 +27,14 @@ impl<R> Outcome<R> for R {
     }
 }
 
-/// A task for a worker. Should it not reach the worker, it goes to another.
+/// A task for a worker. If it is not delivered, it goes to another worker.
 pub(crate) struct Task<R> {
     task: Box<R>,
     delivery: Delivery,
 }
 
 impl<R> Task<R> {
-    /// Its arrival counts when the worker has had time to read it.
+    /// Delays the delivery confirmation until the worker has had time to read the task.
     pub(crate) fn unread(self, unread: &Unread) -> Self {
         let delivery = if self.delivery.matters() { unread.delay(self.delivery) } else { self.delivery };
         Self { delivery, ..self }
@@ -73,7 +72,7 @@ impl Shared {
             biased;
             answer = &mut answer => answer,
             () = self.leaving.begun() => {
-                // A task that is on its way here still comes; otherwise the queue says that there is none.
+                // A task that is already in flight still arrives; otherwise the queue responds empty.
                 answer.hurry();
                 match tokio::time::timeout(CALLED_OFF_WAIT, answer).await {
                     Ok((Ok(Ok(task)), delivery)) => (Ok(Ok(task)), delivery),
@@ -85,7 +84,7 @@ impl Shared {
         Ok(Task { task: answer.unwrap_or_else(gone)?, delivery })
     }
 
-    /// Waits for an answer, or for the server to go away: then the answer is `otherwise`.
+    /// Waits for a response, or returns `otherwise` when the server starts draining.
     pub(crate) async fn or_leave<R>(
         &self,
         answer: impl Future<Output = ServiceResult<R>>,

@@ -14,13 +14,13 @@ use tonic::Status;
 
 use super::Admin;
 
-/// Findings that wait for the client to read them; then the check waits.
+/// Maximum findings buffered for the client. A full buffer applies backpressure to the check.
 const FINDINGS_WAITING_MAX: usize = 64;
 
 type Findings = Pin<Box<dyn Stream<Item = Result<admin::CheckDatabaseResponse, Status>> + Send>>;
 
 impl Admin {
-    /// Starts a check. It goes on to its end when the client leaves.
+    /// Starts a check, which runs to completion even if the client disconnects.
     pub(super) async fn check(&self, request: admin::CheckDatabaseRequest, permit: Permit) -> ServiceResult<Findings> {
         let namespace = match request.namespace.as_str() {
             "" => None,
@@ -39,7 +39,7 @@ impl Admin {
             let _permit = permit;
             ended.await.map(|summary| part(Part::Summary(summary.into()))).map_err(|error| admin.refuse(error))
         };
-        // The sink goes when the check has ended: then the findings end too.
+        // The sink is dropped when the check finishes, which ends the findings stream.
         Ok(Box::pin(ReceiverStream::new(findings).chain(stream::once(last))))
     }
 }
@@ -49,7 +49,7 @@ struct ToClient(mpsc::Sender<Result<admin::CheckDatabaseResponse, Status>>);
 #[async_trait]
 impl FindingSink for ToClient {
     async fn found(&mut self, finding: Finding) {
-        // Whoever asked may be gone.
+        // The client may have disconnected.
         let _ = self.0.send(Ok(part(Part::Finding(finding.into())))).await;
     }
 }

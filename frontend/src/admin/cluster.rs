@@ -7,7 +7,7 @@ use super::Admin;
 impl Admin {
     pub(super) async fn described_cluster(&self) -> admin::DescribeClusterResponse {
         let (facts, cluster) = ((self.others)().await, &self.shared.cluster);
-        // A node that can have no neighbours is no member of anything.
+        // A standalone node has no membership view.
         let alone = || admin::ClusterNode {
             public_address: cluster.rpc_address.clone(),
             started: Some((self.node)().started.to_proto()),

@@ -1,5 +1,5 @@
-//! `perdure.admin.v1.AdminService`: what operators ask of a running server beyond Temporal's API. The commands
-//! `perdure db check --address` and `perdure describe` are its clients.
+//! `perdure.admin.v1.AdminService`: operator RPCs beyond Temporal's API. Its clients are `perdure db check --address`
+//! and `perdure describe`.
 
 mod check;
 mod cluster;
@@ -22,32 +22,32 @@ use crate::{
     status,
 };
 
-/// What only the node itself knows.
+/// The local node's status.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NodeFacts {
-    /// What it tells the other nodes too.
+    /// The part that is also shared with other nodes.
     pub told: peer::NodeFacts,
     /// When the node was started.
     pub started: Timestamp,
-    /// Threads that actors live on.
+    /// Number of actor threads.
     pub threads: usize,
-    /// Actors.
+    /// Number of actors.
     pub actors: usize,
 }
 
-/// What the nodes of a cluster know.
+/// The status of the cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterFacts {
-    /// The nodes, as this one sees them; none where there can be no others.
+    /// The nodes in this node's view; empty for a standalone node.
     pub nodes: Vec<admin::ClusterNode>,
-    /// What is not as it should be in the cluster, in words.
+    /// Descriptions of the cluster's current problems.
     pub problems: Vec<String>,
 }
 
-/// Gives them as they are now.
+/// Returns the local node's current status.
 pub type NodeSource = Arc<dyn Fn() -> NodeFacts + Send + Sync>;
 
-/// The same of the cluster.
+/// Returns the cluster's current status.
 pub type ClusterSource = Arc<dyn Fn() -> BoxFuture<'static, ClusterFacts> + Send + Sync>;
 
 /// The service's server side.
@@ -81,7 +81,7 @@ impl Admin {
         namespaces.resolve(name_or_id).await
     }
 
-    /// On the server's own behalf.
+    /// A caller that represents the server itself.
     fn caller(namespace: Arc<Namespace>) -> Caller {
         Caller::server(namespace)
     }

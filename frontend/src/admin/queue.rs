@@ -1,4 +1,4 @@
-//! `DescribeQueue`: a task queue partition by partition, where Temporal's API shows the sum.
+//! `DescribeQueue`: describes each partition of a task queue. Temporal's API shows only their sum.
 
 use perdure_kernel::{ServiceError, ServiceResult};
 use perdure_proto::{admin, api::workflowservice as ws};
@@ -37,7 +37,7 @@ impl Admin {
     }
 }
 
-/// What is asked of a partition. By its own name it answers for itself alone, even the root.
+/// The request for one partition. Addressed by its partition name, even the root reports only itself.
 fn question(queue: &str, partition: u32, task_type: TaskType) -> ws::DescribeTaskQueueRequest {
     let name = format!("{PARTITION_PREFIX}{queue}/{partition}");
     ws::DescribeTaskQueueRequest {

@@ -7,7 +7,7 @@ use perdure_proto::admin;
 
 use super::Admin;
 
-/// All tokens.
+/// The size of the token space.
 const TOKENS: f64 = 4_294_967_296.0;
 
 impl Admin {

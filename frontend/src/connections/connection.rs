@@ -1,4 +1,4 @@
-//! One connection, from its first byte to its end.
+//! Serves one gRPC connection.
 
 use std::{
     convert::Infallible,
@@ -37,21 +37,21 @@ use crate::{
 /// Streams that one connection may have open. SDKs put hundreds of polls on one.
 const STREAMS_MAX: u32 = 100_000;
 
-/// Bytes of a request's headers. Tokens of identity providers alone can have a hundred thousand.
+/// Maximum size of a request's headers in bytes. An identity provider's token alone can be 100 kB.
 pub(super) const HEADERS_SIZE_MAX: u32 = 1024 * 1024;
 
-/// Streams that a client may cancel before they were looked at. A client that gives many calls up at once is no
-/// attacker, and ending its connection would end all its other calls.
+/// Maximum streams that a client may reset before they are accepted. Legitimate clients cancel many calls at once, and
+/// closing the connection would fail their other calls.
 const CANCELLED_UNSEEN_MAX: usize = 10_000;
 
-/// Streams that may be refused over a connection's life for what a client sent on them, such as data that came
-/// after its call was answered.
+/// Maximum streams that the server may reset for client errors over a connection's lifetime, such as data that arrives
+/// after the response.
 const REFUSED_MAX: usize = 100_000;
 
-/// A connection without a call is not sent away before this age: its client is about to make one.
+/// A connection without a call is not drained before this age, because its client is about to make one.
 const FIRST_CALL_WAIT: Duration = Duration::from_millis(250);
 
-/// What connections are served with.
+/// State shared by all connections.
 #[derive(Clone)]
 pub(crate) struct Served {
     pub(crate) routes: Routes,
@@ -61,8 +61,8 @@ pub(crate) struct Served {
     pub(crate) access: Arc<Access>,
 }
 
-/// Serves a connection until its client goes, or it is time to part: then the client is told to make its next
-/// calls elsewhere, and those under way are answered. `number` spreads the ends of connections that began together.
+/// Serves a connection until the client closes it or it is drained. Draining sends GOAWAY and answers the calls in
+/// flight. `number` seeds the jitter, so connections opened together do not close together.
 pub(crate) async fn serve<I>(
     io: I,
     served: Served,
@@ -94,12 +94,12 @@ pub(crate) async fn serve<I>(
         result = connection.as_mut() => return ended(result),
         () = calls.time_to_part(&settings, number, &leaving) => {}
     }
-    // GOAWAY without a last stream, then a ping; what the client sent before it answers that is still served.
+    // Sends GOAWAY without a last stream id, then a ping. Calls that arrive before the ping's ack are still served.
     parting.store(true, Ordering::Relaxed);
     connection.as_mut().graceful_shutdown();
     match timeout(settings.age_grace, connection).await {
         Ok(result) => ended(result),
-        Err(_elapsed) => tracing::debug!("connection cut off: its calls took longer than they may"),
+        Err(_elapsed) => tracing::debug!("connection closed: calls outlasted the grace period"),
     }
 }
 
@@ -119,19 +119,19 @@ fn builder(settings: &ConnectionSettings) -> Builder<TokioExecutor> {
 
 fn ended(result: hyper::Result<()>) {
     if let Err(error) = result {
-        // Clients vanish every day.
+        // Clients routinely drop connections.
         tracing::debug!(%error, "connection ended");
     }
 }
 
-/// A time up to a tenth more or less, as Temporal spreads them.
+/// Adds up to ±10% of jitter, as Temporal does.
 fn spread(time: Duration, number: u64) -> Duration {
-    // Multiplied by 2^64 / phi: neighbours end far apart.
+    // Multiplying by 2^64 / phi spreads consecutive numbers far apart.
     let part = (number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as f64 / f64::from(u32::MAX);
     time.mul_f64(0.9 + 0.2 * part)
 }
 
-/// Answers one call, within the time that its client gives it.
+/// Answers one call within its deadline.
 async fn answer(
     mut routes: Routes,
     memory_budget: Permits,
@@ -172,7 +172,7 @@ impl Calls {
         Self { since: Instant::now(), in_flight: AtomicU32::new(0), quiet_since: AtomicU64::new(0) }
     }
 
-    /// Resolves when the connection has come of age, is idle, or the server goes away.
+    /// Resolves when the connection reaches its maximum age or idle time, or the server starts draining.
     pub(super) async fn time_to_part(&self, settings: &ConnectionSettings, number: u64, leaving: &Leaving) {
         tokio::select! {
             biased;
@@ -190,7 +190,7 @@ impl Calls {
         self.in_flight.load(Ordering::Relaxed) == 0 && self.quiet_since.load(Ordering::Relaxed) == 0
     }
 
-    /// Resolves when there was no call for so long.
+    /// Resolves after `idle_max` without a call.
     async fn idle(&self, idle_max: Duration) {
         loop {
             let now = Instant::now();
@@ -204,7 +204,7 @@ impl Calls {
     }
 }
 
-/// A call, until its answer is sent.
+/// Counts a call as in flight until its response is sent.
 #[derive(Debug)]
 pub(super) struct InFlight(Arc<Calls>);
 

@@ -1,4 +1,4 @@
-//! Answers that must arrive, from their last frame until the socket has them.
+//! Tracks responses that need delivery confirmation, from their last frame until the socket is flushed.
 
 use std::{
     io::{self, IoSlice},
@@ -10,8 +10,8 @@ use std::{
 use perdure_runtime::{Delivery, lock};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Answers of one connection whose last frame was taken to be sent: the next flush is their arrival. They are lost with
-/// the connection. As many as its calls at most.
+/// A connection's responses whose last frame is queued. The next flush confirms them; if the connection closes first,
+/// they count as lost. Bounded by the connection's calls.
 #[derive(Clone, Default)]
 pub(super) struct Unflushed(Arc<Mutex<Vec<Delivery>>>);
 
@@ -26,7 +26,7 @@ impl Unflushed {
     }
 }
 
-/// A connection's bytes, seen on their way out.
+/// Wraps a connection to observe its flushes.
 pub(super) struct Flushes<I> {
     io: I,
     unflushed: Unflushed,

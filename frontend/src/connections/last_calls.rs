@@ -1,9 +1,9 @@
-//! Calls that a client makes while it learns that its connection ends.
+//! Protects the calls that a client starts while its connection is being drained.
 //!
-//! Parting begins with GOAWAY and a ping; with the answer to the ping it is settled which calls are still taken. gRPC's C
-//! core writes that answer before calls that it has begun already. `h2` then takes what follows such a call, a
-//! WINDOW_UPDATE, for a breach of the protocol, and ends the connection with all other calls on it. So the answer is held
-//! back for a moment, and those calls come first.
+//! Draining begins with GOAWAY and a ping, and the ping's ack determines the last accepted stream. gRPC's C core writes
+//! the ack ahead of calls that it has already started. `h2` then treats the WINDOW_UPDATE after such a call as a
+//! protocol error, and closes the connection with all its other calls. This module delays the ack briefly, so those
+//! calls arrive first.
 
 use std::{
     future::Future,
@@ -22,7 +22,7 @@ use tokio::{
     time::{Sleep, sleep},
 };
 
-/// How long the answer is held back. What was written with it is there by then.
+/// How long the ack is delayed: enough for the frames written with it to arrive.
 const HELD_FOR: Duration = Duration::from_millis(50);
 
 /// What a client sends before its first frame.
@@ -34,20 +34,20 @@ const PING: u8 = 6;
 const ACK: u8 = 1;
 const PING_FRAME: usize = HEAD + 8;
 
-/// A connection's bytes on their way in.
+/// Wraps a connection to filter its incoming frames.
 pub(super) struct LastCalls<I> {
     io: I,
     parting: Arc<AtomicBool>,
-    /// Bytes up to the head of the next frame.
+    /// Bytes until the next frame header.
     rest: usize,
-    /// What is known of a head that came in parts.
+    /// The received part of a split frame header.
     head: Vec<u8>,
-    /// Answers to pings, and when they go on.
+    /// Delayed ping acks, and the timer that releases them.
     held: Option<(Vec<u8>, Pin<Box<Sleep>>)>,
 }
 
 impl<I> LastCalls<I> {
-    /// Holds nothing back before `parting` is set.
+    /// Delays nothing until `parting` is set.
     pub(super) fn new(io: I, parting: Arc<AtomicBool>) -> Self {
         Self { io, parting, rest: PREFACE, head: Vec::with_capacity(HEAD), held: None }
     }
@@ -56,7 +56,7 @@ impl<I> LastCalls<I> {
         self.rest == 0 && self.head.is_empty()
     }
 
-    /// Follows the frames in what was read, and takes answers to pings out of it; gives what is left.
+    /// Scans the frames in `bytes` and removes ping acks. Returns the remaining length.
     fn sift(&mut self, bytes: &mut [u8]) -> usize {
         let (mut at, mut end) = (0, bytes.len());
         while at < end {
@@ -74,7 +74,7 @@ impl<I> LastCalls<I> {
                 break;
             }
             self.head.clear();
-            // One that came in parts is let through: it did not come with calls.
+            // An ack split across reads is not delayed: it did not arrive together with calls.
             let hold = whole && kind == PING && flags & ACK != 0 && self.parting.load(Ordering::Relaxed);
             if hold && end - at >= PING_FRAME {
                 let (held, _) = self.held.get_or_insert_with(|| (Vec::new(), Box::pin(sleep(HELD_FOR))));
@@ -113,7 +113,7 @@ impl<I: AsyncRead + Unpin> AsyncRead for LastCalls<I> {
             }
             let left = this.sift(&mut buffer.filled_mut()[before..]);
             buffer.set_filled(before + left);
-            // Nothing at all would be taken for the end.
+            // An empty read would be taken for EOF.
             if left > 0 {
                 return Poll::Ready(Ok(()));
             }
@@ -160,7 +160,7 @@ mod tests {
         [&[0, 0, length, kind, flags, 0, 0, 0, 1], payload].concat()
     }
 
-    /// What comes out when these pieces go in, each read by itself.
+    /// The output for these pieces, each delivered by a separate read.
     async fn passed(parting: bool, pieces: &[&[u8]]) -> Vec<u8> {
         let (mut client, server) = duplex(1024);
         let mut server = LastCalls::new(server, Arc::new(AtomicBool::new(parting)));
@@ -193,7 +193,7 @@ mod tests {
         let expected = [preface.as_slice(), &window, &call, &window, &answer].concat();
         assert_eq!(passed(true, &[&sent]).await, expected);
         assert_eq!(passed(false, &[&sent]).await, sent);
-        // An answer alone, and frames in pieces of any length.
+        // A lone ack, and frames split at any length.
         let alone = [preface.as_slice(), &answer].concat();
         assert_eq!(passed(true, &[&preface, &answer]).await, alone);
         for length in 1..sent.len() {

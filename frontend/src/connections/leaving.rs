@@ -1,19 +1,19 @@
-//! Word that this server goes away, and who is still there.
+//! The drain signal, and the count of connections that are still open.
 
 use std::sync::Arc;
 
 use perdure_runtime::StopSignal;
 use tokio::sync::watch;
 
-/// Tells connections and long polls that this server goes away, and counts those that have not ended.
+/// Signals connections and long polls that the server is draining, and counts those still open.
 #[derive(Clone, Debug)]
 pub(crate) struct Leaving {
     begun: Arc<StopSignal>,
-    /// Every guest holds a receiver.
+    /// Every [`ConnectionGuard`] holds a receiver.
     connection_guards: Arc<watch::Sender<()>>,
 }
 
-/// Something that [`Leaving::ended`] waits for, until it is dropped.
+/// Keeps [`Leaving::ended`] pending until dropped.
 #[derive(Debug)]
 pub(crate) struct ConnectionGuard(#[expect(dead_code, reason = "counted, not read")] watch::Receiver<()>);
 
@@ -22,7 +22,7 @@ impl Leaving {
         Self { begun: Arc::default(), connection_guards: Arc::new(watch::Sender::new(())) }
     }
 
-    /// Tells everybody.
+    /// Starts draining.
     pub(crate) fn begin(&self) {
         self.begun.raise();
     }
@@ -31,7 +31,7 @@ impl Leaving {
         self.begun.is_raised()
     }
 
-    /// Resolves when the server goes away.
+    /// Resolves when draining has started.
     pub(crate) async fn begun(&self) {
         self.begun.raised().await;
     }
@@ -40,7 +40,7 @@ impl Leaving {
         ConnectionGuard(self.connection_guards.subscribe())
     }
 
-    /// Resolves when there is no guest.
+    /// Resolves when all connection guards are dropped.
     pub(crate) async fn ended(&self) {
         self.connection_guards.closed().await;
     }

@@ -1,4 +1,4 @@
-//! The door that clients come in by: an actor for each listener.
+//! Accepts client connections, with one actor per listener.
 
 use std::{
     fs::File,
@@ -17,30 +17,30 @@ use tokio::time::{Instant, sleep};
 use super::ConnectionGuard;
 use crate::{Frontend, access::Peer, http::HttpApi};
 
-/// Wait after the operating system refused a connection before the next is accepted.
+/// Delay before retrying a failed `accept`.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// How often it is said that no more files can be opened.
+/// Minimum interval between log lines about file descriptor exhaustion.
 const OUT_OF_FILES_INTERVAL: Duration = Duration::from_secs(60);
 
-/// How long handshakes may still take once the frontend leaves: who has connected is served.
+/// How long a handshake may continue after draining starts, so that connected clients are still served.
 const LAST_HANDSHAKE_WAIT: Duration = Duration::from_secs(1);
 
-/// Stage of doors in the order of stopping: first of all. They close before that, when the frontend leaves.
+/// Shutdown stage of listeners: they stop first. Their sockets close earlier, when draining starts.
 const STAGE: u32 = 40;
 
-/// Who comes in by a listener, and how.
+/// A listener's security options.
 #[derive(Clone, Debug, Default)]
 pub struct ListenerOptions {
     /// TLS; `None` for plain text.
     pub tls: Option<Arc<ServerSide>>,
-    /// Only the cluster's own reach it: nobody is asked who he is, and everybody may do everything.
+    /// The listener is internal to the cluster: its callers skip authorization and have full access.
     pub trusted: bool,
 }
 
 impl Frontend {
-    /// Accepts clients on `listener` until [`Frontend::leave`]. Their connections are dealt out to the system's
-    /// threads in turn, and each is served where it landed.
+    /// Accepts clients on `listener` until [`Frontend::leave`]. Connections are assigned round-robin to the system's
+    /// threads and stay there.
     ///
     /// # Errors
     ///
@@ -54,8 +54,8 @@ impl Frontend {
         self.open(system, listener, listener_options, None)
     }
 
-    /// Does the same for clients of the HTTP API. Services also see the headers that `forwarded` names: names, or
-    /// `prefix*`.
+    /// Like [`Frontend::listen`], for the HTTP API. The headers in `forwarded` (names, or `prefix*`) are also passed to
+    /// the services.
     ///
     /// # Errors
     ///
@@ -96,28 +96,28 @@ impl Frontend {
 }
 
 enum Msg {
-    /// Somebody has connected, or the system refuses.
+    /// The result of `accept`.
     Accepted(io::Result<TcpStream>),
-    /// The frontend leaves.
+    /// The frontend is draining.
     Closing,
 }
 
-/// Outlives restarts of its actor: nobody who connects meanwhile is refused.
+/// Outlives restarts of its actor, so no connection is refused during a restart.
 struct Socket {
     listener: TcpListener,
-    /// What connects before the last word is served: the listener counts as a guest itself, until it is closed.
+    /// Makes the drain wait until the listener is closed, so that late connections are still served.
     _connection_guard: ConnectionGuard,
 }
 
-/// Takes connections until the frontend leaves.
+/// Accepts connections until the frontend drains.
 struct Acceptor {
     frontend: Frontend,
     system: ActorSystem,
     socket: Arc<Socket>,
-    /// Its listener, as this thread's runtime knows it.
+    /// The listener, registered with this thread's runtime.
     listener: Option<Rc<tokio::net::TcpListener>>,
     listener_options: ListenerOptions,
-    /// What clients speak to; `None` for gRPC.
+    /// The HTTP API; `None` for gRPC.
     api: Option<HttpApi>,
     turn: usize,
     out_of_files: OutOfFiles,
@@ -134,7 +134,7 @@ impl Actor for Acceptor {
                 self.wait(Duration::ZERO, ctx);
             }
             Err(error) => {
-                tracing::error!(%error, "the socket cannot be accepted on");
+                tracing::error!(%error, "failed to register the listener");
                 ctx.stop();
             }
         }
@@ -155,7 +155,7 @@ impl Actor for Acceptor {
                 self.wait(RETRY_DELAY, ctx);
             }
             Msg::Closing => {
-                // Closing the socket would reset who has connected and was not accepted yet.
+                // Closing the socket would reset the connections in the accept backlog.
                 while let Ok((stream, _)) = self.socket.listener.accept() {
                     self.let_in(stream);
                 }
@@ -166,7 +166,7 @@ impl Actor for Acceptor {
 }
 
 impl Acceptor {
-    /// Waits for the next client, after a moment.
+    /// Accepts the next client, after a delay of `moment`.
     fn wait(&self, moment: Duration, ctx: &mut Ctx<Self>) {
         let Some(listener) = self.listener.clone() else { return };
         let leaving = self.frontend.leaving().clone();
@@ -188,12 +188,12 @@ impl Acceptor {
         let _ = stream.set_nodelay(true);
         let (frontend, listener_options, api) =
             (self.frontend.clone(), self.listener_options.clone(), self.api.clone());
-        // Made here: nobody may find the house empty before the connection is served.
+        // Take the guard before spawning, so the drain cannot finish before this connection is served.
         let connection_guard = frontend.leaving().connection_guard();
         self.turn = self.turn.wrapping_add(1);
         self.system.spawn_task(Placement::Thread(self.turn), "connection", move || async move {
             let address = stream.peer_addr().ok().map(|address| address.ip());
-            // Its thread hears of what it sends.
+            // Register the socket with the serving thread's runtime.
             let stream = stream.set_nonblocking(true).and_then(|()| tokio::net::TcpStream::from_std(stream));
             match stream {
                 Ok(stream) => welcome(frontend, (listener_options, api), stream, address, connection_guard).await,
@@ -203,7 +203,7 @@ impl Acceptor {
     }
 }
 
-/// Makes the handshake, if there is one to make, and serves the connection.
+/// Performs the TLS handshake, if any, and serves the connection.
 async fn welcome(
     frontend: Frontend,
     (listener_options, api): (ListenerOptions, Option<HttpApi>),
@@ -238,11 +238,11 @@ async fn welcome(
 }
 
 impl Frontend {
-    /// Says why a client was not let in: he himself often learns no more than that the connection broke.
+    /// Logs why a handshake failed. The client often sees only a broken connection.
     fn tell_of(&self, refusal: &Refusal, address: Option<IpAddr>) {
         let Refusal { reason, name, said_something } = refusal;
         if !said_something {
-            return tracing::debug!(?address, reason, "somebody connected and said nothing");
+            return tracing::debug!(?address, reason, "connection closed before the TLS handshake");
         }
         metrics::counter!("service_tls_handshake_errors", "service_name" => "frontend").increment(1);
         if let Some(more) = self.access().handshakes.worth_a_line(address) {
@@ -252,23 +252,23 @@ impl Frontend {
                 server_name = name.as_deref().unwrap_or_default(),
                 reason,
                 more,
-                "no TLS with a client"
+                "client TLS handshake failed"
             );
         }
     }
 }
 
-/// Whether the process, or the whole system, may open no more files.
+/// True if the process or the system is out of file descriptors.
 fn is_out_of_files(error: &io::Error) -> bool {
     const ENFILE: i32 = 23;
     const EMFILE: i32 = 24;
     matches!(error.raw_os_error(), Some(ENFILE | EMFILE))
 }
 
-/// What is done with clients when no more files can be opened: they are turned away, which is better than to let
-/// them wait for an answer that nobody can give. Another server may have room.
+/// Sheds clients when file descriptors run out. Closing their connections is better than leaving them waiting, because
+/// another server may have capacity.
 struct OutOfFiles {
-    /// Given up for a moment, so that a client can be accepted and let go.
+    /// A spare descriptor, released briefly to accept a client and close its connection.
     reserve: Option<File>,
     said: Option<Instant>,
 }
@@ -282,8 +282,8 @@ impl OutOfFiles {
         if self.said.is_none_or(|said| said.elapsed() >= OUT_OF_FILES_INTERVAL) {
             self.said = Some(Instant::now());
             tracing::error!(
-                "new clients are turned away: this process has as many files and connections open as it may; raise \
-                 its limit (ulimit -n, or LimitNOFILE= in a systemd unit)"
+                "rejecting new connections: the process is out of file descriptors; raise its limit \
+                 (ulimit -n, or LimitNOFILE= in a systemd unit)"
             );
         }
         if self.reserve.take().is_some() {

@@ -1,4 +1,4 @@
-//! Memory that requests take. Their number is bounded elsewhere; their size is bounded here.
+//! The memory budget for requests. It bounds their total size; their number is bounded elsewhere.
 
 use std::{
     pin::Pin,
@@ -18,10 +18,10 @@ use crate::{REQUEST_SIZE_MAX, status};
 /// Messages up to this size are not counted: there are many, and together they are small.
 const SMALL: usize = 16 * 1024;
 
-/// Bytes before a message: whether it is compressed, and its length.
+/// Length of the gRPC message prefix: the compression flag and the message length.
 const PREFIX: usize = 5;
 
-/// What a call holds of the room for requests, until its answer is sent.
+/// A call's share of the budget, held until its response is sent.
 #[derive(Debug)]
 pub(crate) struct Held {
     memory_budget: Permits,
@@ -34,7 +34,7 @@ impl Held {
     }
 
     pub(crate) fn take(&self, bytes: usize) -> Result<(), Status> {
-        // What is larger than a request may be is refused for that.
+        // An oversized request is rejected by the size limit instead.
         if bytes <= SMALL || bytes > REQUEST_SIZE_MAX {
             return Ok(());
         }
@@ -48,13 +48,13 @@ fn too_many_requests() -> Status {
     let error = ServiceError::exhausted(
         ResourceExhaustedCause::SystemOverloaded,
         ResourceExhaustedScope::System,
-        "the requests under way on this host take all the memory that they may; try again later",
+        "the memory budget for in-flight requests on this host is exhausted; try again later",
     );
     status::to_status(error, usize::MAX)
 }
 
-/// A request's body that takes room for its message before it is read, and for the unpacked message before
-/// that is unpacked.
+/// A request body that reserves budget for its message before reading it, and for the decompressed message before
+/// decompressing it.
 pub(super) struct Metered {
     body: Incoming,
     held: Arc<Held>,
@@ -94,17 +94,17 @@ impl Body for Metered {
     }
 }
 
-/// How much of a call's one message has come.
+/// Tracks how much of a call's single message has arrived.
 #[derive(Debug, Default)]
 struct Message {
     prefix: [u8; PREFIX],
-    /// The last bytes: gzip ends with the size of what it packed.
+    /// The last four bytes: gzip ends with the uncompressed size.
     tail: [u8; 4],
     seen: usize,
 }
 
 impl Message {
-    /// Takes note of data; tells the sizes that became known by it: of the message, and of what is packed in it.
+    /// Consumes data, and returns the sizes that it revealed: the message's, and the uncompressed one.
     fn read(&mut self, data: &[u8]) -> [Option<usize>; 2] {
         let before = self.seen;
         for (slot, byte) in self.prefix.iter_mut().skip(before).zip(data) {
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn small_messages_take_no_room() {
+    fn small_messages_use_no_budget() {
         let memory_budget = Permits::new("test", SMALL + 1);
         let held = Held::new(memory_budget.clone());
         held.take(SMALL).unwrap_or_else(|_| panic!("refused"));

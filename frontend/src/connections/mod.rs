@@ -1,4 +1,4 @@
-//! Connections of clients: accepted, served over HTTP/2, and ended so that nobody loses an answer.
+//! Client connections: accepting them, serving HTTP/2, and draining without losing responses.
 
 mod connection;
 mod flushes;

@@ -1,4 +1,4 @@
-//! Answers on their way out.
+//! Tracks responses while they are sent.
 
 use std::{
     pin::Pin,
@@ -14,30 +14,30 @@ use tonic::Status;
 
 use super::{connection::InFlight, flushes::Unflushed, memory_budget::Held};
 
-/// The body of an answer. While it lives, its call is under way.
+/// A response body. Its call counts as in flight until it is dropped.
 pub(crate) struct Sent {
     body: tonic::body::Body,
-    /// Dropped with the body when that has not been sent: the answer got lost.
+    /// If the body is dropped unsent, dropping this reports the response as lost.
     delivery: Option<Delivery>,
-    /// The last frame of an answer that must arrive.
+    /// The last frame of a response that needs delivery confirmation.
     trailers: Option<Frame<Bytes>>,
     unflushed: Unflushed,
     _in_flight: InFlight,
     _held: Arc<Held>,
 }
 
-/// Care for an answer, as an extension of the response.
+/// A response extension that carries its `Delivery`.
 #[derive(Clone)]
 struct DeliveryTracker(Arc<Mutex<Option<Delivery>>>);
 
-/// Has `delivery` hear of it when the response cannot be sent.
+/// Attaches `delivery` to a response, to be notified if the response cannot be sent.
 pub(crate) fn hand_over<R>(response: &mut tonic::Response<R>, delivery: Delivery) {
     if delivery.matters() {
         response.extensions_mut().insert(DeliveryTracker(Arc::new(Mutex::new(Some(delivery)))));
     }
 }
 
-/// Has whoever cares for an answer hear that it is sent. For answers that go another way than their gRPC response.
+/// Confirms delivery of a response that is not sent as gRPC.
 pub(crate) fn arrived(extensions: &mut Extensions) {
     let tracker = extensions.remove::<DeliveryTracker>();
     if let Some(delivery) = tracker.and_then(|tracker| lock(&tracker.0).take()) {
@@ -71,8 +71,8 @@ impl Body for Sent {
         }
         match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
             Some(Ok(trailers)) if trailers.is_trailers() && self.delivery.is_some() => {
-                // They are also asked for when the connection broke and threw away all data that waited. Whoever
-                // asks a second time has seen that the stream still stands.
+                // Trailers are also polled after a broken connection has discarded the buffered data. A second poll
+                // shows that the stream is still open.
                 self.trailers = Some(trailers);
                 cx.waker().wake_by_ref();
                 Poll::Pending

@@ -1,4 +1,4 @@
-//! A connection of the HTTP API: HTTP/1.1 or HTTP/2, whichever its client speaks.
+//! Serves one HTTP API connection, over HTTP/1.1 or HTTP/2.
 
 use std::{convert::Infallible, pin::pin, sync::Arc};
 
@@ -26,10 +26,10 @@ use crate::{
     http::{HttpApi, RequestContext},
 };
 
-/// Requests that one connection may have under way. Programs that need more open another one.
+/// Maximum requests in flight per connection. A client that needs more opens another connection.
 const STREAMS_MAX: u32 = 1000;
 
-/// Serves a connection until its client goes, or it is time to part, as [`super::serve`] does for gRPC.
+/// Serves a connection until the client closes it or it is drained, as [`super::serve`] does for gRPC.
 pub(crate) async fn serve<I>(
     io: I,
     (api, served): (HttpApi, Served),
@@ -63,7 +63,7 @@ pub(crate) async fn serve<I>(
     connection.as_mut().graceful_shutdown();
     match timeout(settings.age_grace, connection).await {
         Ok(result) => ended(result),
-        Err(_elapsed) => tracing::debug!("HTTP connection cut off: its calls took longer than they may"),
+        Err(_elapsed) => tracing::debug!("HTTP connection closed: calls outlasted the grace period"),
     }
 }
 
@@ -82,7 +82,7 @@ fn builder(settings: &ConnectionSettings) -> Builder<TokioExecutor> {
 
 fn ended<E: std::fmt::Display>(result: Result<(), E>) {
     if let Err(error) = result {
-        // Clients vanish every day.
+        // Clients routinely drop connections.
         tracing::debug!(%error, "HTTP connection ended");
     }
 }

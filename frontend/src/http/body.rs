@@ -1,4 +1,4 @@
-//! Bodies of HTTP requests and answers.
+//! HTTP request and response bodies.
 
 use std::{
     future::poll_fn,
@@ -17,7 +17,7 @@ use crate::{REQUEST_SIZE_MAX, connections::Held};
 /// How long a client may take to send its request.
 const WAIT: Duration = Duration::from_secs(60);
 
-/// Reads a request's body. It takes room for as much as its client says that it sends, or else for the largest there is.
+/// Reads a request body. Reserves memory budget for its declared length, or else for the maximum request size.
 pub(super) async fn read(body: Incoming, held: &Held) -> Result<Bytes, Status> {
     let length = body.size_hint().exact().map_or(REQUEST_SIZE_MAX, |length| length.try_into().unwrap_or(usize::MAX));
     if length > REQUEST_SIZE_MAX {
@@ -31,7 +31,8 @@ pub(super) async fn read(body: Incoming, held: &Held) -> Result<Bytes, Status> {
 async fn all(mut body: Incoming) -> Result<Bytes, Status> {
     let mut read = BytesMut::new();
     while let Some(frame) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
-        let frame = frame.map_err(|error| Status::invalid_argument(format!("the request broke off: {error}")))?;
+        let frame =
+            frame.map_err(|error| Status::invalid_argument(format!("the request body was interrupted: {error}")))?;
         if let Some(data) = frame.data_ref() {
             if read.len() + data.len() > REQUEST_SIZE_MAX {
                 return Err(too_large());
@@ -42,12 +43,12 @@ async fn all(mut body: Incoming) -> Result<Bytes, Status> {
     Ok(read.freeze())
 }
 
-/// As Temporal says it.
+/// Uses Temporal's error text.
 fn too_large() -> Status {
     Status::new(Code::InvalidArgument, "http: request body too large")
 }
 
-/// A body that is there as a whole.
+/// A fully buffered body.
 pub(super) struct Whole(Option<Bytes>);
 
 impl Whole {

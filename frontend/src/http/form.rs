@@ -1,17 +1,17 @@
-//! The forms of JSON that a client may ask for.
+//! The JSON formats that a client can request.
 
 use http::{HeaderMap, HeaderValue, header};
 
 /// How JSON is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Form {
-    /// Indented, for people.
+    /// Indent the output.
     pub(super) pretty: bool,
     /// Payloads are plain values.
     pub(super) shorthand: bool,
 }
 
-/// What each form is called.
+/// The media type of each format.
 const NAMES: [(&str, Form); 4] = [
     ("application/json", Form::PLAIN),
     ("application/json+pretty", Form { pretty: true, ..Form::PLAIN }),
@@ -20,15 +20,15 @@ const NAMES: [(&str, Form); 4] = [
 ];
 
 impl Form {
-    /// The usual one.
+    /// The default format.
     pub(super) const PLAIN: Self = Self { pretty: false, shorthand: true };
 
-    /// The form of a request, by its `Content-Type`.
+    /// The format of a request, from its `Content-Type`.
     pub(super) fn given(headers: &HeaderMap) -> Self {
         named(headers, &header::CONTENT_TYPE).unwrap_or(Form::PLAIN)
     }
 
-    /// The form of the answer: by the query, else by `Accept`, else that of the request.
+    /// The format of the response: from the query, else from `Accept`, else that of the request.
     pub(super) fn asked(headers: &HeaderMap, query: &str) -> Self {
         let has = |wanted: &str| query.split('&').any(|pair| pair.split('=').next() == Some(wanted));
         let (pretty, full) = (has("pretty"), has("noPayloadShorthand"));

@@ -1,4 +1,4 @@
-//! Which headers of an HTTP request services see, and as what.
+//! Maps HTTP request headers to gRPC metadata.
 
 use http::{HeaderMap, HeaderName, HeaderValue, Request, header};
 use perdure_auth::fits;
@@ -6,7 +6,7 @@ use tonic::Status;
 
 use crate::{access::Peer, client_version::SERVER_VERSION};
 
-/// What a call says of itself whose client does not say who it is.
+/// The default client name.
 const CLIENT: &str = "temporal-server-http";
 
 const CLIENT_NAME: &str = "client-name";
@@ -16,7 +16,7 @@ const CLIENT_VERSION: &str = "client-version";
 const PASSED: [&str; 6] =
     ["authorization", "authorization-extras", CLIENT_NAME, CLIENT_VERSION, "grpc-timeout", "traceparent"];
 
-/// Headers of HTTP itself. Services see them under [`GATEWAY`], so that none is taken for one of gRPC.
+/// Standard HTTP headers. They get the [`GATEWAY`] prefix, so that none is mistaken for a gRPC header.
 const OF_HTTP: [&str; 24] = [
     "accept",
     "accept-charset",
@@ -46,28 +46,28 @@ const OF_HTTP: [&str; 24] = [
 
 const GATEWAY: &str = "grpcgateway-";
 
-/// What begins so is passed on without it.
+/// Headers with this prefix are forwarded without it.
 const METADATA: &str = "grpc-metadata-";
 
 static FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 static FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 
-/// Whether a browser says that a page of another site makes this request. It could do whatever the browser's owner may,
-/// by his certificate or as his neighbour on a machine where nobody is asked who he is.
+/// True if a browser marks the request as cross-site (CSRF). Such a request could use the user's client certificate, or
+/// reach a local server that has no authorization.
 pub(super) fn is_cross_site(headers: &HeaderMap) -> bool {
     headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site")
 }
 
-/// Refuses a request that calls this server by a name that is not `allowed`.
+/// Rejects a request whose host is not in `allowed`.
 pub(super) fn check_host<B>(request: &Request<B>, allowed: &[String]) -> Result<(), Status> {
-    // HTTP/2 has it in the address.
+    // HTTP/2 carries the host in the URI.
     let host = request.uri().authority().map(|authority| authority.as_str());
     let given = || request.headers().get(header::HOST).and_then(|host| host.to_str().ok());
     let host = host.or_else(given).unwrap_or_default();
     if allowed.iter().any(|pattern| fits(pattern, host)) {
         return Ok(());
     }
-    Err(Status::permission_denied("frontend.httpAllowedHosts does not name the host that is asked"))
+    Err(Status::permission_denied("frontend.httpAllowedHosts does not allow the requested host"))
 }
 
 /// Headers that a configuration passes on: names, or `prefix*`.

@@ -1,9 +1,8 @@
-//! Temporal's HTTP API: the same calls as over gRPC, as JSON.
+//! Temporal's HTTP API: the gRPC calls, as JSON.
 //!
-//! Nothing here is written for one RPC: paths come from the API's description ([`routes`]), and requests and answers are
-//! turned from and to JSON by their descriptors ([`perdure_json`]). What comes of a request is a gRPC call within the
-//! process, which passes everything that other calls pass. The tables are built when somebody first asks: a server that
-//! nobody asks over HTTP does without them.
+//! No code here is specific to an RPC. Paths come from the API definition ([`routes`]), and messages are converted to
+//! and from JSON by their descriptors ([`perdure_json`]). Each request becomes an in-process gRPC call and passes the
+//! same checks as any other. The tables are built on first use, so a server without HTTP clients does not pay for them.
 
 mod body;
 mod form;
@@ -39,7 +38,7 @@ use openapi::Version;
 use perdure_proto::api::codec::Raw;
 use routes::{Found, Route, Routes};
 
-/// What errors are written as.
+/// The message type of error responses.
 const STATUS: &str = "google.rpc.Status";
 
 /// The API. Clones share what is built.
@@ -57,11 +56,11 @@ struct Tables {
     schema: Schema,
     routes: Routes,
     status: MessageId,
-    /// By [`Version`], once somebody has asked.
+    /// The OpenAPI documents by [`Version`], built on first use.
     documents: [OnceLock<Bytes>; 2],
 }
 
-/// Whom a request is from, and what answers it.
+/// A request's peer, and the services that handle it.
 pub(crate) struct RequestContext {
     pub(crate) services: Services,
     pub(crate) held: Arc<Held>,
@@ -116,7 +115,7 @@ impl Tables {
         response
     }
 
-    /// Makes the call that a request asks for; gives its answer with the type of that.
+    /// Makes the request's call, and returns the response with its message type.
     async fn call(
         &self,
         request: Request<Incoming>,
@@ -125,7 +124,7 @@ impl Tables {
     ) -> Result<(MessageId, Bytes), Status> {
         let (head, body) = request.into_parts();
         if headers::is_cross_site(&head.headers) {
-            return Err(Status::permission_denied("pages of other sites may not use a browser for this API"));
+            return Err(Status::permission_denied("cross-site browser requests are not allowed"));
         }
         let (route, fields) = match self.routes.find(head.method.as_str(), head.uri.path()) {
             Found::Route(route, fields) => (route, fields),
@@ -164,7 +163,7 @@ impl Tables {
         Ok((route.output, message))
     }
 
-    /// A request as its service reads it: what the body says, then the path, then the query.
+    /// Builds the protobuf request from the body, then the path, then the query.
     fn request(
         &self,
         route: &Route,
@@ -191,7 +190,7 @@ impl Tables {
         Ok(if form.pretty { perdure_json::indent(&json) } else { json })
     }
 
-    /// A refusal with its details, as `google.rpc.Status`.
+    /// Encodes an error and its details as `google.rpc.Status`.
     fn refusal(&self, status: &Status, form: Form) -> (StatusCode, Vec<u8>) {
         let short;
         let details = if status.details().is_empty() {
@@ -216,11 +215,11 @@ fn respond(code: StatusCode, form: Form, json: Vec<u8>) -> Response<Body> {
     response
 }
 
-/// The statuses that gRPC's gateways give.
+/// Maps gRPC codes to HTTP statuses, as grpc-gateway does.
 fn http_status(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
-        // "Client closed request": of nginx, and so without a name here.
+        // nginx's "Client Closed Request", which has no constant.
         Code::Cancelled => StatusCode::from_u16(499).unwrap_or(StatusCode::BAD_REQUEST),
         Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => StatusCode::BAD_REQUEST,
         Code::DeadlineExceeded => StatusCode::GATEWAY_TIMEOUT,

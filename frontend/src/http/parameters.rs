@@ -9,13 +9,13 @@ use perdure_json::{
 
 use super::routes::Route;
 
-/// A field, by the names that lead to it, and what it is given.
+/// A field path and its values.
 pub(super) struct Parameter<'a> {
     pub(super) path: &'a [&'a str],
     pub(super) values: &'a [&'a str],
 }
 
-/// The parameters of a query string, in its order; `None` if an escape in it is none.
+/// Parses a query string, keeping its order; `None` if an escape is invalid.
 fn parse(query: &str) -> Option<Vec<(String, String)>> {
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     let pair = |pair: &str| {
@@ -25,7 +25,7 @@ fn parse(query: &str) -> Option<Vec<(String, String)>> {
     pairs.map(pair).collect()
 }
 
-/// Adds the parameters of a query to a request. What the path gives holds.
+/// Adds query parameters to a request. Fields from the path take precedence.
 pub(super) fn put_query(schema: &Schema, route: &Route, query: &str, out: &mut Vec<u8>) -> Result<(), String> {
     let given = parse(query).ok_or_else(|| format!("invalid escape in {query:?}"))?;
     let mut together: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -39,7 +39,7 @@ pub(super) fn put_query(schema: &Schema, route: &Route, query: &str, out: &mut V
     Ok(())
 }
 
-/// Text without its escapes; `None` if one is none, or the text is not UTF-8. In a query a plus is a blank.
+/// Percent-decodes a text; `None` for an invalid escape or invalid UTF-8. In a query, `+` is a space.
 pub(super) fn unescape(text: &str, query: bool) -> Option<String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.bytes();
@@ -57,10 +57,9 @@ pub(super) fn unescape(text: &str, query: bool) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// Adds a field to a request. Fields that it does not have are left out, as extra parameters are.
+/// Adds a field to an encoded request. Unknown fields are ignored.
 ///
-/// A message may come in parts: `prost` puts them together. So a field within another message is written as a message
-/// that has nothing else.
+/// `prost` merges repeated occurrences of a message, so a nested field is written as a message with only that field.
 pub(super) fn put(
     schema: &Schema,
     message: MessageId,
@@ -111,7 +110,7 @@ fn value(schema: &Schema, field: &Field, text: &str, out: &mut Vec<u8>) -> Resul
             scalars::put_bytes(field.number, &content, out);
             return Ok(());
         }
-        // By its full name or its number, as Temporal has it.
+        // By full name or number, as in Temporal.
         Kind::Enum(id) => {
             let values = &schema.enumeration(id).values;
             let found = values.iter().find(|(number, name)| **name == *text || text.parse() == Ok(*number));

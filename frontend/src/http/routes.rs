@@ -1,4 +1,4 @@
-//! Which RPC a path asks for, and the fields of its request that are in the path.
+//! Maps a path to its RPC and to the request fields in the path.
 
 use http::uri::PathAndQuery;
 use perdure_json::schema::{MessageId, Schema};
@@ -6,7 +6,7 @@ use perdure_proto::{HTTP_RULES, HttpRule};
 
 use super::parameters::{Parameter, put, unescape};
 
-/// All paths that are answered.
+/// All routes.
 #[derive(Debug)]
 pub(super) struct Routes(Vec<Route>);
 
@@ -29,14 +29,14 @@ enum Segment {
     Field(&'static str),
 }
 
-/// What a path leads to.
+/// The result of a route lookup.
 #[derive(Debug)]
 pub(super) enum Found<'r> {
     /// This RPC, with the fields that the path gives.
     Route(&'r Route, Vec<(&'static str, String)>),
-    /// Something, but not by this method.
+    /// The path exists, but not for this HTTP method.
     OtherMethod,
-    /// Nothing.
+    /// No route matches.
     Nothing,
 }
 
@@ -55,7 +55,7 @@ impl Routes {
         Self(HTTP_RULES.iter().filter_map(route).collect())
     }
 
-    /// Finds what a path asks for. Segments are unescaped one by one, so an id may hold a slash (`%2F`).
+    /// Finds the route of a path. Segments are unescaped one by one, so an id may contain a slash (`%2F`).
     pub(super) fn find(&self, verb: &str, path: &str) -> Found<'_> {
         let segments: Option<Vec<String>> = path.split('/').skip(1).map(|segment| unescape(segment, false)).collect();
         let Some(segments) = segments else { return Found::Nothing };
@@ -88,7 +88,7 @@ impl Route {
         Some(fields)
     }
 
-    /// Whether the path gives this field, or what it is a part of. Names are those of the API or of JSON.
+    /// Whether the path sets this field or its parent. Accepts protobuf and JSON field names.
     pub(super) fn gives(&self, schema: &Schema, field: &[&str]) -> bool {
         let numbers = |names: &[&str]| schema.numbers(self.input, names);
         self.segments.iter().any(|segment| match segment {
@@ -100,7 +100,7 @@ impl Route {
         })
     }
 
-    /// Adds what the path gives to a request. It holds, whatever the body says.
+    /// Adds the path's fields to a request. They override the body.
     pub(super) fn put(&self, schema: &Schema, fields: &[(&str, String)], out: &mut Vec<u8>) -> Result<(), String> {
         fields.iter().try_for_each(|(name, value)| {
             let path: Vec<&str> = name.split('.').collect();

@@ -28,12 +28,12 @@ fn every_path_leads_to_its_rpc() {
         route.put(&schema, &fields, &mut message).unwrap();
         let json = String::from_utf8(write(&schema, route.input, false, &message).unwrap()).unwrap();
         assert_eq!(json.matches("\"a/b +\"").count(), rule.path.matches('{').count(), "{rule:?}: {json}");
-        // Parameters have a form for whatever a request without a body may hold.
+        // Query parameters can express every field of a request that has no body.
         let maps = schema.message(route.input).fields.iter().any(|field| field.repeats == Repeats::Map);
         assert!(route.body || !maps, "{rule:?}");
     }
     let served: BTreeSet<&str> = HTTP_RULES.iter().map(|rule| rule.rpc).collect();
-    // What workers and old clients ask has no path.
+    // RPCs for workers and old clients have no HTTP path.
     assert!(served.len() > 80 && served.len() < RPCS.len(), "{}", served.len());
 }
 

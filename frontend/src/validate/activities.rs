@@ -78,7 +78,7 @@ fn on_conflict(request: &ws::StartActivityExecutionRequest) -> ServiceResult<()>
     Ok(())
 }
 
-/// The id of an activity that is there.
+/// Validates the id of an existing activity.
 pub(crate) fn activity_id(id: &str, limits: &Limits) -> ServiceResult<()> {
     if id.is_empty() {
         return Err(invalid("activity ID is required"));
@@ -91,7 +91,7 @@ pub(crate) fn run_id(id: &str) -> ServiceResult<()> {
     if id.is_empty() || is_uuid(id) { Ok(()) } else { Err(invalid("invalid run id: must be a valid UUID")) }
 }
 
-/// What commands have in common, beside the activity's id.
+/// Validates the fields that all activity commands share, except the activity id.
 pub(crate) fn command(request_id: &str, identity: &str, run: &str, reason: &str, limits: &Limits) -> ServiceResult<()> {
     length("request ID", request_id, limits)?;
     length("identity", identity, limits)?;

@@ -12,7 +12,7 @@ use perdure_proto::{
 
 use super::{durations, invalid, priorities, task_queues};
 
-/// What a mask may name.
+/// The paths allowed in an update mask.
 const PATHS: [&str; 15] = [
     "taskQueue.name",
     "scheduleToCloseTimeout",
@@ -31,7 +31,7 @@ const PATHS: [&str; 15] = [
     "startDelay",
 ];
 
-/// Checks how long an activity may be put off at random.
+/// Validates the jitter, the maximum random delay of an activity.
 pub(crate) fn jitter(jitter: Option<&mut Duration>, limits: &Limits) -> ServiceResult<()> {
     durations::check_and_cap(jitter, limits).map_err(|why| invalid(format!("invalid jitter: {why}")))
 }
@@ -84,7 +84,7 @@ fn priority(options: &ActivityOptions, has: impl Fn(&str) -> bool) -> ServiceRes
     if has("priority") {
         priorities::check(Some(given))?;
     }
-    // Each part as a whole priority that has nothing else.
+    // Validate each field as a priority with only that field set.
     let parts = [
         ("priority.priorityKey", Priority { priority_key: given.priority_key, ..Priority::default() }),
         ("priority.fairnessKey", Priority { fairness_key: given.fairness_key.clone(), ..Priority::default() }),
@@ -100,7 +100,7 @@ fn policy(options: &mut ActivityOptions, has: impl Fn(&str) -> bool, limits: &Li
         retry_policy::validate_and_cap(policy, limits.duration_max)?;
     }
     let Some(policy) = &mut options.retry_policy else {
-        // A missing policy is refused by its first part that has no value of its own.
+        // A missing policy fails on the first field whose zero value is invalid.
         return if has("retryPolicy.backoffCoefficient") { Err(too_small()) } else { Ok(()) };
     };
     for (path, name, value) in [

@@ -1,4 +1,4 @@
-//! Requests for batch operations: what every target would refuse is refused at the start.
+//! Validates batch operations. A request that every target would reject is rejected at the start.
 
 use perdure_execution::batch::{Kind, ResetPoint};
 use perdure_kernel::{Limits, ServiceError, ServiceResult};
@@ -14,7 +14,7 @@ use perdure_proto::api::{
 
 use super::{blobs, ids, invalid, priorities, workflow_options};
 
-/// Checks all of a request but its query, and fills in what is left to the server. Gives its operation.
+/// Validates everything except the query, fills in defaults, and returns the operation.
 pub(crate) fn start<'a>(request: &'a mut StartBatchOperationRequest, limits: &Limits) -> ServiceResult<&'a Operation> {
     #[expect(deprecated, reason = "clients still send it")]
     let executions = &request.executions;
@@ -50,7 +50,7 @@ fn targets(request: &StartBatchOperationRequest, operation: &Operation) -> Servi
     let wanted = if Kind::of(operation).is_of_activities() { ExecutionType::Activity } else { ExecutionType::Workflow };
     for (index, execution) in request.target_executions.iter().enumerate() {
         let given = execution.r#type();
-        // One that does not say is taken for what the operation is about.
+        // An unspecified type defaults to the one that the operation requires.
         if given != wanted && given != ExecutionType::Unspecified {
             return Err(invalid(format!(
                 "target_executions[{index}] has type {}, but operation {} requires {}",
@@ -73,7 +73,7 @@ fn type_name(kind: ExecutionType) -> &'static str {
     }
 }
 
-/// As Temporal's refusals name it.
+/// The operation's name in Temporal's error texts.
 pub(crate) fn operation_name(operation: &Operation) -> String {
     let name = match operation {
         Operation::TerminationOperation(_) => "TerminationOperation",

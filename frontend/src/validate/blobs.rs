@@ -1,4 +1,4 @@
-//! Sizes of what clients send, and what becomes of what is too large.
+//! Size limits of payloads, memos and failures.
 
 use perdure_execution::failures::truncate;
 use perdure_kernel::{Limits, ServiceResult};
@@ -15,7 +15,7 @@ pub(crate) fn too_large(payloads: Option<&Payloads>, limits: &Limits) -> bool {
     payloads.is_some_and(|payloads| payloads.encoded_len() > limits.blob_size_max)
 }
 
-/// Refuses payloads over the limit.
+/// Rejects payloads over the limit.
 pub(crate) fn check(payloads: Option<&Payloads>, limits: &Limits) -> ServiceResult<()> {
     if too_large(payloads, limits) {
         return Err(invalid("Blob data size exceeds limit."));
@@ -23,7 +23,7 @@ pub(crate) fn check(payloads: Option<&Payloads>, limits: &Limits) -> ServiceResu
     Ok(())
 }
 
-/// Refuses a memo over the limit.
+/// Rejects a memo over the limit.
 pub(crate) fn check_memo(memo: Option<&Memo>, limits: &Limits) -> ServiceResult<()> {
     if memo.is_some_and(|memo| memo.encoded_len() > limits.memo_size_max) {
         return Err(invalid("Memo size exceeds limit."));
@@ -31,7 +31,7 @@ pub(crate) fn check_memo(memo: Option<&Memo>, limits: &Limits) -> ServiceResult<
     Ok(())
 }
 
-/// A failure of the server's own making that is not retried.
+/// A non-retryable server failure.
 pub(crate) fn server_failure(message: &str) -> Failure {
     Failure {
         message: message.to_owned(),
@@ -40,8 +40,8 @@ pub(crate) fn server_failure(message: &str) -> Failure {
     }
 }
 
-/// Replaces a failure over the limit by one that says so and keeps what fits of it as its cause. `None`
-/// when it fits.
+/// Replaces an oversized failure with a server failure whose cause is the truncated original. `None` if it is within
+/// the limit.
 pub(crate) fn replacement(failure: Option<&Failure>, limits: &Limits) -> Option<Failure> {
     let failure = failure.filter(|failure| failure.encoded_len() > limits.blob_size_max)?;
     let cause = truncate(failure, limits.blob_size_warn);

@@ -5,7 +5,7 @@ use perdure_proto::api::common::{Callback, Link, callback::Variant};
 
 use super::{invalid, links};
 
-/// Checks callbacks and brings the names in their headers into lower case.
+/// Validates callbacks and lowercases their header names.
 pub(crate) fn check(callbacks: &mut [Callback], limits: &Limits) -> ServiceResult<()> {
     let count_max = limits.callbacks_per_execution_max;
     if callbacks.len() > count_max {
@@ -37,8 +37,7 @@ pub(crate) fn check(callbacks: &mut [Callback], limits: &Limits) -> ServiceResul
     Ok(())
 }
 
-/// Checks the links of a request together with those of its callbacks. A link that comes with a callback is
-/// not the request's own as well.
+/// Validates the links of a request and of its callbacks. A link that a callback has is removed from the request's own.
 pub(crate) fn check_links(own: &mut Vec<Link>, callbacks: &[Callback], limits: &Limits) -> ServiceResult<()> {
     if callbacks.iter().all(|callback| callback.links.is_empty()) {
         return links::check(own, limits);

@@ -3,8 +3,8 @@
 use perdure_kernel::{Limits, time};
 use perdure_proto::Duration;
 
-/// Checks a duration and cuts one that is longer than `limits.duration_max` to it. The error is the reason,
-/// for a text around it.
+/// Validates a duration and caps it at `limits.duration_max`. The error is a reason for the caller to put in its
+/// message.
 pub(crate) fn check_and_cap(value: Option<&mut Duration>, limits: &Limits) -> Result<(), &'static str> {
     let Some(value) = value else { return Ok(()) };
     if value.seconds.signum() * i64::from(value.nanos.signum()) < 0 {

@@ -6,14 +6,14 @@ use perdure_rpc::Address;
 
 use super::invalid;
 
-/// A workflow, and perhaps one run of it.
+/// Validates a workflow id with an optional run id.
 pub(crate) fn execution(execution: Option<&WorkflowExecution>) -> ServiceResult<&WorkflowExecution> {
     let execution = execution.ok_or_else(|| invalid("Execution is not set on request."))?;
     workflow_and_run(&execution.workflow_id, &execution.run_id)?;
     Ok(execution)
 }
 
-/// A workflow id that must be there, and a run id that may be empty.
+/// Validates a required workflow id and an optional run id.
 pub(crate) fn workflow_and_run(workflow_id: &str, run_id: &str) -> ServiceResult<()> {
     if workflow_id.is_empty() {
         return Err(invalid("WorkflowId is not set on request."));
@@ -24,7 +24,7 @@ pub(crate) fn workflow_and_run(workflow_id: &str, run_id: &str) -> ServiceResult
     Ok(())
 }
 
-/// The address of a run, with the refusals that Temporal's history service gives.
+/// The address of a run, validated with the errors of Temporal's history service.
 pub(crate) fn address_of_run(namespace: &NamespaceId, workflow_id: &str, run_id: &str) -> ServiceResult<Address> {
     if workflow_id.is_empty() {
         return Err(invalid("Can't load workflow execution.  WorkflowId not set."));
@@ -35,7 +35,7 @@ pub(crate) fn address_of_run(namespace: &NamespaceId, workflow_id: &str, run_id:
     Ok(Address::workflow(namespace, workflow_id, run_id))
 }
 
-/// The texts that come with a pause and with its end.
+/// Validates the text fields of a pause or unpause request.
 pub(crate) fn pause_texts(reason: &str, request_id: &str, identity: &str, limits: &Limits) -> ServiceResult<()> {
     for (field, value) in [("reason", reason), ("request id", request_id), ("identity", identity)] {
         if value.len() > limits.id_length_max {
@@ -68,7 +68,7 @@ pub(crate) fn signal_name(name: &str, limits: &Limits) -> ServiceResult<()> {
     Ok(())
 }
 
-/// Who speaks.
+/// Validates a caller's identity.
 pub(crate) fn identity(identity: &str, limits: &Limits) -> ServiceResult<()> {
     if identity.len() > limits.id_length_max {
         return Err(invalid("Identity length exceeds limit."));
@@ -76,7 +76,7 @@ pub(crate) fn identity(identity: &str, limits: &Limits) -> ServiceResult<()> {
     Ok(())
 }
 
-/// What makes a repeated request recognisable.
+/// Validates a request id, which deduplicates retries.
 pub(crate) fn request_id(request_id: &str, limits: &Limits) -> ServiceResult<()> {
     if request_id.len() > limits.id_length_max {
         return Err(invalid("RequestId length exceeds limit."));

@@ -1,4 +1,4 @@
-//! What a request must look like. Pure: no state, no IO. The texts are those that clients of Temporal know.
+//! Request validation. Pure: no state, no IO. The error texts match Temporal's.
 
 pub(crate) mod activities;
 pub(crate) mod activity_options;

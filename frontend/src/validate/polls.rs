@@ -6,7 +6,7 @@ use perdure_kernel::{Namespace, ServiceError, ServiceResult, Timestamp};
 
 use super::invalid;
 
-/// A poll whose caller waits for less than this is refused: it would end before it can bring anything.
+/// A poll with a shorter timeout is rejected, because it would expire before it could return a task.
 const TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
 /// A poll needs a deadline that leaves it time.

@@ -1,4 +1,4 @@
-//! Changes of what is set for a task queue.
+//! Validates task queue configuration updates.
 
 use perdure_kernel::{Limits, ServiceResult};
 use perdure_proto::api::{
@@ -53,7 +53,7 @@ fn weights(request: &UpdateTaskQueueConfigRequest, max: usize) -> ServiceResult<
     }
     for (key, weight) in set {
         check_key(key)?;
-        // A weight that is no number is not above zero either.
+        // NaN is invalid too.
         if weight.is_nan() || *weight <= 0.0 {
             let text = format!("invalid fairness weight weight for key {key:?}: must be greater than zero");
             return Err(invalid(text));

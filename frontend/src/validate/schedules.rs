@@ -16,16 +16,16 @@ use super::{
     start::{self, Rules},
 };
 
-/// What Temporal puts before the id of a schedule: ids must leave room for it.
+/// Length of Temporal's schedule id prefix, which counts against the id limit.
 const ID_OVERHEAD: usize = "temporal-sys-scheduler:".len();
 
-/// What the time of a run adds to its workflow id.
+/// The timestamp suffix added to the workflow id of a scheduled run.
 const SUFFIX: &str = "-2006-01-02T15:04:05Z";
 
-/// Longest text of a pause or of its end, in bytes.
+/// Maximum length of a pause or unpause note in bytes.
 const NOTES_MAX: usize = 1000;
 
-/// Checks a request for a schedule, and brings its spec into the form that is kept.
+/// Validates a create request, and converts its spec to the canonical form.
 pub(crate) fn create(request: &mut ws::CreateScheduleRequest, rules: &Rules<'_>) -> ServiceResult<()> {
     let limits = &rules.namespace.limits;
     let (length, max) = (request.schedule_id.len() + ID_OVERHEAD, limits.id_length_max);

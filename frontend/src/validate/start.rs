@@ -12,7 +12,7 @@ use perdure_proto::{
 
 use super::{blobs, callbacks, durations, ids, invalid, links, priorities, task_queues, time_skipping};
 
-/// What the checks look at beside the request.
+/// The context that validation needs besides the request.
 pub(crate) struct Rules<'a> {
     /// The namespace the workflow starts in.
     pub(crate) namespace: &'a Namespace,
@@ -115,7 +115,7 @@ pub(crate) fn signal_with_start(
     blobs::check(request.signal_input.as_ref(), limits)
 }
 
-/// Unset policies become their defaults; the old way to say "terminate the running one" becomes the new.
+/// Defaults unset policies, and converts the deprecated `TERMINATE_IF_RUNNING` reuse policy to a conflict policy.
 fn fill_policies(reuse: &mut i32, conflict: &mut i32, conflict_default: Conflict) {
     if *conflict == i32::from(Conflict::Unspecified) {
         #[expect(deprecated, reason = "clients may still send it")]

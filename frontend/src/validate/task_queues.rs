@@ -5,14 +5,14 @@ use perdure_proto::api::{enums::TaskQueueKind, taskqueue::TaskQueue};
 
 use super::invalid;
 
-/// Begins the names of partitions.
+/// Prefix of partition names.
 pub(crate) const PARTITION_PREFIX: &str = "/_sys/";
-/// Begins the names of queues that the server's own per-namespace workers poll.
+/// Prefix of the queues that Temporal's per-namespace system workers poll.
 const PER_NAMESPACE_PREFIX: &str = "temporal-sys-per-ns-";
-/// Another queue of the server's own.
+/// Another system queue.
 const WORKER_CONTROLLER: &str = "temporal-sys-worker-controller-per-ns-tq";
 
-/// Which names are taken.
+/// Which names are accepted.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Names {
     /// Names of whole queues.
@@ -50,7 +50,7 @@ pub(crate) fn normalize_user_defined(queue: Option<&mut TaskQueue>, limits: &Lim
     Ok(())
 }
 
-/// Whether it is the queue of one worker.
+/// Whether it is a sticky queue.
 pub(crate) fn is_sticky(queue: &TaskQueue) -> bool {
     queue.kind == i32::from(TaskQueueKind::Sticky)
 }

@@ -1,11 +1,11 @@
-//! What clients say of time skipping.
+//! Validates time-skipping options.
 
 use perdure_kernel::{ErrorKind, Limits, ServiceError, ServiceResult};
 use perdure_proto::api::common::{FastForwardConfig, TimeSkippingConfig};
 
 use super::invalid;
 
-/// Refuses time skipping where it is switched off.
+/// Rejects time skipping if it is disabled.
 pub(crate) fn require_enabled(limits: &Limits) -> ServiceResult<()> {
     if limits.time_skipping {
         return Ok(());
@@ -32,7 +32,7 @@ pub(crate) fn check(config: Option<&mut TimeSkippingConfig>, limits: &Limits) ->
     Ok(())
 }
 
-/// Refuses a fast-forward without an id.
+/// Rejects a fast-forward without an id.
 pub(crate) fn fast_forward_id(id: &str) -> ServiceResult<()> {
     if id.trim().is_empty() {
         return Err(invalid("Time skipping config invalid: fast_forward_id must be set"));

@@ -1,4 +1,4 @@
-//! What workers say about their version.
+//! Validates worker versioning options.
 
 use perdure_kernel::{ErrorKind, Limits, ServiceError, ServiceResult};
 use perdure_proto::api::{deployment::WorkerDeploymentOptions, enums::WorkerVersioningMode, taskqueue::TaskQueue};
@@ -7,7 +7,7 @@ use super::{invalid, task_queues::is_sticky};
 
 /// Bytes of a build id (`limit.workerBuildIdSize`).
 const BUILD_ID_LENGTH_MAX: usize = 255;
-/// What Temporal puts before a deployment version in the id of its system workflow; names must leave room.
+/// Length of the prefix in the id of Temporal's deployment version workflow, which counts against the id limit.
 const VERSION_ID_OVERHEAD: usize = 39;
 
 /// Checks a worker's build id and deployment against the queue it polls.
@@ -43,8 +43,8 @@ pub(crate) fn check(
     check_field("BuildID", &deployment.build_id, limits)
 }
 
-/// Refuses a poll that asks for the tasks of its own version alone. Tasks are not routed by version, so a workflow that is
-/// pinned to one build would be given to another.
+/// Rejects a poll that requests versioned routing. Tasks are not routed by version, so a workflow pinned to one build
+/// could be given to another.
 pub(crate) fn unversioned(deployment: Option<&WorkerDeploymentOptions>) -> ServiceResult<()> {
     if deployment.is_some_and(|it| it.worker_versioning_mode() == WorkerVersioningMode::Versioned) {
         return Err(ServiceError::failed_precondition(

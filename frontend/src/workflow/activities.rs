@@ -1,5 +1,5 @@
-//! What workers and others report about activities, by task token or by id. Payloads over the limit fail
-//! the activity: the worker would only send them again.
+//! Activity responses and heartbeats, by task token or by id. An oversized payload fails the activity, because the
+//! worker would only resend it.
 
 use perdure_kernel::{BusinessKey, ServiceResult};
 use perdure_proto::{
@@ -93,7 +93,7 @@ pub(super) async fn respond_activity_task_failed_by_id(
     Ok(ws::RespondActivityTaskFailedByIdResponse { failures })
 }
 
-/// Fails an attempt. Gives what was wrong with the report itself.
+/// Fails an attempt. Returns the failures found in the request itself.
 async fn fail(
     shared: &Shared,
     call: ByToken,
@@ -194,12 +194,12 @@ fn address_of(call: &ByToken) -> ServiceResult<Address> {
     Ok(Address::workflow(call.namespace_id(), &token.workflow_id, &token.run_id))
 }
 
-/// Whether a token is of an activity without a workflow.
+/// Whether a token belongs to a standalone activity.
 fn is_standalone(token: &tokens::ActivityTask) -> bool {
     token.workflow_id.is_empty() && !token.activity_id.is_empty()
 }
 
-/// Calls by id are calls by a token that names no scheduled event.
+/// Converts a call by id to a call by token. The token has no scheduled event id.
 fn by_id(call: Call<()>, workflow_id: String, run_id: String, activity_id: String) -> ServiceResult<ByToken> {
     if activity_id.is_empty() {
         return Err(invalid("ActivityId is not set on request."));

@@ -1,8 +1,7 @@
 //! RPCs that pause, unpause and reset activities and change their options.
 //!
-//! The older ones name a workflow and one or several of its activities. The newer ones, `...ActivityExecution`, name
-//! one activity: of a workflow when they name a workflow, and then they do what the older ones do; else an activity
-//! of its own.
+//! The older RPCs name a workflow and one or more of its activities. The newer ones, `...ActivityExecution`, name one
+//! activity. With a workflow id they act like the older ones; without one they target a standalone activity.
 
 use perdure_execution::activity::Input;
 use perdure_kernel::{ErrorKind, Limits, ServiceError, ServiceResult};
@@ -175,7 +174,7 @@ pub(super) async fn update_activity_execution_options(
     Ok(ws::UpdateActivityExecutionOptionsResponse { activity_options: answer.activity_options })
 }
 
-/// Without a workflow the activity is one of its own, which operators may touch where the namespace allows it.
+/// Without a workflow id the target is a standalone activity, for which the namespace must enable operator commands.
 fn require_served(call: &Call<()>, workflow_id: &str) -> ServiceResult<()> {
     if !workflow_id.is_empty() {
         return Ok(());
@@ -217,7 +216,7 @@ fn require_uuid(run_id: &str) -> ServiceResult<()> {
     if run_id.is_empty() || ids::is_uuid(run_id) { Ok(()) } else { Err(invalid("RunId is not valid UUID.")) }
 }
 
-/// The names in a request about one activity.
+/// Validates the ids in a request about one activity.
 fn check_names(
     request_id: &str,
     activity_id: &str,

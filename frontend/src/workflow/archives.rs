@@ -1,4 +1,4 @@
-//! What archives tell of closed workflows.
+//! Reads archived workflows.
 
 use bytes::Bytes;
 use perdure_archive::{ArchivedRun, HistoryPlace, RecordQuery, Subject, info};
@@ -15,7 +15,7 @@ use crate::{
     validate::invalid,
 };
 
-/// Reads a page of a history that is no longer here.
+/// Reads a page of a deleted run's history from the archive.
 pub(super) async fn history(
     shared: &Shared,
     namespace: &Namespace,
@@ -32,7 +32,7 @@ pub(super) async fn history(
         workflow_id: of.key.business_id.to_string(),
         run_id: of.run_id.to_string(),
     };
-    // A reader that began before the run was deleted goes on with the same event.
+    // A read that began before the run was deleted continues at the same event.
     let from = token.map_or_else(HistoryPlace::default, |token| HistoryPlace {
         part: token.archived_part,
         batch: usize::try_from(token.archived_batch).unwrap_or(usize::MAX),

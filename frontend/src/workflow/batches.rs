@@ -77,7 +77,7 @@ pub(super) async fn describe_batch_operation(
     require_id(&request.job_id)?;
     match ask(shared, call, &request.job_id, Input::Describe).await? {
         Reply::Described(answer) => Ok(*answer),
-        Reply::Done => Err(ServiceError::internal("a batch operation answered another question")),
+        Reply::Done => Err(ServiceError::internal("a batch operation returned an unexpected reply")),
     }
 }
 
@@ -91,7 +91,7 @@ pub(super) async fn list_batch_operations(
     Ok(ws::ListBatchOperationsResponse { operation_info: records.iter().map(info).collect(), next_page_token })
 }
 
-/// Asks the batch and waits for its answer.
+/// Sends a request to the batch operation and waits for the reply.
 async fn ask(shared: &Shared, call: Call<()>, job_id: &str, input: Input) -> ServiceResult<Reply> {
     let to = Address::current(BusinessKey::batch(call.namespace_id(), job_id));
     shared.history.act(to, call.caller, input, call.permit).await
@@ -101,7 +101,7 @@ fn require_id(job_id: &str) -> ServiceResult<()> {
     if job_id.is_empty() { Err(invalid("JobId is not set on request.")) } else { Ok(()) }
 }
 
-/// Clients know batches as workflows: no workflow may have the id.
+/// Rejects a job id that a workflow already has, because clients see batch operations as workflows.
 async fn refuse_id_of_workflow(shared: &Shared, call: &Call<()>, job_id: &str) -> ServiceResult<()> {
     let request = ws::DescribeWorkflowExecutionRequest {
         namespace: call.caller.namespace.name.clone(),

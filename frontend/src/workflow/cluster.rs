@@ -15,7 +15,7 @@ use crate::{
     client_version::SUPPORTED_CLIENTS,
 };
 
-/// What this server can do. A field is true only once what it promises works.
+/// The server's capabilities. A field is true only if the feature works.
 const CAPABILITIES: Capabilities = Capabilities {
     signal_and_query_header: true,
     internal_error_differentiation: true,
@@ -61,8 +61,8 @@ pub(super) async fn get_cluster_info(
     })
 }
 
-/// The attributes that every namespace has, and the fields that custom ones are names for. The names belong
-/// to a namespace, which this request does not name: `OperatorService.ListSearchAttributes` lists them.
+/// Returns the system attributes and the fields that custom attributes alias. Aliases belong to a namespace, which this
+/// request lacks: `OperatorService.ListSearchAttributes` lists them.
 pub(super) async fn get_search_attributes(
     _shared: &Shared,
     _call: Call<()>,

@@ -14,7 +14,7 @@ use crate::{
     validate::{blobs, ids, invalid, links, time_skipping, workflow_options},
 };
 
-/// What a termination says when its caller says nothing.
+/// The default termination reason.
 const TERMINATE_REASON_DEFAULT: &str = "terminated by user via frontend";
 const TERMINATE_IDENTITY_DEFAULT: &str = "frontend-service";
 

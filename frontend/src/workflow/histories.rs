@@ -17,7 +17,7 @@ use crate::{
     validate::invalid,
 };
 
-/// History ends a wait this long before its caller's deadline: with this much time left it does not wait at all.
+/// History ends a long poll this long before the deadline, so with this much time left it returns immediately.
 const NO_TIME_TO_WAIT: Duration = Duration::from_secs(1);
 
 pub(super) async fn get_workflow_execution_history(
@@ -31,7 +31,7 @@ pub(super) async fn get_workflow_execution_history(
         request.history_event_filter_type = HistoryEventFilterType::AllEvent.into();
     }
     let (filter, follows_runs) = (request.history_event_filter_type(), call.follows_runs);
-    // A read of the closing event waits whether it says so or not, but only once.
+    // A read of the close event always waits, but without `wait_new_event` only once.
     let waits_unasked = filter == HistoryEventFilterType::CloseEvent && !request.wait_new_event;
     request.wait_new_event |= waits_unasked;
     let token = page_token(&request.next_page_token, &mut to)?;
@@ -65,7 +65,7 @@ async fn read(
         biased;
         answer = shared.history.ask(to, call.caller, request, call.permit) => answer,
         () = shared.leaving.begun() => {
-            // What there is, and a token to go on with elsewhere.
+            // Return the available events, with a token to continue on another node.
             caller.deadline = Some(shared.clock.now() + NO_TIME_TO_WAIT);
             shared.history.ask(same, caller, again, None).await
         }
@@ -83,7 +83,7 @@ pub(super) async fn get_workflow_execution_history_reverse(
     shared.history.ask(to, call.caller, WithToken { token, request }, call.permit).await
 }
 
-/// None asked for, or more than there may be: the most there may be.
+/// An unset or excessive page size becomes the maximum.
 fn page_size(asked: i32, limits: &Limits) -> i32 {
     let max = i32::try_from(limits.history_page_size_max).unwrap_or(i32::MAX);
     if asked <= 0 { max } else { asked.min(max) }

@@ -22,7 +22,7 @@ pub(super) async fn describe_namespace(
     request: ws::DescribeNamespaceRequest,
 ) -> ServiceResult<ws::DescribeNamespaceResponse> {
     if shared.test.is_some() && !request.namespace.is_empty() {
-        // Workers ask this first. A test server may have the namespace as soon as it is named; the answer below tells.
+        // Workers call this first. A test server may create the namespace here; the call below reports any error.
         let _ = shared.by_name(&request.namespace).await;
     }
     shared.namespaces.describe(request).await
@@ -50,7 +50,7 @@ pub(super) async fn list_namespaces(
         if last {
             return Err(unauthorized());
         }
-        // Clients take an empty page for the last one.
+        // Clients treat an empty page as the last one.
         request.next_page_token = page.next_page_token;
     }
 }

@@ -1,4 +1,4 @@
-//! What clients are shown that do not know how runs of a chain follow each other.
+//! Compatibility with old clients that cannot follow a run chain from every close event.
 
 use perdure_proto::api::{
     enums::{EventType, HistoryEventFilterType, TimeoutType},
@@ -7,8 +7,8 @@ use perdure_proto::api::{
     workflowservice as ws,
 };
 
-/// Clients from before September 2021 look for the next run of a retried or cron workflow only behind an event that
-/// says "continued as new". One that waits for the result sees the end of such a run as that event.
+/// Clients from before September 2021 follow a retried or cron workflow to its next run only after a `ContinuedAsNew`
+/// event. When such a client waits for the result, the close event is rewritten as that event.
 pub(super) fn lead_on(
     filter: HistoryEventFilterType,
     follows_runs: bool,
@@ -32,7 +32,7 @@ pub(super) fn lead_on(
     response
 }
 
-/// The end of a run that another one follows, told as if it had continued as new.
+/// Converts the close event of a run that has a successor to `ContinuedAsNew`.
 fn continued_as_new(close: &HistoryEvent) -> Option<WorkflowExecutionContinuedAsNewEventAttributes> {
     let told = match close.attributes.as_ref()? {
         Attributes::WorkflowExecutionCompletedEventAttributes(close) => {
@@ -60,7 +60,7 @@ fn continued_as_new(close: &HistoryEvent) -> Option<WorkflowExecutionContinuedAs
             }),
             ..Default::default()
         },
-        // No other end is followed by a run that these clients would miss.
+        // No other close event has a successor that these clients would miss.
         _ => return None,
     };
     (!told.new_execution_run_id.is_empty()).then_some(told)

@@ -74,8 +74,8 @@ pub(super) async fn poll_activity_task_queue(
     shared.wait_for_task(&queue, call, poll).await
 }
 
-/// No Nexus operation can be started, so no task comes. An error would shut down the worker, with its workflows and
-/// activities.
+/// Returns no task, because Nexus operations cannot be started. An error would shut down the whole worker, including
+/// its workflows and activities.
 pub(super) async fn poll_nexus_task_queue(
     shared: &Shared,
     call: Call<()>,

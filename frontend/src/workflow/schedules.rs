@@ -125,7 +125,7 @@ pub(super) async fn count_schedules(
     Ok(ws::CountSchedulesResponse { count, groups: Vec::new() })
 }
 
-/// Asks the schedule and waits for its answer.
+/// Sends a request to the schedule and waits for the reply.
 async fn ask(shared: &Shared, call: Call<()>, schedule_id: &str, input: Input) -> ServiceResult<Reply> {
     if schedule_id.is_empty() {
         return Err(invalid("Can't load workflow execution.  WorkflowId not set."));
@@ -141,14 +141,14 @@ fn require_enabled(call: &Call<()>) -> ServiceResult<()> {
     Err(ServiceError::new(ErrorKind::PermissionDenied, "Schedules are disabled on this namespace."))
 }
 
-/// A request without an id gets one of its own: a repeat by the transport then finds what it did.
+/// Generates a missing request id, so that internal retries are deduplicated.
 fn fill_request_id(request_id: &mut String, shared: &Shared) {
     if request_id.is_empty() {
         *request_id = shared.ids.uuid();
     }
 }
 
-/// A query, which may name what schedules have. Nothing groups them.
+/// Parses a query over schedule attributes. `GROUP BY` is not supported.
 fn schedule_query(call: &Call<()>, text: &str) -> ServiceResult<Query> {
     let names = &ArchetypeNames::SCHEDULE;
     let query = query(call, Some(names), text)?;
@@ -156,7 +156,7 @@ fn schedule_query(call: &Call<()>, text: &str) -> ServiceResult<Query> {
         Some(GroupBy::ExecutionStatus) => Some("ExecutionStatus"),
         Some(GroupBy::Keyword(name)) => Some(name.as_str()),
         None => {
-            // A query that names no division is about that of schedules.
+            // A query without a namespace division defaults to that of schedules.
             let is_ours = query.division() == Some(Some(names.division));
             let fields = query.filter.as_ref().map(Filter::fields).unwrap_or_default();
             let is_known = |field: &Field| match field {
@@ -188,7 +188,7 @@ fn schedule_query(call: &Call<()>, text: &str) -> ServiceResult<Query> {
     }
 }
 
-/// A schedule as lists show it: what users gave it, and what it is about to do.
+/// Builds a list entry from a schedule's visibility record: user-set fields and upcoming actions.
 fn entry(call: &Call<()>, record: &VisibilityRecord) -> ScheduleListEntry {
     let mut memo = Memo::clone(&record.memo);
     let info = memo.fields.remove(LIST_INFO);
@@ -205,5 +205,5 @@ fn entry(call: &Call<()>, record: &VisibilityRecord) -> ScheduleListEntry {
 }
 
 fn mistaken() -> ServiceError {
-    ServiceError::internal("a schedule answered another question")
+    ServiceError::internal("a schedule returned an unexpected reply")
 }

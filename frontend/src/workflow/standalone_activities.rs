@@ -101,7 +101,7 @@ pub(super) async fn delete_activity_execution(
     Ok(ws::DeleteActivityExecutionResponse {})
 }
 
-/// Asks the activity and waits for its answer.
+/// Sends a request to the activity and waits for the reply.
 pub(super) async fn ask<R: FromReply>(
     shared: &Shared,
     call: Call<()>,
@@ -114,7 +114,7 @@ pub(super) async fn ask<R: FromReply>(
     R::from_reply(reply)
 }
 
-/// Whether the namespace has standalone activities.
+/// Fails unless the namespace enables standalone activities.
 pub(super) fn require_enabled<T>(call: &Call<T>) -> ServiceResult<()> {
     if call.limits().standalone_activities {
         return Ok(());
@@ -122,7 +122,7 @@ pub(super) fn require_enabled<T>(call: &Call<T>) -> ServiceResult<()> {
     Err(ServiceError::new(ErrorKind::Unimplemented, "Standalone activity is disabled"))
 }
 
-/// A request without an id gets one of its own: a repeat by the transport then finds what it did.
+/// Generates a missing request id, so that internal retries are deduplicated.
 fn fill_request_id(request_id: &mut String, shared: &Shared) {
     if request_id.is_empty() {
         *request_id = shared.ids.uuid();

@@ -25,7 +25,7 @@ pub(super) async fn describe_task_queue(
     mut request: ws::DescribeTaskQueueRequest,
 ) -> ServiceResult<ws::DescribeTaskQueueResponse> {
     let Some(queue) = queue_of(&call, &mut request)? else {
-        // What shows a task queue asks for all of its types.
+        // UIs request every type of a task queue.
         let stats = request.report_stats.then(TaskQueueStats::default);
         return Ok(ws::DescribeTaskQueueResponse { stats, ..Default::default() });
     };
@@ -35,7 +35,7 @@ pub(super) async fn describe_task_queue(
     Ok(*described)
 }
 
-/// The task queue that is meant; `None` for one of Nexus, which nobody can poll or put anything into.
+/// The requested task queue; `None` for a Nexus queue, which never has pollers or tasks.
 #[expect(deprecated, reason = "the enhanced mode is what the command line asks for")]
 fn queue_of(call: &Call<()>, request: &mut ws::DescribeTaskQueueRequest) -> ServiceResult<Option<QueueName>> {
     let enhanced = request.api_mode == i32::from(DescribeTaskQueueMode::Enhanced);

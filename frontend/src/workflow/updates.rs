@@ -29,7 +29,7 @@ pub(super) async fn update_workflow_execution(
         UpdateRef { workflow_execution: request.workflow_execution.clone(), update_id: id.unwrap_or_default() };
     let update = Box::new(UpdateWorkflow { request, renewals: 0 });
     let answer = shared.history.ask(to, call.caller, update, call.permit);
-    // Clients repeat an update that was only admitted, under its id.
+    // Clients retry an update that is only admitted, with the same update id.
     let admitted = || ws::UpdateWorkflowExecutionResponse {
         update_ref: Some(update_ref),
         stage: Stage::Admitted.into(),
@@ -140,7 +140,7 @@ fn require_enabled(settings: &NamespaceSettings) -> ServiceResult<()> {
     Err(ServiceError::new(ErrorKind::PermissionDenied, text))
 }
 
-/// Checks an update and gives it what it leaves out: an id, and the stage to wait for.
+/// Validates an update, and defaults its id and the stage to wait for.
 fn prepare(shared: &Shared, call: &Call<()>, request: &mut ws::UpdateWorkflowExecutionRequest) -> ServiceResult<()> {
     ids::execution(request.workflow_execution.as_ref())?;
     let asked = request.request.as_mut();
@@ -172,7 +172,7 @@ fn prepare(shared: &Shared, call: &Call<()>, request: &mut ws::UpdateWorkflowExe
         }
         Stage::Accepted | Stage::Completed => {}
     }
-    // Updates do not call back (`history.enableUpdateCallbacks` is off): as in Temporal, theirs are checked only.
+    // Update callbacks are validated but never invoked, as in Temporal with `history.enableUpdateCallbacks` off.
     callbacks::check(&mut asked.completion_callbacks, call.limits())?;
     callbacks::check_links(&mut asked.links, &asked.completion_callbacks, call.limits())
 }

@@ -164,7 +164,7 @@ fn of_type(filter: &WorkflowTypeFilter) -> Filter {
     Filter::Compare { field: Field::WorkflowType, comparison: Comparison::Equal, value }
 }
 
-/// What a time filter demands of `field`.
+/// Converts a time filter to a condition on `field`.
 fn within(field: Field, filter: Option<&StartTimeFilter>) -> ServiceResult<Option<Filter>> {
     let nanos = |time: Option<&perdure_proto::Timestamp>| time.map(|time| Timestamp::from_proto(time).as_nanos());
     let earliest = filter.and_then(|filter| nanos(filter.earliest_time.as_ref()));
@@ -213,7 +213,7 @@ fn workflow(call: &Call<()>, record: &VisibilityRecord) -> WorkflowExecutionInfo
 }
 
 fn activity(call: &Call<()>, record: &VisibilityRecord) -> ActivityExecutionListInfo {
-    // An activity's type and status are search attributes: its statuses are more than workflows have.
+    // An activity's type and status are search attributes, because activities have more statuses than workflows.
     let own = |name: &str| match record.search_attributes.indexed_fields.get(name).and_then(attributes::decode) {
         Some((_, Value::Keyword(value))) => value,
         Some(_) | None => String::new(),
@@ -229,7 +229,7 @@ fn activity(call: &Call<()>, record: &VisibilityRecord) -> ActivityExecutionList
         search_attributes: Some(shown_attributes(call, record)),
         task_queue: record.task_queue.clone(),
         state_transition_count: closed.map_or(0, |closed| closed.state_transition_count),
-        // Not part of lists.
+        // Not in the visibility record.
         state_size_bytes: 0,
         execution_duration: closed.map(|closed| nanos_to_proto(closed.execution_duration)),
         execution_time: Some(record.execution_time.to_proto()),

@@ -60,7 +60,7 @@ pub(super) async fn describe_worker(
     Ok(*described)
 }
 
-/// Temporal has the call and does not serve it yet.
+/// Temporal defines this RPC but does not implement it yet.
 pub(super) async fn fetch_worker_config(
     _shared: &Shared,
     _call: Call<()>,
@@ -69,7 +69,7 @@ pub(super) async fn fetch_worker_config(
     Err(ServiceError::new(ErrorKind::Unimplemented, "FetchWorkerConfig command is not enabled."))
 }
 
-/// Temporal has the call and does not serve it yet.
+/// Temporal defines this RPC but does not implement it yet.
 pub(super) async fn update_worker_config(
     _shared: &Shared,
     _call: Call<()>,
@@ -78,13 +78,13 @@ pub(super) async fn update_worker_config(
     Err(ServiceError::new(ErrorKind::Unimplemented, "UpdateWorkerConfig command is not enabled."))
 }
 
-/// A worker says goodbye: workflows in its cache go to other workers at once.
+/// Handles a worker's shutdown: its sticky workflows move to other workers immediately.
 pub(super) async fn shutdown_worker(
     shared: &Shared,
     mut call: Call<()>,
     request: ws::ShutdownWorkerRequest,
 ) -> ServiceResult<ws::ShutdownWorkerResponse> {
-    // What is asked for on the way may fail without the goodbye failing, as on Temporal.
+    // These steps are best effort and do not fail the call, as in Temporal.
     if call.limits().cancel_polls_on_shutdown {
         cancel_polls(shared, &call, &request).await;
     }

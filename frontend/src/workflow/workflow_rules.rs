@@ -46,7 +46,7 @@ pub(super) async fn delete_workflow_rule(
     shared.namespaces.delete_workflow_rule(request).await
 }
 
-/// All of them at once: a namespace has few.
+/// Returns all rules in one page, since a namespace has few.
 pub(super) async fn list_workflow_rules(
     shared: &Shared,
     call: Call<()>,
@@ -57,7 +57,7 @@ pub(super) async fn list_workflow_rules(
     Ok(ws::ListWorkflowRulesResponse { rules: rules.into_values().collect(), ..Default::default() })
 }
 
-/// Refused always, as by Temporal.
+/// Always rejected, as in Temporal.
 pub(super) async fn trigger_workflow_rule(
     _shared: &Shared,
     _call: Call<()>,

@@ -1,4 +1,4 @@
-//! What workers answer to workflow tasks.
+//! Workers' responses to workflow tasks.
 
 use perdure_kernel::ServiceResult;
 use perdure_proto::{
@@ -39,7 +39,7 @@ pub(super) async fn respond_workflow_task_completed(
     shared.history.ask(to, call.caller, request, call.permit).await
 }
 
-/// Applies what the operator has set for the namespace.
+/// Applies the namespace's settings to the commands.
 fn apply_settings(shared: &Shared, call: &Call<tokens::WorkflowTask>, commands: &mut [Command]) {
     let own = shared.namespace_settings(call);
     for attributes in commands.iter_mut().filter_map(|command| command.attributes.as_mut()) {
@@ -62,8 +62,7 @@ fn apply_settings(shared: &Shared, call: &Call<tokens::WorkflowTask>, commands: 
     }
 }
 
-/// Other namespaces that commands name are read into the cache, where the shard looks. One that does not exist
-/// is the shard's to refuse.
+/// Loads the other namespaces that commands target into the cache that the shard reads. The shard rejects unknown ones.
 async fn find_namespaces(shared: &Shared, call: &Call<tokens::WorkflowTask>, commands: &[Command]) {
     for name in commands.iter().filter_map(named_namespace) {
         if !name.is_empty() && name != call.caller.namespace.name {

@@ -1,4 +1,4 @@
-//! Who may make which call: every RPC of the API, by role, through a real connection.
+//! Tests the authorization of every RPC for each role, over a real connection.
 
 use std::{collections::BTreeMap, net::TcpListener, sync::Arc, time::Duration};
 
@@ -128,7 +128,7 @@ async fn call(channel: &Channel, path: &str, body: Bytes, token: Option<&str>) -
 }
 
 #[tokio::test]
-async fn every_call_is_for_those_who_may_make_it() {
+async fn every_call_requires_its_role() {
     let server = TestServer::guarded(guard()).await;
     let api = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).unwrap();
     let callers = [
@@ -148,7 +148,7 @@ async fn every_call_is_for_those_who_may_make_it() {
         let needed = needed(&path).unwrap();
         let body = request(&api, service, rpc);
         for (token, has, of_cluster) in callers {
-            // Everybody who may read a namespace sees it listed.
+            // A caller that may read a namespace sees it listed.
             let listed = *rpc == "ListNamespaces" && (has >= Access::Read || token == Some("admin@other"));
             let may =
                 listed || (needed.access <= has && (of_cluster || !needed.of_cluster || needed.access == Access::Free));
@@ -171,7 +171,7 @@ async fn what_belongs_to_the_cluster_is_for_its_administrators() {
         ("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", Some("reader@*"), Code::PermissionDenied),
         ("/grpc.health.v1.Health/Check", None, Code::Ok),
         ("/elsewhere.v1.Service/Call", Some("admin@*"), Code::PermissionDenied),
-        // What cannot be read as a token is no stranger's.
+        // A malformed token is not treated as anonymous.
         ("/temporal.api.workflowservice.v1.WorkflowService/GetSystemInfo", Some("nonsense"), Code::PermissionDenied),
     ] {
         assert_eq!(call(&server.channel, path, Bytes::new(), token).await, expected, "{path} {token:?}");
@@ -179,7 +179,7 @@ async fn what_belongs_to_the_cluster_is_for_its_administrators() {
 }
 
 #[tokio::test]
-async fn a_refusal_says_no_more_than_that() {
+async fn a_denial_reveals_nothing() {
     let server = TestServer::guarded(guard()).await;
     let request = ws::DescribeNamespaceRequest { namespace: "no such namespace".to_owned(), ..Default::default() };
     let status = server.workflows().describe_namespace(request).await.unwrap_err();
@@ -188,7 +188,7 @@ async fn a_refusal_says_no_more_than_that() {
 }
 
 #[tokio::test]
-async fn who_comes_in_by_an_internal_frontend_is_asked_nothing() {
+async fn an_internal_frontend_skips_authorization() {
     let parts = Parts::guarded(Default::default(), Some(Arc::new(guard())), answer_history, answer_matching).await;
     let system = ActorSystem::threads(1, Arc::new(SystemClock::new())).unwrap();
     for (trusted, expected) in [(false, Code::PermissionDenied), (true, Code::Ok)] {

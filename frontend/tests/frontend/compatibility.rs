@@ -1,4 +1,4 @@
-//! Holds `docs/compatibility.md` against the API and the code.
+//! Checks `docs/compatibility.md` against the API and the code.
 
 use perdure_frontend::{OPERATOR_UNSERVED, WORKFLOW_UNSERVED};
 use perdure_proto::api::enums::EventType;

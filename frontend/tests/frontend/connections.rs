@@ -1,4 +1,4 @@
-//! Connections: how long they last, what ends them, and that no answer is lost by it.
+//! Tests connection lifetimes, and that closing a connection loses no response.
 
 use std::{net::TcpListener, sync::Arc, time::Duration};
 
@@ -23,7 +23,7 @@ use tonic::{Code, Request, body::Body};
 type HeldPoll = Ask<Poll<ws::PollWorkflowTaskQueueRequest>, Box<ws::PollWorkflowTaskQueueResponse>>;
 type Client = WorkflowServiceClient<Wire>;
 
-/// Calls go straight to one connection: nothing reconnects, nothing is tried again.
+/// A transport over one connection, without reconnects or retries.
 #[derive(Clone)]
 struct Wire(SendRequest<Body>);
 
@@ -49,7 +49,7 @@ struct Line {
     ended: JoinHandle<hyper::Result<()>>,
     /// The server's end.
     served: JoinHandle<()>,
-    /// What carries the bytes.
+    /// The task that copies bytes between the two ends.
     cable: JoinHandle<()>,
 }
 
@@ -58,7 +58,7 @@ impl Line {
         Self::with_window(parts, 1024 * 1024).await
     }
 
-    /// `window`: bytes of an answer that the client takes before it has looked at them.
+    /// `window` is the client's HTTP/2 flow control window, in bytes.
     async fn with_window(parts: &Parts, window: u32) -> Self {
         let ((here, mut left), (mut right, there)) = (tokio::io::duplex(64 * 1024), tokio::io::duplex(64 * 1024));
         let cable = tokio::spawn(async move {
@@ -80,7 +80,7 @@ impl Line {
     }
 }
 
-/// A frontend whose polls for workflow tasks are in the test's hands.
+/// A frontend whose workflow task polls are answered by the test.
 async fn with_polls(settings: FrontendSettings) -> (Parts, UnboundedReceiver<HeldPoll>) {
     let (tell, polls) = mpsc::unbounded_channel();
     let matching = move |call: MatchingCall, log: &Log| match call {
@@ -121,13 +121,13 @@ async fn closed(wire: &Wire) -> Duration {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_has_come_of_age_ends_with_its_polls_answered() {
+async fn a_connection_at_max_age_closes_with_its_polls_answered() {
     let (parts, mut polls) = with_polls(FrontendSettings::default()).await;
     let Line { mut client, wire, ended, served, .. } = Line::connect(&parts).await;
     let (mut others, begun) = (client.clone(), Instant::now());
     let polling = tokio::spawn(async move { client.poll_workflow_task_queue(poll()).await });
     let held = polls.recv().await.unwrap();
-    // This client makes no new connection when it is told to: its next call shows that it was.
+    // This client does not reconnect after GOAWAY, so its next call fails.
     while others.describe_workflow_execution(describe()).await.is_ok() {
         sleep(Duration::from_secs(1)).await;
     }
@@ -163,7 +163,7 @@ async fn the_settings_of_connections_act() {
     let took = closed(&line.wire).await;
     assert!(took.abs_diff(idle) <= Duration::from_millis(50), "idle for {took:?}");
 
-    // A client that says nothing any more, not even to a ping.
+    // A client that stops responding, even to pings.
     let settings = ConnectionSettings { ping_interval: age, ping_timeout: grace, ..Default::default() };
     let (parts, _polls) = with_polls(short(settings)).await;
     let (mut here, there) = tokio::io::duplex(1024);
@@ -193,7 +193,7 @@ async fn cancelled_calls_do_not_end_the_connection_for_others() {
                 Box::pin(async move { client.poll_workflow_task_queue(poll()).await })
             })
             .collect();
-        // Every call is on its way before the first is given up.
+        // Every call is sent before the first is cancelled.
         std::future::poll_fn(|cx| {
             for call in &mut calls {
                 assert!(call.as_mut().poll(cx).is_pending());
@@ -248,9 +248,9 @@ async fn a_server_that_leaves_answers_everybody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_task_that_cannot_be_sent_is_told_of() {
+async fn an_undeliverable_task_is_reported() {
     let (parts, mut polls) = with_polls(FrontendSettings::default()).await;
-    // The client takes a part of the answer, and goes.
+    // The client reads part of the response and disconnects.
     let Line { mut client, served, cable, .. } = Line::with_window(&parts, 16 * 1024).await;
     let polling = tokio::spawn(async move { client.poll_workflow_task_queue(poll()).await });
     let held = polls.recv().await.unwrap();
@@ -264,7 +264,7 @@ async fn a_task_that_cannot_be_sent_is_told_of() {
 }
 
 #[tokio::test]
-async fn who_has_connected_is_served_and_then_nobody_is() {
+async fn draining_serves_connected_clients_and_refuses_new_ones() {
     let parts = Parts::new(FrontendSettings::default(), answer_history, answer_matching).await;
     let system = ActorSystem::threads(2, Arc::new(SystemClock::new())).unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -1,4 +1,4 @@
-//! What served RPCs do with well-formed requests: defaults, conversions, tokens; and what the others say.
+//! Tests well-formed requests (defaults, conversions, tokens) and the response of unimplemented RPCs.
 
 use std::time::Duration as StdDuration;
 

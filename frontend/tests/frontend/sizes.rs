@@ -31,8 +31,8 @@ async fn send(server: &TestServer, size: usize, packed: bool) -> Result<(), Stat
     client.signal_workflow_execution(signal(size)).await.map(drop)
 }
 
-/// SDKs take a message for too large, and fail the task that it answers for good, when the code is
-/// `RESOURCE_EXHAUSTED` and the text begins in one of these ways. Otherwise they send it again for ever.
+/// SDKs recognize an oversized message by `RESOURCE_EXHAUSTED` and these text prefixes, and then fail the task
+/// permanently. Otherwise they retry forever.
 #[tokio::test]
 async fn messages_over_the_limit_are_refused_in_the_words_sdks_look_for() {
     let server = TestServer::start().await;
@@ -76,10 +76,10 @@ async fn requests_together_may_take_so_much_memory() {
         let status = send(&server, MIB, packed).await.unwrap_err();
         assert_eq!((status.code(), detail(&status).as_str()), (Code::ResourceExhausted, "ResourceExhaustedFailure"));
         assert_eq!(status.metadata().get("x-resource-exhausted-cause").unwrap(), "SystemOverloaded");
-        // Small ones pass all the same.
+        // Small requests are still admitted.
         send(&server, 1000, packed).await.unwrap();
 
-        // Who gives up makes room.
+        // Cancelling a call releases its budget.
         for call in waiting {
             call.abort();
             assert!(call.await.unwrap_err().is_cancelled());

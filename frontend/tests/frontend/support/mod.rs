@@ -47,7 +47,7 @@ pub const RUN_ID: &str = "2f1d4d1c-6a0e-4d4f-9a52-0f3f3c1f9a11";
 pub const DEFAULT_ID: &str = "id-of-default";
 pub const OTHER_ID: &str = "id-of-other";
 
-/// What the fakes were asked, as debug text.
+/// The requests that the fakes received, as debug text.
 pub type Log = Arc<Mutex<Vec<String>>>;
 
 /// The executions that history was asked about.
@@ -63,7 +63,7 @@ pub struct TestServer {
     pub permits: Permits,
 }
 
-/// A frontend without a socket, and what tests look at of it.
+/// A frontend without a socket, and the state that tests inspect.
 pub struct Parts {
     pub frontend: Frontend,
     pub log: Log,
@@ -85,7 +85,7 @@ impl TestServer {
         Self::serve(Parts::new(settings, history, matching).await).await
     }
 
-    /// One that asks callers who they are.
+    /// A frontend with authorization.
     pub async fn guarded(guard: Guard) -> Self {
         let settings = FrontendSettings::default();
         Self::serve(Parts::guarded(settings, Some(Arc::new(guard)), answer_history, answer_matching).await).await
@@ -115,7 +115,7 @@ impl TestServer {
         OperatorServiceClient::new(self.channel.clone())
     }
 
-    /// The last thing a fake was asked.
+    /// The last request that a fake received.
     pub fn last(&self) -> String {
         self.log.lock().unwrap().last().cloned().unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! What malformed requests are told: status code, detail and text, through real gRPC.
+//! Tests the status code, detail and text returned for malformed requests, over real gRPC.
 
 mod executions;
 mod rpc;
@@ -24,7 +24,7 @@ fn cases() -> Vec<Case> {
     .collect()
 }
 
-/// Where the answers to `cases` are not those expected.
+/// Describes each case whose response differs from the expected one.
 async fn differences(client: WorkflowServiceClient<Channel>, cases: Vec<Case>) -> Vec<String> {
     let mut differences = Vec::new();
     for (index, case) in cases.into_iter().enumerate() {
@@ -47,8 +47,8 @@ async fn malformed_requests_are_refused() {
     assert!(server.log.lock().unwrap().is_empty(), "a malformed request went through: {}", server.last());
 }
 
-/// Holds the table above against Temporal itself: start its development server with
-/// `--search-attribute Amount=Int` and give its address in `TEMPORAL_ADDRESS`.
+/// Runs the same cases against Temporal: start its development server with `--search-attribute Amount=Int` and put its
+/// address in `TEMPORAL_ADDRESS`.
 #[tokio::test]
 #[ignore = "needs a Temporal server"]
 async fn temporal_refuses_them_in_the_same_words() {

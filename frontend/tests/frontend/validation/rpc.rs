@@ -34,7 +34,7 @@ pub(crate) enum Rpc {
     HeartbeatById(Box<ws::RecordActivityTaskHeartbeatByIdRequest>),
 }
 
-/// A request and its refusal.
+/// A request and its expected error.
 pub(crate) struct Case {
     pub(crate) rpc: Rpc,
     pub(crate) code: Code,

@@ -64,7 +64,7 @@ pub(crate) fn poll_cases() -> Vec<Case> {
     ]
 }
 
-/// What Temporal refuses by default but its development server allows.
+/// Requests that Temporal rejects by default but its development server allows.
 pub(crate) fn old_versioning_cases() -> Vec<Case> {
     let capabilities = WorkerVersionCapabilities { build_id: "b".into(), use_versioning: true, ..Default::default() };
     #[expect(deprecated, reason = "older workers still send it")]
