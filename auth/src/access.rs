@@ -1,11 +1,11 @@
-//! What each call does: the table that Temporal's default authorizer goes by.
+//! The access level that each RPC requires, as in Temporal's default authorizer.
 
 use std::{collections::HashMap, sync::LazyLock};
 
-/// What a call does, from the least to the most.
+/// Access levels, from lowest to highest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Access {
-    /// Nothing that anybody would mind.
+    /// Requires no role.
     Free,
     /// Reads.
     Read,
@@ -15,12 +15,12 @@ pub enum Access {
     Admin,
 }
 
-/// What a call needs.
+/// The permission that a call requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Needed {
-    /// What it does.
+    /// The access level.
     pub access: Access,
-    /// Whether roles in one namespace are not enough.
+    /// Whether it requires a system-wide role rather than a namespace role.
     pub of_cluster: bool,
 }
 
@@ -41,8 +41,8 @@ fn row(line: &'static str) -> Option<(&'static str, Needed)> {
     Some((api, Needed { access, of_cluster: scope != "namespace" }))
 }
 
-/// What a method needs, by its full name; `None` for one that nobody may call. Services of the cluster's own take its
-/// administrators alone.
+/// The requirement of a method, by its full name; `None` if no role allows it. Cluster-internal services require a
+/// system administrator.
 pub fn needed(api: &str) -> Option<Needed> {
     let name = api.rsplit_once('.').map_or(api, |(_package, name)| name);
     if let Some(needed) = TABLE.get(name) {

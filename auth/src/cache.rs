@@ -1,4 +1,4 @@
-//! Answers that hold for a while.
+//! A bounded cache with per-entry expiry.
 
 use std::{
     borrow::Borrow,
@@ -9,10 +9,10 @@ use std::{
 
 use perdure_kernel::Timestamp;
 
-/// Answers kept at a time; beyond, those that no longer hold go, and all if that is not enough.
+/// Maximum entries. When full, expired entries are evicted, and all entries if that is not enough.
 const ANSWERS_MAX: usize = 10_000;
 
-/// Answers by what was asked, each until it no longer holds.
+/// Values with their expiry times.
 #[derive(Debug)]
 pub(crate) struct Cache<K, V>(RwLock<HashMap<K, (Timestamp, V)>>);
 

@@ -1,4 +1,4 @@
-//! Who a caller is by his certificate alone, for authorizers that need no roles.
+//! Identifies callers by certificate alone, for authorizers that need no roles.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,7 +9,7 @@ use crate::{AuthError, AuthInfo, ClaimMapper, Claims};
 /// A certificate does not change while its connection lives.
 const HOLDS: Duration = Duration::from_secs(3600);
 
-/// Names callers by their certificates.
+/// Maps a client certificate to claims.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Certificates;
 

@@ -1,4 +1,4 @@
-//! What is known of a caller.
+//! A caller's identity and roles.
 
 use std::{any::Any, collections::BTreeMap, fmt, ops::BitOr, sync::Arc};
 
@@ -6,7 +6,7 @@ use perdure_tls::Certificate;
 
 use crate::{Access, access::Needed};
 
-/// What a caller may do in a namespace, or in all.
+/// A set of roles, in one namespace or system-wide.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct Role(u8);
 
@@ -15,7 +15,7 @@ impl Role {
     pub const NONE: Self = Self(0);
     /// Nothing by itself: workers need [`Role::WRITER`], as with Temporal.
     pub const WORKER: Self = Self(1);
-    /// Look at everything.
+    /// Read-only access.
     pub const READER: Self = Self(2);
     /// Start and change executions, and work on them.
     pub const WRITER: Self = Self(4);
@@ -36,7 +36,7 @@ impl Role {
         self.0 >= least.0
     }
 
-    /// Its parts by name.
+    /// The names of the roles in this set.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         Self::NAMES.into_iter().filter(move |(role, _)| self.0 & role.0 != 0).map(|(_, name)| name)
     }
@@ -56,25 +56,25 @@ impl fmt::Debug for Role {
     }
 }
 
-/// What is known of a caller.
+/// A caller's identity and roles.
 #[derive(Clone, Debug, Default)]
 pub struct Claims {
-    /// Who he is.
+    /// The caller's name.
     pub subject: String,
-    /// His role in every namespace, and in what belongs to none.
+    /// The system-wide role, which applies in every namespace and to cluster-level calls.
     pub system: Role,
-    /// His roles in single namespaces, by name.
+    /// Roles by namespace name.
     pub namespaces: BTreeMap<String, Role>,
-    /// Groups that he belongs to.
+    /// The caller's groups.
     pub groups: Vec<String>,
-    /// Names in his certificate, its common name first.
+    /// The names in the caller's certificate, common name first.
     pub certificate: Vec<String>,
-    /// Whatever a program's mapper wants to tell its authorizer.
+    /// Custom data from an embedder's claim mapper for its authorizer.
     pub extensions: Option<Arc<dyn Any + Send + Sync>>,
 }
 
 impl Claims {
-    /// Adds what a certificate says; without a subject of a token its own counts.
+    /// Adds a certificate's names. The certificate also supplies the subject if no token did.
     pub(crate) fn show(&mut self, certificate: Option<&Certificate>) {
         let Some(certificate) = certificate else { return };
         let names = [&certificate.common_name].into_iter().chain(&certificate.names);
@@ -84,7 +84,7 @@ impl Claims {
         }
     }
 
-    /// The role that counts for a namespace.
+    /// The effective role in a namespace.
     pub fn role_in(&self, namespace: &str) -> Role {
         self.system | self.namespaces.get(namespace).copied().unwrap_or_default()
     }

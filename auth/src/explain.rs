@@ -1,4 +1,4 @@
-//! What would be decided about a call, in words.
+//! Explains the authorization decision for a hypothetical call.
 
 use std::net::IpAddr;
 
@@ -7,20 +7,20 @@ use perdure_proto::RPCS;
 
 use crate::{Access, CallTarget, Claims, Guard, Visitor, needed};
 
-/// What would be decided, and why.
+/// A decision and its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
-    /// Whether the call would be let through.
+    /// Whether the call would be allowed.
     pub allowed: bool,
-    /// Who calls, and why it would or would not.
+    /// The caller's identity and the reason for the decision.
     pub text: String,
 }
 
-/// The full name of a call.
+/// The full method name of an RPC.
 ///
 /// # Errors
 ///
-/// There is none of this name.
+/// No RPC has this name.
 pub fn method(name: &str) -> Result<String, String> {
     if name.starts_with('/') {
         return Ok(name.to_owned());
@@ -48,8 +48,9 @@ pub async fn explained(
         Ok(claims) => claims,
         Err(refusal) => return Explanation { allowed: false, text: format!("refused: {}", refusal.cause) },
     };
-    let who =
-        claims.as_deref().map_or_else(|| "a stranger, without token or certificate".to_owned(), |it| who(it, target));
+    let who = claims
+        .as_deref()
+        .map_or_else(|| "an anonymous caller, without token or certificate".to_owned(), |it| who(it, target));
     let decision = guard.decide_in_context(claims.as_deref(), target, &context).await;
     let why = match (&decision, guard.rules()) {
         (Err(refusal), _) if refusal.failed => refusal.cause.clone(),
@@ -72,7 +73,7 @@ fn who(claims: &Claims, target: &CallTarget<'_>) -> String {
     let roles: Vec<&str> = claims.role_in(target.namespace).names().collect();
     let roles = if roles.is_empty() { "no role".to_owned() } else { roles.join(" and ") };
     let place = if target.namespace.is_empty() { "the cluster" } else { target.namespace };
-    let subject = if claims.subject.is_empty() { "somebody without a name" } else { &claims.subject };
+    let subject = if claims.subject.is_empty() { "an unnamed caller" } else { &claims.subject };
     format!(
         "{subject}: {roles} in {place}{}{}",
         list("groups", &claims.groups),
@@ -93,5 +94,5 @@ fn need(target: &CallTarget<'_>) -> String {
     } else {
         target.namespace
     };
-    format!("it takes the role {role} in {place}")
+    format!("it requires the role {role} in {place}")
 }

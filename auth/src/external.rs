@@ -1,4 +1,4 @@
-//! `authorizer: external`: asks another service, in the words of Envoy's external authorization.
+//! `authorizer: external`: delegates decisions to a service that implements Envoy's external authorization API.
 
 use std::{collections::BTreeMap, fmt, io, sync::Arc, time::Duration};
 
@@ -22,7 +22,7 @@ use crate::{AuthError, Authorizer, CallContext, CallTarget, Claims, Decision, ca
 /// The call that is made.
 const CHECK: PathAndQuery = PathAndQuery::from_static("/envoy.service.auth.v3.Authorization/Check");
 
-/// Asks a service that speaks `envoy.service.auth.v3.Authorization`. Without an answer in time a call is refused.
+/// A client of `envoy.service.auth.v3.Authorization`. It fails closed: on a timeout the call is denied.
 pub struct External {
     channel: Channel,
     tls: Option<Arc<ClientSide>>,
@@ -30,13 +30,13 @@ pub struct External {
     timeout: Duration,
     cache_for: Duration,
     clock: Arc<dyn Clock>,
-    /// By the SHA-256 of the whole question: each part of it may count, and headers may be large or secret. Only what the
-    /// service has said: a failure is forgotten at once.
+    /// Decisions, keyed by the SHA-256 of the whole check request: any part may matter, and headers may be large or
+    /// secret. Failures are not cached.
     answers: Cache<Vec<u8>, bool>,
 }
 
 impl External {
-    /// The service that a configuration names. It is connected to when it is first asked.
+    /// Creates a client for the configured service. It connects on first use.
     ///
     /// # Errors
     ///
@@ -55,7 +55,7 @@ impl External {
                 stream.map(TokioIo::new).map_err(|error| io::Error::new(error.kind(), reason(&error)))
             }
         });
-        // Without a scheme of its own: TLS is seen to above.
+        // Always `http://`, because the connector above handles TLS.
         let plain = format!("http://{}", uri.authority().map(ToString::to_string).unwrap_or_default());
         let endpoint = Endpoint::from_shared(plain).map_err(|error| wrong(error.to_string()))?;
         Ok(Self {
@@ -87,10 +87,11 @@ impl External {
             let codec = ProstCodec::<CheckRequest, CheckResponse>::default();
             client.unary(request, CHECK, codec).await.map_err(|status| status.to_string())
         };
-        let failed = |why: String| AuthError(format!("the external authorizer does not answer: {why}"));
+        let failed = |why: String| AuthError(format!("the external authorizer did not respond: {why}"));
         let answer = timeout(self.timeout, asking).await;
-        let answer = answer.map_err(|_elapsed| failed(format!("not within {:?}", self.timeout)))?.map_err(failed)?;
-        // As with Envoy, an answer without a status is a yes.
+        let answer =
+            answer.map_err(|_elapsed| failed(format!("timed out after {:?}", self.timeout)))?.map_err(failed)?;
+        // As in Envoy, a response without a status allows the call.
         Ok(answer.into_inner().status.is_none_or(|status| status.code == 0))
     }
 }
@@ -144,7 +145,7 @@ impl Authorizer for External {
 }
 
 fn question(claims: Option<&Claims>, target: &CallTarget<'_>, call: &CallContext) -> CheckRequest {
-    // Without the port, which would make every connection a new question.
+    // Omit the port, which would give every connection its own cache key.
     let socket = call.address.map(|address| SocketAddress { address: address.to_string() });
     let none = Claims::default();
     let claims = claims.unwrap_or(&none);
@@ -175,7 +176,7 @@ fn question(claims: Option<&Claims>, target: &CallTarget<'_>, call: &CallContext
     }
 }
 
-// The parts of Envoy's messages that are used, by their numbers there.
+// The subset of Envoy's messages that is used, with Envoy's field numbers.
 
 #[derive(Clone, PartialEq, Message)]
 struct CheckRequest {

@@ -1,4 +1,4 @@
-//! Claim mapper and authorizer together, as a configuration or a program gives them.
+//! Combines a claim mapper and an authorizer, from the configuration or an embedding program.
 
 use std::{
     fmt,
@@ -19,7 +19,7 @@ use crate::{
     Roles, Rules, Tokens, certificates::Certificates, external::client_side, permissions::Permissions,
 };
 
-/// What a program brings in place of what is built in.
+/// An embedding program's replacements for the built-in components.
 #[derive(Clone, Default)]
 pub struct Own {
     /// Its claim mapper.
@@ -28,10 +28,10 @@ pub struct Own {
     pub authorizer: Option<Arc<dyn Authorizer>>,
 }
 
-/// What every call passes where somebody is asked who he is.
+/// Authenticates and authorizes every call.
 pub struct Guard {
     mapper: Arc<dyn ClaimMapper>,
-    /// Without one everybody with a valid token may do everything.
+    /// Without one, every caller with a valid token has full access.
     authorizer: Option<Arc<dyn Authorizer>>,
     token_header: String,
     extra_header: String,
@@ -41,16 +41,16 @@ pub struct Guard {
     authorizer_tls: Option<Arc<ClientSide>>,
 }
 
-/// Whoever is at the other end of a connection.
+/// The remote end of a connection.
 #[derive(Debug, Default)]
 pub struct Visitor {
     certificate: Option<Certificate>,
-    /// He comes by a door that only the cluster's own can reach.
+    /// It connected through a cluster-internal listener.
     trusted: bool,
     known: Mutex<Option<Known>>,
 }
 
-/// Claims that were found for the last call.
+/// The cached claims of the last call.
 #[derive(Debug)]
 struct Known {
     token: Option<String>,
@@ -59,14 +59,14 @@ struct Known {
     claims: Arc<Claims>,
 }
 
-/// A call that is refused.
+/// A denied call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// For the client; mostly nothing.
+    /// The reason given to the client, usually none.
     pub reason: Option<String>,
-    /// For the operator.
+    /// The cause, for the operator's log.
     pub cause: String,
-    /// Whether nobody could decide, in place of a decision.
+    /// True if the call was denied because no decision could be made.
     pub failed: bool,
 }
 
@@ -77,24 +77,24 @@ impl Refusal {
 }
 
 impl Visitor {
-    /// Somebody who has shown this certificate, if he has shown one.
+    /// A peer with its client certificate, if it presented one.
     pub fn new(certificate: Option<Certificate>) -> Self {
         Self { certificate, ..Self::default() }
     }
 
-    /// One of the cluster's own, who may do everything.
+    /// A cluster-internal peer, which has full access.
     pub fn trusted() -> Self {
         Self { trusted: true, ..Self::default() }
     }
 
-    /// Whether he may do everything.
+    /// Whether the peer has full access.
     pub fn is_trusted(&self) -> bool {
         self.trusted
     }
 }
 
 impl Guard {
-    /// The guard that a configuration asks for, with what a program brings; `None` where everybody may do everything.
+    /// Builds the guard from the configuration and the embedder's components; `None` if authorization is off.
     ///
     /// # Errors
     ///
@@ -152,17 +152,17 @@ impl Guard {
         }))
     }
 
-    /// Keys that tokens are checked with, and how often they are to be read again; zero is never.
+    /// The keys that verify tokens, and their refresh interval; zero disables refreshing.
     pub fn keys(&self) -> Option<(&Arc<Keys>, Duration)> {
         self.keys.as_ref().map(|keys| (keys, self.keys_refreshed))
     }
 
-    /// The header of the token, in small letters.
+    /// The name of the token header, in lower case.
     pub(crate) fn token_header(&self) -> &str {
         &self.token_header
     }
 
-    /// The file that decides, to be followed.
+    /// The rules, whose file is to be reloaded.
     pub fn rules(&self) -> Option<&Arc<Rules>> {
         self.rules.as_ref()
     }
@@ -182,11 +182,11 @@ impl Guard {
         CallContext::new(address, headers.into_iter().filter(|(name, _)| is_read(*name)))
     }
 
-    /// Who makes a call. `header` gives the headers of the request by their names in small letters.
+    /// Authenticates a call. `header` looks up a request header by its lower-case name.
     ///
     /// # Errors
     ///
-    /// What he shows is not valid.
+    /// The credentials are invalid.
     pub async fn claims<'a>(
         &self,
         visitor: &Visitor,
@@ -219,16 +219,16 @@ impl Guard {
         Ok(Some(claims))
     }
 
-    /// Whether somebody with these claims may make a call.
+    /// Authorizes a call by a caller with these claims.
     ///
     /// # Errors
     ///
-    /// He may not, or nobody can tell.
+    /// The call is denied, or the authorizer failed.
     pub async fn decide(&self, claims: Option<&Claims>, target: &CallTarget<'_>) -> Result<(), Refusal> {
         self.decide_in_context(claims, target, &CallContext::default()).await
     }
 
-    /// The same for a call whose [context](Guard::context) is known.
+    /// Like [`Guard::decide`], with the call's [context](Guard::context).
     ///
     /// # Errors
     ///
@@ -244,7 +244,7 @@ impl Guard {
             Decision::Allow => Ok(()),
             Decision::Deny { reason } => {
                 let who = claims.map_or("a stranger", |claims| match claims.subject.as_str() {
-                    "" => "somebody without a name",
+                    "" => "an unnamed caller",
                     subject => subject,
                 });
                 let place = if target.namespace.is_empty() { "the cluster" } else { target.namespace };
@@ -264,7 +264,8 @@ fn wrong(config: &Authorization, item: &Item<String>, text: String) -> Problem {
     Problem { at: item.place(&config.origin), cause: Cause::Contradiction(text) }
 }
 
-/// Roles that nobody hands out: with Temporal everybody may do everything then, though it looks as if nobody could.
+/// Reports a role-based authorizer without a claim mapper. Temporal allows every call in that case, although the
+/// configuration appears to deny them all.
 fn without_roles(config: &Authorization) -> Option<Problem> {
     (*config.authorizer == Some(Provider::Default) && config.claim_mapper.is_none()).then(|| {
         let key = config.origin.key("authorizer");
@@ -277,8 +278,8 @@ fn read_rules(config: &Authorization) -> Result<Arc<Rules>, Problem> {
     Rules::read(&config.rules_file).map(Arc::new).map_err(|text| wrong(config, &config.rules_file, text))
 }
 
-/// Tells what is wrong with what a configuration names: its regular expression, its permissions, its file of rules, the
-/// certificates for its external authorizer.
+/// Validates what the configuration refers to: its regular expression, permissions, rules file and the external
+/// authorizer's certificates.
 pub fn check(config: &Authorization) -> Vec<Problem> {
     let permissions = Permissions::new(config).err();
     let rules = (*config.authorizer == Some(Provider::Rules) && !config.rules_file.is_empty())

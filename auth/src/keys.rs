@@ -1,4 +1,4 @@
-//! Keys that tokens are signed with, from the places that an identity provider publishes them at.
+//! Token signing keys, fetched from an identity provider's JWKS endpoints.
 
 use std::{collections::HashMap, fmt, sync::Arc, time::Duration};
 
@@ -10,27 +10,27 @@ use perdure_kernel::Timestamp;
 use serde_json::Value;
 use tokio::sync::Mutex;
 
-/// How long a token of an unknown key does not lead to another look at the sources.
+/// Minimum interval between refreshes triggered by an unknown key id.
 const LOOK_AGAIN: Duration = Duration::from_secs(10);
 
-/// Keys of one source; providers publish a handful.
+/// Maximum keys per source. Providers publish only a few.
 const KEYS_MAX: usize = 1_000;
 
-/// Reads the documents that key sources are.
+/// Fetches JWKS documents.
 #[async_trait]
 pub trait Fetch: Send + Sync + 'static {
     /// The document at `uri`: `https://`, `http://` or `file://`.
     ///
     /// # Errors
     ///
-    /// There is none, or it took too long.
+    /// The fetch failed or timed out.
     async fn fetch(&self, uri: &str) -> Result<Vec<u8>, String>;
 }
 
-/// By their ids. Keys of different families may share one.
+/// Keys by id. Keys of different algorithm families may share an id.
 type KeySet = HashMap<String, Vec<Arc<DecodingKey>>>;
 
-/// The keys of all sources. Each source's last good keys hold until it gives others.
+/// The keys of all sources. A source's last good keys stay in effect until it returns new ones.
 pub struct Keys {
     sources: Vec<String>,
     fetch: Arc<dyn Fetch>,
@@ -40,7 +40,7 @@ pub struct Keys {
 
 struct Read {
     of_sources: Vec<KeySet>,
-    /// When they were looked at last.
+    /// When the sources were last fetched.
     at: Option<Timestamp>,
 }
 
@@ -51,29 +51,29 @@ impl Keys {
         Self { sources, fetch, all: ArcSwap::default(), read }
     }
 
-    /// Reads all sources again. A line for each that gave no keys.
+    /// Refetches all sources. Returns an error message for each that gave no keys.
     pub async fn refresh(&self, now: Timestamp) -> Vec<String> {
         let mut read = self.read.lock().await;
         self.read_again(&mut read, now).await
     }
 
-    /// The key of this id. An unknown one is looked for at the sources, as long as that is not done too often: providers
-    /// sign with a new key before everybody has it.
+    /// The key with this id. An unknown id triggers a rate-limited refresh, because providers sign with a new key
+    /// before every server has fetched it.
     pub(crate) async fn find(&self, id: &str, family: AlgorithmFamily, now: Timestamp) -> Option<Arc<DecodingKey>> {
         let known = || {
             let all = self.all.load();
             let keys = all.get(id)?;
-            // One of another family says best what is wrong with the token.
+            // Falling back to a key of another family gives the clearest error.
             keys.iter().rfind(|key| key.family() == family).or(keys.last()).map(Arc::clone)
         };
         if let Some(key) = known() {
             return Some(key);
         }
         let mut read = self.read.lock().await;
-        // Somebody else may have looked meanwhile.
+        // Another task may have refreshed the keys meanwhile.
         if known().is_none() && read.at.is_none_or(|at| now.since(at) >= LOOK_AGAIN) {
             for failure in self.read_again(&mut read, now).await {
-                tracing::warn!(failure, "keys of tokens cannot be read; those known before hold");
+                tracing::warn!(failure, "failed to refresh token signing keys; keeping the previous keys");
             }
         }
         known()
@@ -103,9 +103,9 @@ impl fmt::Debug for Keys {
     }
 }
 
-/// The keys of a JWKS document. Kinds that tokens are not signed with are left out.
+/// Parses a JWKS document, skipping keys that cannot verify tokens.
 fn key_set(document: &[u8]) -> Result<KeySet, String> {
-    let document: Value = serde_json::from_slice(document).map_err(|error| format!("it is no JSON: {error}"))?;
+    let document: Value = serde_json::from_slice(document).map_err(|error| format!("it is not JSON: {error}"))?;
     let listed = document.get("keys").and_then(Value::as_array);
     let listed = listed.ok_or("it has no list of keys; name the address of the keys themselves (jwks_uri)")?;
     let mut keys = KeySet::new();
@@ -120,7 +120,7 @@ fn key(listed: &Value) -> Option<(String, Arc<DecodingKey>)> {
         return None;
     }
     let mut listed = listed.clone();
-    // Java writes a sign byte before the modulus, which RFC 7518 forbids and Go passes over.
+    // Java writes a sign byte before the modulus, which RFC 7518 forbids and Go ignores.
     if let Some(Value::String(modulus)) = listed.get_mut("n") {
         let bytes = URL_SAFE_NO_PAD.decode(modulus.trim_end_matches('=')).ok()?;
         *modulus = URL_SAFE_NO_PAD.encode(&bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]);

@@ -1,11 +1,12 @@
-//! Who may do what.
+//! Authentication and authorization.
 //!
-//! A call passes two: a [`ClaimMapper`] says who the caller is and what roles he has, an [`Authorizer`] says whether he may
-//! make this call. Both are traits, with the inputs and decisions of Temporal's; programs that embed a server bring their
-//! own. [`Guard`] holds the two together. Built in are those that `global.authorization` names: [`Tokens`] reads JSON web
-//! tokens, [`Roles`] decides by roles as Temporal does, [`Rules`] by a file, [`External`] asks another service.
+//! A call passes two steps: a [`ClaimMapper`] determines the caller's identity and roles, and an [`Authorizer`] decides
+//! whether to allow the call. Both are traits with the same inputs and decisions as Temporal's, and embedding programs
+//! can supply their own. [`Guard`] combines the two. `global.authorization` selects among the built-in ones: [`Tokens`]
+//! verifies JWTs, [`Roles`] decides by role as Temporal does, [`Rules`] decides by a file, and [`External`] calls
+//! another service.
 //!
-//! Nothing here logs a token, and a refusal does not tell the caller why.
+//! This crate never logs a token, and a denial does not reveal its cause to the caller.
 
 mod access;
 mod cache;
@@ -40,23 +41,23 @@ pub use roles::Roles;
 pub use rules::Rules;
 pub use tokens::Tokens;
 
-/// What a caller shows of himself.
+/// A caller's credentials.
 #[derive(Clone, Copy, Default)]
 pub struct AuthInfo<'a> {
-    /// The header of the token, such as `Bearer abc`.
+    /// The value of the token header, such as `Bearer abc`.
     pub token: Option<&'a str>,
-    /// The header of further data.
+    /// The value of the extras header.
     pub extra: Option<&'a str>,
-    /// The client's certificate, which was checked.
+    /// The client's verified certificate.
     pub certificate: Option<&'a Certificate>,
 }
 
-/// A call that somebody wants to make.
+/// The call to authorize.
 #[derive(Clone, Copy)]
 pub struct CallTarget<'a> {
     /// The full method, such as `/temporal.api.workflowservice.v1.WorkflowService/StartWorkflowExecution`.
     pub api: &'a str,
-    /// The namespace that it is about; empty for calls about none.
+    /// The call's namespace; empty for a cluster-level call.
     pub namespace: &'a str,
     /// The request: one of the types of `perdure_proto`.
     pub request: &'a (dyn Any + Send + Sync),
@@ -65,49 +66,49 @@ pub struct CallTarget<'a> {
 /// Whether a call may be made.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// It may.
+    /// The call is allowed.
     Allow,
-    /// It may not. Clients are told the reason, if there is one.
+    /// The call is denied. The client receives the reason, if any.
     Deny {
         /// For the client.
         reason: Option<String>,
     },
 }
 
-/// Why nobody could say who calls or what he may do. The caller learns that he is refused and no more.
+/// Why authentication or authorization failed. The caller learns only that the call was denied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct AuthError(pub String);
 
-/// Says who calls, and what roles he has.
+/// Maps credentials to an identity and roles.
 #[async_trait]
 pub trait ClaimMapper: Send + Sync + 'static {
     /// The caller's claims.
     ///
     /// # Errors
     ///
-    /// What he shows is not valid: the call is refused.
+    /// The credentials are invalid. The call is denied.
     async fn claims(&self, info: &AuthInfo<'_>) -> Result<Arc<Claims>, AuthError>;
 
-    /// Whether it is asked also about callers who show nothing. Without it they have no claims.
+    /// Whether the mapper is also called for anonymous callers. Otherwise they have no claims.
     fn maps_strangers(&self) -> bool {
         false
     }
 
-    /// How long claims hold for whoever shows the same on the same connection; zero asks for every call.
+    /// How long claims are cached for the same credentials on the same connection; zero disables caching.
     fn holds_for(&self) -> Duration {
         Duration::ZERO
     }
 }
 
-/// Says whether a call may be made.
+/// Decides whether a call is allowed.
 #[async_trait]
 pub trait Authorizer: Send + Sync + 'static {
-    /// Decides about a call of somebody with these claims; `None` for a stranger.
+    /// Decides on a call. `claims` is `None` for an anonymous caller.
     ///
     /// # Errors
     ///
-    /// It cannot tell: the call is refused.
+    /// No decision could be made. The call is denied.
     async fn decide(&self, claims: Option<&Claims>, target: &CallTarget<'_>) -> Result<Decision, AuthError>;
 
     /// Decides with the peer's address and the request's headers too. The server calls this method, which by default
@@ -132,7 +133,7 @@ pub trait Authorizer: Send + Sync + 'static {
 }
 
 impl Decision {
-    /// A refusal without a word.
+    /// A denial without a reason.
     pub fn deny() -> Self {
         Self::Deny { reason: None }
     }

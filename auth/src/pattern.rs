@@ -1,12 +1,12 @@
-//! Names with `*` in them.
+//! Wildcard patterns.
 
-/// Whether a pattern, in which each `*` stands for any text, fits a name as a whole.
+/// Whether a pattern matches the whole name. Each `*` matches any text.
 pub fn fits(pattern: &str, name: &str) -> bool {
     let mut parts = pattern.split('*');
     let first = parts.next().unwrap_or_default();
     let Some(mut rest) = name.strip_prefix(first) else { return false };
     let Some(last) = parts.next_back() else { return rest.is_empty() };
-    // The leftmost fit of each part leaves most for those behind it.
+    // The leftmost match of each part leaves the most text for later parts.
     for part in parts {
         match rest.find(part) {
             Some(at) => rest = &rest[at + part.len()..],

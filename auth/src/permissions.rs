@@ -22,7 +22,7 @@ pub(crate) struct Permissions {
 }
 
 impl Permissions {
-    /// As the configuration says it.
+    /// Builds the mapping from the configuration.
     pub(crate) fn new(config: &Authorization) -> Result<Self, Problem> {
         let text = |item: &str, usual: &str| if item.is_empty() { usual.to_owned() } else { item.to_owned() };
         let of_groups = config.group_permissions.iter();
@@ -38,8 +38,8 @@ impl Permissions {
                 if permissions.role(entry).is_none() {
                     let key = config.origin.key("groupPermissions");
                     let text = format!(
-                        "{key}.{group} has {:?}, which is no permission; write namespace:role, such as billing:write, or \
-                         {SYSTEM}:read for all namespaces",
+                        "{key}.{group} has {:?}, which is not a permission; write namespace:role, such as \
+                         billing:write, or {SYSTEM}:read for all namespaces",
                         entry.value
                     );
                     return Err(Problem { at: entry.place(&config.origin), cause: Cause::Contradiction(text) });
@@ -49,7 +49,7 @@ impl Permissions {
         Ok(permissions)
     }
 
-    /// What the claims of a token say of its bearer.
+    /// Maps a token's payload to claims.
     pub(crate) fn claims(&self, token: &Value) -> Result<Claims, AuthError> {
         let subject = claim(token, &self.subject_claim).and_then(Value::as_str).filter(|subject| !subject.is_empty());
         let subject = subject.ok_or_else(|| AuthError(format!("the token has no claim {}", self.subject_claim)))?;
@@ -67,7 +67,7 @@ impl Permissions {
         Ok(claims)
     }
 
-    /// What one permission means; nothing for texts of another form, as identity providers mix them.
+    /// Parses one permission. Returns `None` for other formats, because identity providers mix in unrelated entries.
     fn role(&self, entry: &str) -> Option<(String, Role)> {
         let (namespace, role) = match &self.form {
             Some(form) => {
@@ -83,7 +83,7 @@ impl Permissions {
             "admin" => Role::ADMIN,
             _ => return None,
         };
-        // No namespace would be that of calls about the whole cluster.
+        // An empty namespace would match cluster-level calls.
         (!namespace.is_empty()).then(|| (namespace.to_owned(), role))
     }
 }
@@ -101,7 +101,8 @@ fn form(config: &Authorization) -> Result<Option<Regex>, Problem> {
     let wrong = |text: String| Problem { at: given.place(&config.origin), cause: Cause::Contradiction(text) };
     // The last line of the text says what is wrong, those before it show where.
     let last = |error: regex::Error| error.to_string().lines().last().unwrap_or_default().trim().to_owned();
-    let form = Regex::new(given).map_err(|error| wrong(format!("{key} is no regular expression: {}", last(error))))?;
+    let form =
+        Regex::new(given).map_err(|error| wrong(format!("{key} is not a regular expression: {}", last(error))))?;
     for group in ["namespace", "role"] {
         if !form.capture_names().flatten().any(|name| name == group) {
             return Err(wrong(format!("{key} has no group {group}; write (?P<{group}>...) around what stands for it")));
@@ -110,14 +111,14 @@ fn form(config: &Authorization) -> Result<Option<Regex>, Problem> {
     Ok(Some(form))
 }
 
-/// A claim by its name, or by the names on the way to it, with dots between them. Names may have dots themselves.
+/// Finds a claim by its name or dotted path. Names may themselves contain dots.
 fn claim<'a>(token: &'a Value, path: &str) -> Option<&'a Value> {
     token
         .get(path)
         .or_else(|| path.match_indices('.').find_map(|(dot, _)| claim(token.get(&path[..dot])?, &path[dot + 1..])))
 }
 
-/// A list of names, or one name. Names of groups have blanks and commas in them, so none is taken apart.
+/// A list of names, or one name. Group names may contain spaces and commas, so they are not split.
 fn names(claim: Option<&Value>) -> Vec<String> {
     match claim {
         Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
@@ -126,7 +127,7 @@ fn names(claim: Option<&Value>) -> Vec<String> {
     }
 }
 
-/// A list of permissions, or one text with spaces or commas between them, as the claim `scope` is.
+/// A list of permissions, or one string separated by spaces or commas, like the `scope` claim.
 fn entries(claim: Option<&Value>) -> Vec<String> {
     match claim {
         Some(Value::String(text)) => {
@@ -211,10 +212,10 @@ mod tests {
         for (keys, expected) in [
             (
                 "permissionsRegex: '(?P<namespace>.*'",
-                "permissionsRegex is no regular expression: error: unclosed group",
+                "permissionsRegex is not a regular expression: error: unclosed group",
             ),
             ("permissionsRegex: '(?P<role>.*)'", "permissionsRegex has no group namespace"),
-            ("groupPermissions: {a: [billing]}", "groupPermissions.a has \"billing\", which is no permission"),
+            ("groupPermissions: {a: [billing]}", "groupPermissions.a has \"billing\", which is not a permission"),
         ] {
             let error = permissions(keys).unwrap_err();
             assert!(error.contains(expected), "{error}");

@@ -8,7 +8,7 @@ use perdure_config::{AccessRule, AccessRules, Problem, static_config::Item};
 
 use crate::{Access, AuthError, Authorizer, CallTarget, Claims, Decision, needed, pattern::fits};
 
-/// Decides by a file of rules, each of which allows something. The file is followed.
+/// Decides by a file of allow rules, which can be reloaded.
 pub struct Rules {
     path: String,
     current: ArcSwap<Current>,
@@ -24,17 +24,17 @@ impl Rules {
     ///
     /// # Errors
     ///
-    /// A line for each thing that is wrong with it.
+    /// The file is unreadable or invalid. The text has one line per problem.
     pub fn read(path: &str) -> Result<Self, String> {
         let current = Current::read(path)?;
         Ok(Self { path: path.to_owned(), current: ArcSwap::from_pointee(current) })
     }
 
-    /// Reads the file again; tells whether it has changed.
+    /// Reloads the file, and returns whether it changed.
     ///
     /// # Errors
     ///
-    /// As [`Rules::read`]; the rules that were in force still are.
+    /// As for [`Rules::read`]. The previous rules stay in effect.
     pub fn renew(&self) -> Result<bool, String> {
         let fresh = Current::read(&self.path)?;
         let changed = fresh.text != self.current.load().text;
@@ -44,7 +44,7 @@ impl Rules {
         Ok(changed)
     }
 
-    /// The rule that allows a call, by its name or place; `None` if none does.
+    /// The name or position of the rule that allows a call; `None` if no rule does.
     pub fn explain(&self, claims: Option<&Claims>, target: &CallTarget<'_>) -> Option<String> {
         let current = self.current.load();
         let mut rules = current.rules.rules.iter().enumerate();
@@ -85,7 +85,7 @@ fn allows(rule: &AccessRule, claims: Option<&Claims>, target: &CallTarget<'_>) -
     one_fits(&rule.namespaces, target.namespace) && names(rule, target.api) && means(rule, claims, target.namespace)
 }
 
-/// Whether the rule is about this call.
+/// Whether the rule matches this RPC.
 fn names(rule: &AccessRule, api: &str) -> bool {
     let Some(needed) = needed(api) else { return false };
     let (service, call) = api.rsplit_once('/').unwrap_or(("", api));
@@ -93,13 +93,13 @@ fn names(rule: &AccessRule, api: &str) -> bool {
         "read" => needed.access <= Access::Read,
         "write" => needed.access <= Access::Write,
         "admin" | "*" => true,
-        // Its calls have names like those of the public API, and show every namespace.
+        // Its RPCs share names with the public API's, but expose every namespace.
         _ if service.ends_with(".AdminService") => false,
         pattern => fits(pattern, call),
     })
 }
 
-/// Whether the rule is about this caller: of each kind of who is given, he has one.
+/// Whether the rule matches this caller: it must match one entry of each selector that the rule sets.
 fn means(rule: &AccessRule, claims: Option<&Claims>, namespace: &str) -> bool {
     if *rule.anybody {
         return true;

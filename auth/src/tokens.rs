@@ -1,4 +1,4 @@
-//! `claimMapper: default`: reads JSON web tokens.
+//! `claimMapper: default`: verifies JSON Web Tokens (JWTs).
 
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -10,13 +10,13 @@ use serde_json::Value;
 
 use crate::{AuthError, AuthInfo, ClaimMapper, Claims, Keys, permissions::Permissions};
 
-/// How far the clocks of identity providers may be off.
+/// The allowed clock skew of identity providers.
 const LEEWAY: Duration = Duration::from_secs(60);
 
-/// How long a token that was checked is believed on its connection.
+/// How long a verified token is cached on its connection.
 const BELIEVED: Duration = Duration::from_secs(10);
 
-/// Reads the tokens that an identity provider has signed.
+/// Verifies tokens signed by an identity provider.
 pub struct Tokens {
     permissions: Permissions,
     audience: String,
@@ -42,9 +42,9 @@ impl Tokens {
         let head = jsonwebtoken::decode_header(token).map_err(wrong)?;
         let Some(id) = head.kid else { return refused("the token does not name its key (kid)") };
         let Some(key) = self.keys.find(&id, head.alg.family(), now).await else {
-            return Err(AuthError(format!("the token is signed with the key {id:?}, which no source has")));
+            return Err(AuthError(format!("the token is signed with the key {id:?}, which no key source has")));
         };
-        // A shared secret cannot be published, so nobody signs with one.
+        // Reject HMAC: a published key is not a secret.
         if head.alg.family() == AlgorithmFamily::Hmac {
             return refused("the token is signed with a secret in place of a key");
         }
@@ -84,7 +84,8 @@ impl ClaimMapper for Tokens {
     }
 }
 
-/// Times and audience are looked at here: Temporal's rules differ from the library's, and the clock is an argument.
+/// Makes the library check only the signature. Times and audience are checked here, because Temporal's rules differ
+/// from the library's and the clock is injected.
 fn signature_alone(algorithm: Algorithm) -> Validation {
     let mut validation = Validation::new(algorithm);
     validation.required_spec_claims.clear();
@@ -100,7 +101,7 @@ fn in_time(token: &Value, now: Timestamp) -> Result<(), AuthError> {
     let time = |name| match token.get(name) {
         None | Some(Value::Null) => Ok(None),
         Some(value) => {
-            value.as_f64().map(Some).ok_or_else(|| AuthError(format!("the token's claim {name} is no time")))
+            value.as_f64().map(Some).ok_or_else(|| AuthError(format!("the token's claim {name} is not a timestamp")))
         }
     };
     if time("exp")?.is_some_and(|until| until + leeway < now) {
@@ -108,7 +109,7 @@ fn in_time(token: &Value, now: Timestamp) -> Result<(), AuthError> {
     }
     for name in ["nbf", "iat"] {
         if time(name)?.is_some_and(|from| from - leeway > now) {
-            return Err(AuthError(format!("the token is not valid yet ({name}); look at the clocks")));
+            return Err(AuthError(format!("the token is not valid yet ({name}); check for clock skew")));
         }
     }
     Ok(())

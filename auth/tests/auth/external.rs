@@ -1,4 +1,4 @@
-//! Another service decides, in the words of Envoy's external authorization.
+//! Tests the external authorizer against a mock of Envoy's external authorization API.
 
 use std::{
     collections::HashMap,
@@ -94,7 +94,7 @@ impl Service<http::Request<Body>> for Policies {
 }
 
 #[tokio::test]
-async fn it_is_asked_remembered_for_a_while_and_missed_without_harm() {
+async fn decisions_are_cached_and_failures_deny() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
     let policies = Policies::default();
@@ -121,16 +121,16 @@ async fn it_is_asked_remembered_for_a_while_and_missed_without_harm() {
         assert_eq!(decide("orders").await, Ok(Decision::deny()));
     }
     assert_eq!(*policies.0.lock().unwrap(), ["worker in billing", "worker in orders"]);
-    // The same name with more behind it is somebody else.
+    // The same subject with different claims is a different cache key.
     let more = Claims { groups: vec!["everywhere".to_owned()], ..claims.clone() };
     let target = CallTarget { api: "/a.v1.Service/Call", namespace: "orders", request: &() };
     assert_eq!(external.decide(Some(&more), &target).await, Ok(Decision::Allow));
     let late = decide("slow").await.unwrap_err();
-    assert!(late.0.contains("does not answer: not within 500ms"), "{late}");
+    assert!(late.0.contains("did not respond: timed out after 500ms"), "{late}");
 
     stop.send(()).unwrap();
     server.await.unwrap().unwrap();
-    // What it has said still holds; after that nobody is let in.
+    // A cached decision still applies. After it expires, every call is denied.
     assert_eq!(decide("billing").await, Ok(Decision::Allow));
     clock.advance(Duration::from_secs(6));
     assert!(decide("billing").await.is_err());

@@ -83,10 +83,10 @@ impl World {
         Self { provider, clock, guard: guard.unwrap().unwrap() }
     }
 
-    /// Why the bearer may not start workflows in `billing`; nothing if he may.
+    /// Why the token may not start workflows in `billing`; `None` if it may.
     async fn refusal(&self, token: &str) -> Option<String> {
         let header = |name: &str| (name == "authorization").then_some(token);
-        // A connection of its own: nothing is remembered from the last call.
+        // Use a new connection, so no claims are cached.
         let claims = self.guard.claims(&Visitor::default(), header, self.clock.now()).await;
         let api = "/temporal.api.workflowservice.v1.WorkflowService/StartWorkflowExecution";
         let target = CallTarget { api, namespace: "billing", request: &() };
@@ -98,7 +98,7 @@ impl World {
 }
 
 #[tokio::test]
-async fn a_token_is_believed_if_everything_about_it_is_right() {
+async fn only_a_fully_valid_token_is_accepted() {
     let world = World::new("audience: perdure");
     let (signer, other) = (Signer::new("k1"), Signer::new("k1"));
     world.provider.publish("https://a", json!({"keys": [{"kty": "unheard of"}, signer.published()]}));
@@ -114,7 +114,7 @@ async fn a_token_is_believed_if_everything_about_it_is_right() {
         (json!({"exp": START - 30, "iat": START + 30}), None),
         (json!({"exp": START - 90}), Some("the token has expired")),
         (json!({"nbf": START + 90}), Some("not valid yet (nbf)")),
-        (json!({"exp": "soon"}), Some("exp is no time")),
+        (json!({"exp": "soon"}), Some("exp is not a timestamp")),
         (json!({"aud": "web"}), Some("not for the audience \"perdure\"")),
         (json!({"permissions": ["billing:read"]}), Some("worker may not call")),
         (json!({"permissions": ["orders:admin"]}), Some("worker may not call")),
@@ -159,7 +159,7 @@ async fn keys_are_read_as_providers_publish_them() {
     let by_rsa = format!("Bearer {}", jsonwebtoken::encode(&header, &claims, &rsa).unwrap());
     assert_eq!(world.refusal(&by_rsa).await, None);
     assert_eq!(world.refusal(&signer.sign(claims.clone())).await, None);
-    assert!(world.refusal(&encrypter.sign(claims)).await.unwrap().contains("which no source has"));
+    assert!(world.refusal(&encrypter.sign(claims)).await.unwrap().contains("which no key source has"));
 }
 
 #[tokio::test]
@@ -178,14 +178,14 @@ async fn keys_change_without_a_refused_token() {
     assert_eq!(world.refusal(&token(&new)).await, None);
     assert_eq!(world.provider.reads(), 4);
 
-    // An unknown one does not make every call a look at the sources.
+    // An unknown key does not trigger a refresh on every call.
     let stranger = Signer::new("stranger");
     for _ in 0..3 {
-        assert!(world.refusal(&token(&stranger)).await.unwrap().contains("which no source has"));
+        assert!(world.refusal(&token(&stranger)).await.unwrap().contains("which no key source has"));
     }
     assert_eq!(world.provider.reads(), 4);
 
-    // A source that fails, or has nothing, leaves what was known.
+    // A failing or empty source keeps its previous keys.
     for broken in ["<html>502</html>", "{\"keys\": []}", "{\"issuer\": \"a\"}"] {
         world.provider.publish("https://a", broken);
         let (keys, _) = world.guard.keys().unwrap();
