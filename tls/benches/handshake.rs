@@ -1,7 +1,7 @@
-//! What a handshake costs a listener, beside what `rustls` alone takes for it.
+//! Measures a listener's handshake cost against plain `rustls`.
 //!
-//! Both sides show a certificate and no session is resumed. Measured is the processor time of the thread that
-//! listens. `cargo bench --profile quick -p perdure-tls --bench handshake`
+//! Both sides present a certificate and no session is resumed. The measure is the CPU time of the listening thread. Run
+//! `cargo bench --profile quick -p perdure-tls --bench handshake`.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "a benchmark that cannot go on has failed")]
 #![allow(missing_docs, reason = "criterion's macros")]
@@ -37,7 +37,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// An authority's text, and what it has signed for the node and the client.
+/// A CA certificate, and the node and client certificates that it signed.
 struct Certificates {
     authority: Issued,
     node: Issued,
@@ -60,7 +60,7 @@ impl Certificates {
         roots
     }
 
-    /// The listener as a configuration says it.
+    /// The listener, built from a configuration.
     fn server_side(&self) -> ServerSide {
         let folder = tempfile::tempdir().unwrap();
         let written = |name: &str, text: &str| {
@@ -123,7 +123,7 @@ fn client(address: SocketAddr, connector: TlsConnector) -> SyncSender<u64> {
                 for _ in 0..connections {
                     let io = TcpStream::connect(address).await.unwrap();
                     let mut io = connector.connect(ServerName::try_from("localhost").unwrap(), io).await.unwrap();
-                    // Until the listener hangs up, which it does without a word.
+                    // Wait until the listener closes the connection.
                     let _ = io.read(&mut [0]).await;
                 }
             });
@@ -132,7 +132,7 @@ fn client(address: SocketAddr, connector: TlsConnector) -> SyncSender<u64> {
     ask
 }
 
-/// Processor time that this thread has taken.
+/// The CPU time that this thread has used.
 fn taken() -> Duration {
     let text = fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     Duration::from_nanos(text.split(' ').next().unwrap().parse().unwrap())

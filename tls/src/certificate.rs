@@ -1,4 +1,4 @@
-//! What a certificate says of itself.
+//! Parsed X.509 certificates.
 
 use std::{fmt, net::IpAddr};
 
@@ -9,31 +9,31 @@ use x509_parser::{
     prelude::{FromDer, X509Certificate},
 };
 
-/// What a certificate says of itself.
+/// The parsed fields of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
-    /// Whose it is, such as `CN=worker, O=Example`.
+    /// The subject, such as `CN=worker, O=Example`.
     pub subject: String,
     /// The common name in it; empty without one.
     pub common_name: String,
-    /// Who has signed it.
+    /// The issuer.
     pub issuer: String,
-    /// Names that it is good for: hosts, addresses, URIs.
+    /// Subject alternative names: hosts, IP addresses and URIs.
     pub names: Vec<String>,
     /// When it begins to be valid.
     pub from: Timestamp,
     /// When it expires.
     pub until: Timestamp,
-    /// Whether it is marked as that of an authority.
+    /// Whether it is marked as a CA.
     pub is_authority: bool,
-    /// Version of its form; 3 is today's.
+    /// The X.509 version, normally 3.
     pub version: u32,
     /// The certificate itself.
     pub der: CertificateDer<'static>,
 }
 
 impl Certificate {
-    /// Reads one; `None` if it is none.
+    /// Parses a DER certificate; `None` if it is invalid.
     pub fn read(der: &CertificateDer<'_>) -> Option<Self> {
         let (_, parsed) = X509Certificate::from_der(der).ok()?;
         let time = |seconds: i64| Timestamp::from_nanos(seconds.saturating_mul(1_000_000_000));
@@ -58,13 +58,13 @@ impl Certificate {
         Self::read(&CertificateDer::from_pem_slice(text.as_bytes()).ok()?)
     }
 
-    /// Whether its time is over.
+    /// Whether it has expired.
     pub fn has_expired(&self, now: Timestamp) -> bool {
         now > self.until
     }
 }
 
-/// In a few words, for a log.
+/// A short description for logs.
 impl fmt::Display for Certificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.subject.is_empty() { "a certificate without a subject" } else { &self.subject })?;

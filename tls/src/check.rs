@@ -1,4 +1,4 @@
-//! What is wrong with the certificates of a configuration, before anybody connects.
+//! Validates the certificates of a configuration before any connection is made.
 
 use std::{io, iter, time::Duration};
 
@@ -17,8 +17,8 @@ use crate::{
 /// How long a server may take to answer a check.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
-/// Reads every certificate, key and authority that `tls` names, as a server does at its start, and tells what is wrong:
-/// errors where it would not start, doubts where clients will have trouble.
+/// Loads every certificate, key and CA in `tls`, as a server does at startup. Returns errors for what would prevent
+/// startup, and warnings for what would affect clients.
 pub fn check(tls: &RootTls, now: Timestamp) -> Vec<Problem> {
     let mut problems = Vec::new();
     for group in [&tls.frontend, &tls.internode] {
@@ -30,7 +30,7 @@ pub fn check(tls: &RootTls, now: Timestamp) -> Vec<Problem> {
             }
             Err(problem) => problems.push(problem),
         }
-        // What the listener's part is told for is not told twice.
+        // Do not repeat a problem already reported for the listener.
         match ClientSide::new(&group.client, &group.server) {
             Err(problem) if !problems.contains(&problem) => problems.push(problem),
             Err(_) | Ok(_) => {}
@@ -56,17 +56,17 @@ fn without_names(server: &ServerTls) -> Option<Problem> {
     })
 }
 
-/// What clients or the other side's library will not like.
+/// Warns of certificates that clients or the peer's TLS library will reject.
 fn doubts(origin: &Origin, certificates: &[Certificate], now: Timestamp, problems: &mut Vec<Problem>) {
     for certificate in certificates {
         let doubt = if certificate.has_expired(now) {
             format!("{}: {certificate} has expired; renew it", origin.path)
         } else if now < certificate.from {
-            format!("{}: {certificate} is not valid yet; look at the clock, or wait", origin.path)
+            format!("{}: {certificate} is not valid yet; check the clock, or wait", origin.path)
         } else if certificate.version < 3 {
             format!(
-                "{}: {certificate} is of version 1 of X.509, as `openssl x509 -req` makes them; many clients refuse it: \
-                 sign it anew with an -extfile",
+                "{}: {certificate} is of version 1 of X.509, as `openssl x509 -req` makes them; \
+                 many clients reject it: reissue it with an -extfile",
                 origin.path
             )
         } else {
@@ -76,7 +76,7 @@ fn doubts(origin: &Origin, certificates: &[Certificate], now: Timestamp, problem
     }
 }
 
-/// A name that clients of this very configuration will look for in vain.
+/// Warns if the certificate lacks the server name that this configuration's clients expect.
 fn other_name(group: &GroupTls, certificates: &[Certificate]) -> Option<Problem> {
     let ClientTls { server_name, disable_host_verification, origin, .. } = &group.client;
     let wanted = name(server_name).ok()?;
@@ -105,19 +105,18 @@ fn place<T>(item: &Item<T>, origin: &Origin) -> perdure_config::Position {
     item.at.unwrap_or(origin.at)
 }
 
-/// Makes a handshake with the server at `address`, as `client` says, with the certificate of `shown`; tells what came of
-/// it in words.
+/// Tests a handshake with the server at `address`, using `client` and the certificate of `shown`.
 ///
 /// # Errors
 ///
-/// There is none, and the text says why.
+/// The handshake failed. The text gives the reason.
 pub async fn connect(address: &str, client: &ClientTls, shown: &ServerTls) -> Result<(), String> {
     let side = ClientSide::new(client, shown).map_err(|problem| problem.cause.to_string())?;
-    let side = side.ok_or_else(|| format!("{} is without TLS: it names no authorities", client.origin.path))?;
+    let side = side.ok_or_else(|| format!("{} is without TLS: it names no CAs", client.origin.path))?;
     let answer = async {
         let io = TcpStream::connect(address).await?;
         let mut io = side.connect(address, io).await?;
-        // A server that wants another certificate says so after the client's part is done.
+        // A server rejects a client certificate only after the client has finished its handshake.
         let greeting = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
         tokio::io::AsyncWriteExt::write_all(&mut io, greeting).await?;
         let mut first = [0];

@@ -1,4 +1,4 @@
-//! The side of a connection that connects.
+//! The client side of TLS.
 
 use std::{fmt, io, sync::Arc};
 
@@ -18,28 +18,28 @@ use crate::{
     trust::{Anybody, Servers},
 };
 
-/// TLS towards a server, as a `client` section of `global.tls` says it.
+/// A TLS client, configured by a `client` section of `global.tls`.
 pub struct ClientSide {
     client: ClientTls,
-    /// Whose certificate is shown to servers that ask for one.
+    /// The section whose certificate is presented to servers that request one.
     shown: ServerTls,
     policy: ArcSwap<Policy>,
 }
 
 struct Policy {
     connector: TlsConnector,
-    /// In place of the address that is called.
+    /// Overrides the server name taken from the address.
     name: Option<ServerName<'static>>,
     certificates: Vec<Certificate>,
     fingerprint: u64,
 }
 
 impl ClientSide {
-    /// TLS as this section says it, with the certificate of `shown`; `None` where it is off.
+    /// Builds the client, which presents the certificate of `shown`; `None` if TLS is off.
     ///
     /// # Errors
     ///
-    /// A certificate, a key or an authority cannot be used.
+    /// A certificate, key or CA is unusable.
     pub fn new(client: &ClientTls, shown: &ServerTls) -> Result<Option<Self>, Problem> {
         if !client.is_on() {
             return Ok(None);
@@ -48,11 +48,11 @@ impl ClientSide {
         Ok(Some(Self { client: client.clone(), shown: shown.clone(), policy }))
     }
 
-    /// Reads the files again, those of the authorities too.
+    /// Reloads the files, including the CAs.
     ///
     /// # Errors
     ///
-    /// Something cannot be used; what was in force still is.
+    /// A file is unusable. The previous configuration stays in effect.
     pub fn renew(&self) -> Result<Renewed, Problem> {
         let policy = Policy::read(&self.client, &self.shown)?;
         if policy.fingerprint == self.policy.load().fingerprint {
@@ -62,16 +62,16 @@ impl ClientSide {
         Ok(Renewed::Changed)
     }
 
-    /// The certificate that is shown and those that servers are checked with.
+    /// The client's certificate and the CAs that verify servers.
     pub fn certificates(&self) -> Vec<Certificate> {
         self.policy.load().certificates.clone()
     }
 
-    /// Makes the handshake with the server at `address`, `host:port`, to which `io` is connected.
+    /// Performs the handshake over `io`, which is connected to `address` (`host:port`).
     ///
     /// # Errors
     ///
-    /// The server is not who it should be, does not want this client, or hangs up.
+    /// The server fails verification, rejects this client or closes the connection.
     pub async fn connect(&self, address: &str, io: TcpStream) -> io::Result<Stream> {
         let policy = self.policy.load_full();
         let name = match &policy.name {
@@ -126,11 +126,11 @@ impl Policy {
     }
 }
 
-/// Connects to `address`, `host:port`, with TLS if there is any.
+/// Connects to `address` (`host:port`), with TLS if `tls` is set.
 ///
 /// # Errors
 ///
-/// Nobody listens there, or the handshake fails.
+/// The connection or the handshake fails.
 pub async fn dial(address: &str, tls: Option<&ClientSide>) -> io::Result<Stream> {
     let io = TcpStream::connect(address).await?;
     io.set_nodelay(true)?;
@@ -145,7 +145,7 @@ fn host(address: &str) -> &str {
     host.trim_matches(['[', ']'])
 }
 
-/// The name of a server: that of a host, or an IP address.
+/// Parses a server name: a host name or an IP address.
 pub(crate) fn name(text: &str) -> Result<ServerName<'static>, String> {
     ServerName::try_from(text.to_owned())
         .map_err(|_| format!("takes the name of a host or an IP address, not {text:?}"))

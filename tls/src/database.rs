@@ -1,4 +1,4 @@
-//! TLS towards the hosts of a database, which are connected to by their addresses.
+//! TLS for database hosts, which are connected to by address.
 
 use std::{fmt, sync::Arc};
 
@@ -14,13 +14,13 @@ use crate::{
     trust::{Anybody, Servers, is_wrong_name},
 };
 
-/// Whom a database's hosts must be, and who this side is. Certificates and keys are PEM text.
+/// TLS options for a database client. Certificates and keys are PEM text.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct DatabaseTls {
-    /// Authorities that the hosts' certificates may come from. Without any those of the system count; without any and
-    /// without `verify_host` every certificate will do.
+    /// The CAs that verify the hosts. If unset, the system's CAs are used with `verify_host`, and any certificate is
+    /// accepted without it.
     pub authorities: Option<Vec<u8>>,
-    /// This side's certificate and its key.
+    /// The client certificate and its key.
     pub identity: Option<(Vec<u8>, Vec<u8>)>,
     /// Whether a certificate must name its host: the address that is connected to, or `server_name`.
     pub verify_host: bool,
@@ -74,12 +74,12 @@ fn certificates(text: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>,
     if found.is_empty() { Err(format!("{what} cannot be read: there is no certificate")) } else { Ok(found) }
 }
 
-/// Says which hosts are the database's.
+/// Verifies the certificates of database hosts.
 #[derive(Debug)]
 struct Hosts {
     servers: Servers,
     named: Option<ServerName<'static>>,
-    /// Whether the name counts.
+    /// Whether the host name is verified.
     verify: bool,
 }
 

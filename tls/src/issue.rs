@@ -1,4 +1,4 @@
-//! Certificates of one's own: an authority, and what it signs.
+//! Generates a CA and issues certificates.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -8,10 +8,10 @@ use rcgen::{
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
 };
 
-/// How long before now a certificate begins to be valid: clocks of other machines may be behind.
+/// How far certificates are backdated, to allow for clock skew.
 const HEADSTART: Duration = Duration::from_secs(3600);
 
-/// An authority that signs certificates.
+/// A certificate authority (CA).
 pub struct Authority {
     certificate: String,
     issuer: Issuer<'static, KeyPair>,
@@ -21,7 +21,7 @@ pub struct Authority {
 pub struct Issued {
     /// The certificate.
     pub certificate: String,
-    /// The key, which nobody else may see.
+    /// The private key.
     pub key: String,
 }
 
@@ -46,11 +46,11 @@ impl From<rcgen::Error> for IssueError {
 }
 
 impl Authority {
-    /// A new one of this name.
+    /// Generates a CA with this name.
     ///
     /// # Errors
     ///
-    /// The name cannot stand in a certificate.
+    /// The name is not valid in a certificate.
     pub fn new(name: &str, now: Timestamp, valid: Duration) -> Result<Self, IssueError> {
         let mut params = params(name, now, valid)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -60,11 +60,11 @@ impl Authority {
         Ok(Self { certificate, issuer: Issuer::new(params, key) })
     }
 
-    /// The one that these were issued to.
+    /// Loads a CA from its certificate and key.
     ///
     /// # Errors
     ///
-    /// They are no certificate and key.
+    /// The certificate or key cannot be parsed.
     pub fn read(issued: &Issued) -> Result<Self, IssueError> {
         let key = KeyPair::from_pem(&issued.key)?;
         let issuer = Issuer::from_ca_cert_pem(&issued.certificate, key)?;
@@ -80,7 +80,7 @@ impl Authority {
     ///
     /// # Errors
     ///
-    /// A name cannot stand in a certificate.
+    /// A name is not valid in a certificate.
     pub fn sign(
         &self,
         name: &str,

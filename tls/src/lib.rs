@@ -1,11 +1,10 @@
-//! TLS as a configuration asks for it.
+//! TLS for listeners and clients, built from the configuration.
 //!
-//! A [`ServerSide`] takes connections, a [`ClientSide`] makes them. Both are made from the keys of `global.tls`, and read
-//! their files again when they are told to ([`ServerSide::renew`]): connections made from then on go by what is new,
-//! those that are there live on. What is wrong with a file is told as a [`Problem`](perdure_config::Problem) that names
-//! the key of the configuration and what to do ([`check`]).
+//! A [`ServerSide`] accepts connections and a [`ClientSide`] opens them. Both are built from `global.tls` and reload
+//! their files on request ([`ServerSide::renew`]). A reload affects only new connections. An unusable file is reported
+//! as a [`Problem`](perdure_config::Problem) that names the configuration key and the remedy ([`check`]).
 //!
-//! Nothing here listens, waits for a time of day or logs: that is for whoever holds the connections.
+//! This crate does not listen, schedule reloads or log. The owner of the connections does that.
 
 mod certificate;
 mod chain;
@@ -38,16 +37,16 @@ pub use server::{Refusal, Secured, ServerSide, Speaks};
 pub use stream::{Opening, Stream};
 pub use words::{reason, speaks_no_tls};
 
-/// What [`ServerSide::renew`] and [`ClientSide::renew`] found.
+/// The result of [`ServerSide::renew`] and [`ClientSide::renew`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Renewed {
-    /// The files say what they said before.
+    /// The files have not changed.
     Unchanged,
-    /// New connections go by what the files say now.
+    /// New connections use the new files.
     Changed,
 }
 
-/// The one library of ciphers. Named, because programs that embed a server may link another.
+/// The crypto provider. It is chosen explicitly, because an embedding program may link another.
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(aws_lc_rs::default_provider())
 }

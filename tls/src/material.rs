@@ -1,4 +1,4 @@
-//! Certificates and keys as a configuration gives them: files of PEM text, or that text in base64.
+//! Loads the configured certificates and keys, from PEM files or base64-encoded PEM.
 
 use std::{
     fs::File,
@@ -20,7 +20,7 @@ use rustls::{
 
 use crate::{Certificate, masked::readable, provider};
 
-/// Bytes of one file. A bundle of all authorities of the world has a quarter of a million.
+/// Maximum file size in bytes. A bundle of all public CAs is about 250 kB.
 const SIZE_MAX: u64 = 4 * 1024 * 1024;
 
 /// A key of the configuration that gives PEM text.
@@ -35,16 +35,16 @@ enum Source<'a> {
     Data(&'a str),
 }
 
-/// Reads what a part of a configuration names, and remembers what it has read.
+/// Loads the files of a configuration section, and records what it loaded.
 #[derive(Default)]
 pub(crate) struct Material {
     texts: DefaultHasher,
-    /// Certificates that this node shows, with their intermediates, and authorities that it trusts.
+    /// This node's certificates with their intermediates, and its trusted CAs.
     pub(crate) certificates: Vec<Certificate>,
 }
 
 impl Material {
-    /// Tells whether two have read the same.
+    /// A hash of the loaded content, to detect changes.
     pub(crate) fn fingerprint(&self) -> u64 {
         self.texts.finish()
     }
@@ -60,12 +60,14 @@ impl Material {
         let text = self.text(&key)?;
         let der = PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|_| key.wrong(no_key(&text)))?;
         let signing = provider().key_provider.load_private_key(der).map_err(|_| {
-            key.wrong("is a key of a kind that TLS has no use for; make one with: openssl ecparam -name prime256v1 -genkey -noout")
+            key.wrong(
+                "has a type that TLS does not support; make one with: openssl ecparam -name prime256v1 -genkey -noout",
+            )
         })?;
         let identity = CertifiedKey::new(chain, signing);
         match keys_match(&identity, 0) {
             Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) => Err(mismatch(&identity, &certificate, &key)),
-            // Kinds that cannot be compared, and old forms of certificates, which Go's clients take.
+            // Accept key types that cannot be compared and old certificate versions, as Go's clients do.
             Ok(()) | Err(_) => Ok(Some(Arc::new(identity))),
         }
     }
@@ -76,13 +78,13 @@ impl Material {
         certificate.map_or(Ok(Vec::new()), |certificate| self.chain(&certificate))
     }
 
-    /// The authorities that clients are checked with.
+    /// The CAs that verify clients.
     pub(crate) fn client_authorities(&mut self, server: &ServerTls) -> Result<Vec<CertificateDer<'static>>, Problem> {
         let files = (server.client_ca_files.as_slice(), "clientCaFiles");
         self.authorities(&server.origin, files, (&server.client_ca_data, "clientCaData"))
     }
 
-    /// The authorities that servers are checked with; none where the system's count.
+    /// The CAs that verify servers; empty if the system's CAs apply.
     pub(crate) fn server_authorities(&mut self, client: &ClientTls) -> Result<Vec<CertificateDer<'static>>, Problem> {
         let files = (client.root_ca_files.as_slice(), "rootCaFiles");
         self.authorities(&client.origin, files, (&client.root_ca_data, "rootCaData"))
@@ -102,7 +104,7 @@ impl Material {
             let chain = self.chain(&given)?;
             let mut usable = RootCertStore::empty();
             if usable.add_parsable_certificates(chain.iter().cloned()).0 == 0 {
-                return Err(given.wrong("holds no certificate of an authority that can be used"));
+                return Err(given.wrong("holds no usable CA certificate"));
             }
             self.certificates.extend(chain.iter().filter_map(Certificate::read));
             authorities.extend(chain);
@@ -137,8 +139,8 @@ impl Material {
                 "is in DER form; turn it into PEM with: openssl x509 -inform der (or openssl pkey -inform der)";
             return Err(given.wrong(remedy));
         }
-        let text = perdure_config::decode(bytes).map_err(|error| given.wrong(format!("is no PEM text: {error}")))?;
-        // Other line ends, and the indentation of a YAML that it was copied from.
+        let text = perdure_config::decode(bytes).map_err(|error| given.wrong(format!("is not PEM text: {error}")))?;
+        // Tolerate other line endings, and indentation copied from YAML.
         let text: Vec<&str> = text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty()).collect();
         let text = text.join("\n");
         text.hash(&mut self.texts);
@@ -158,7 +160,7 @@ fn read(path: &str) -> io::Result<Vec<u8>> {
 /// Why a text has no key that can be used.
 fn no_key(text: &str) -> &'static str {
     if text.contains("ENCRYPTED") {
-        "is encrypted, and nobody could type its passphrase; take that off with: openssl pkey -in KEY -out PLAIN"
+        "is encrypted, which is not supported; remove its passphrase with: openssl pkey -in KEY -out PLAIN"
     } else if text.contains("CERTIFICATE") {
         "holds a certificate and no key"
     } else {
@@ -172,7 +174,7 @@ fn keys_match(identity: &CertifiedKey, index: usize) -> Result<(), Error> {
     CertifiedKey::new(certificate.into_iter().collect(), Arc::clone(&identity.key)).keys_match()
 }
 
-/// The commonest slip is a bundle that begins with the authority.
+/// Diagnoses a key mismatch. The most common cause is a bundle that begins with the CA.
 fn mismatch(identity: &CertifiedKey, certificate: &Given<'_>, key: &Given<'_>) -> Problem {
     if (1..identity.cert.len()).any(|later| keys_match(identity, later).is_ok()) {
         return certificate.wrong("begins with another certificate than that of the key; put the key's own first");

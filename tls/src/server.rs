@@ -1,4 +1,4 @@
-//! The side of a connection that listens.
+//! The server side of TLS.
 
 use std::{collections::BTreeMap, fmt, io, sync::Arc, time::Duration};
 
@@ -19,7 +19,7 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 /// First byte of a TLS connection. HTTP/2 without TLS begins with a letter.
 const HANDSHAKE_RECORD: u8 = 0x16;
 
-/// What a listener and its clients speak.
+/// The protocols that a listener offers through ALPN.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Speaks {
     /// gRPC: HTTP/2 alone.
@@ -30,59 +30,58 @@ pub enum Speaks {
     Http1,
 }
 
-/// TLS of a listener, as `server`, `hostOverrides` and `allowPlaintext` of a part of `global.tls` say it.
+/// A listener's TLS, configured by `server`, `hostOverrides` and `allowPlaintext` in a section of `global.tls`.
 pub struct ServerSide {
     group: GroupTls,
     policy: ArcSwap<Policy>,
 }
 
 struct Policy {
-    /// Connections without TLS are taken too.
+    /// Plaintext connections are also accepted.
     plain_too: bool,
     usual: Arc<ServerConfig>,
-    /// For clients that ask for these names, in small letters.
+    /// Overrides by SNI host name, in lower case.
     by_name: BTreeMap<String, Arc<ServerConfig>>,
     certificates: Vec<Certificate>,
     fingerprint: u64,
 }
 
-/// A connection that was let in.
+/// An accepted connection.
 #[derive(Debug)]
 pub struct Secured {
     /// The connection.
     pub io: Stream,
-    /// The certificate that the client has shown, which was checked.
+    /// The client's verified certificate.
     pub certificate: Option<Certificate>,
 }
 
-/// Why a connection was not let in.
+/// Why a connection was rejected.
 #[derive(Debug)]
 pub struct Refusal {
-    /// In words for the operator.
+    /// The reason, for the operator.
     pub reason: String,
-    /// The name that the client has asked for, once it got that far.
+    /// The client's SNI host name, if the handshake got that far.
     pub name: Option<String>,
-    /// Whether there was a client at all: probes connect and say nothing.
+    /// Whether the client sent any data. Health probes connect and send none.
     pub said_something: bool,
 }
 
 impl ServerSide {
-    /// TLS as this part of a configuration says it; `None` where it is off.
+    /// Builds the listener's TLS from a configuration section; `None` if TLS is off.
     ///
     /// # Errors
     ///
-    /// A certificate, a key or an authority cannot be used.
+    /// A certificate, key or CA is unusable.
     pub fn new(group: &GroupTls) -> Result<Option<Self>, Problem> {
         let Some(policy) = Policy::read(group)? else { return Ok(None) };
         Ok(Some(Self { group: group.clone(), policy: ArcSwap::from_pointee(policy) }))
     }
 
-    /// Reads the files again. Sessions of a former configuration are not resumed, so an authority that was removed is
-    /// really gone.
+    /// Reloads the files. Earlier sessions cannot be resumed, so removing a CA takes full effect.
     ///
     /// # Errors
     ///
-    /// Something cannot be used; what was in force still is.
+    /// A file is unusable. The previous configuration stays in effect.
     pub fn renew(&self) -> Result<Renewed, Problem> {
         let Some(policy) = Policy::read(&self.group)? else { return Ok(Renewed::Unchanged) };
         if policy.fingerprint == self.policy.load().fingerprint {
@@ -92,21 +91,21 @@ impl ServerSide {
         Ok(Renewed::Changed)
     }
 
-    /// The certificates that are shown and those that clients are checked with.
+    /// The server's certificates and the CAs that verify clients.
     pub fn certificates(&self) -> Vec<Certificate> {
         self.policy.load().certificates.clone()
     }
 
-    /// Makes the handshake with a client that has connected.
+    /// Performs the handshake with a connected client.
     ///
     /// # Errors
     ///
-    /// The client is not let in, or took too long.
+    /// The client is rejected, or the handshake times out.
     pub async fn accept(&self, io: TcpStream) -> Result<Secured, Refusal> {
         self.accept_as(io, Speaks::Grpc).await
     }
 
-    /// Does the same with a client that speaks this.
+    /// Like [`ServerSide::accept`], offering the protocols in `speaks`.
     ///
     /// # Errors
     ///
@@ -137,7 +136,7 @@ impl Policy {
         let Some(usual) = config(&group.server, &mut material)? else { return Ok(None) };
         let mut by_name = BTreeMap::new();
         for (name, server) in &group.host_overrides {
-            // One without a certificate acts as the usual one.
+            // An override without a certificate falls back to the default.
             if let Some(config) = config(server, &mut material)? {
                 by_name.insert(name.to_lowercase(), config);
             }
@@ -171,7 +170,7 @@ impl Policy {
     }
 }
 
-/// What rustls takes; `None` without a certificate.
+/// Builds the rustls configuration; `None` without a certificate.
 fn config(server: &ServerTls, material: &mut Material) -> Result<Option<Arc<ServerConfig>>, Problem> {
     let Some(identity) = material.identity(server)? else { return Ok(None) };
     let authorities = material.client_authorities(server)?;
@@ -201,7 +200,7 @@ impl Speaks {
         names.iter().map(|name| name.as_bytes().to_vec()).collect()
     }
 
-    /// A configuration for gRPC, with these protocols. All else is shared with it.
+    /// Derives a configuration with these protocols from the gRPC one. Everything else is shared.
     fn within(self, config: &Arc<ServerConfig>) -> Arc<ServerConfig> {
         match self {
             Self::Grpc => Arc::clone(config),

@@ -16,13 +16,13 @@ use tokio_rustls::TlsStream;
 /// A connection, with or without TLS.
 #[derive(Debug)]
 pub enum Stream {
-    /// Without.
+    /// Plaintext.
     Plain(TcpStream),
-    /// With.
+    /// TLS.
     Tls(Box<TlsStream<TcpStream>>),
 }
 
-/// Passes a call on to whichever stream there is.
+/// Delegates a call to the inner stream.
 macro_rules! either {
     ($self:ident, $io:ident => $call:expr) => {
         match $self.get_mut() {
@@ -75,8 +75,8 @@ impl AsyncWrite for Stream {
 
 type Handshake = Pin<Box<dyn Future<Output = io::Result<Stream>> + Send>>;
 
-/// A connection whose handshake is made by whoever first reads or writes, so that nobody waits for a client that never
-/// finishes one.
+/// A connection that performs its handshake on the first read or write, so a stalled client does not block the accept
+/// loop.
 pub struct Opening(State);
 
 enum State {
@@ -86,7 +86,7 @@ enum State {
 }
 
 impl Opening {
-    /// A connection that `handshake` comes to.
+    /// Wraps a pending handshake.
     pub fn new(handshake: impl Future<Output = io::Result<Stream>> + Send + 'static) -> Self {
         Self(State::Shaking(Box::pin(handshake)))
     }

@@ -1,4 +1,4 @@
-//! Who is believed: those whose certificate an authority has signed, and those who are trusted themselves.
+//! Certificate verifiers. They accept a certificate that a trusted CA signed, or that is itself trusted.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -23,10 +23,10 @@ use crate::{
     provider,
 };
 
-/// How `rustls` tells of a certificate that is marked as an authority's. It has no kind of its own there.
+/// The text by which `rustls` reports a CA certificate used as a leaf. It has no error variant for this.
 const MARKED_AS_AUTHORITY: &str = "CaUsedAsEndEntity";
 
-/// A client's configuration that trusts what the system trusts, and shows no certificate.
+/// A client configuration that trusts the system's CAs and presents no certificate.
 ///
 /// # Errors
 ///
@@ -35,12 +35,12 @@ pub fn by_system() -> Result<ClientConfig, String> {
     let servers = Servers::of_system()?;
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let config = config.map_err(|error| error.to_string())?;
-    // Not looser than usual but for the one case that `Servers` tells of.
+    // As strict as the default verifier, except for the case in `is_trusted_itself`.
     Ok(config.dangerous().with_custom_certificate_verifier(Arc::new(servers)).with_no_client_auth())
 }
 
-/// Whether a certificate is refused only for its mark as an authority's, and is itself among the trusted ones. OpenSSL and
-/// Go take such, and `openssl req -x509` makes them. Its dates have been looked at by then, its name has not.
+/// True if a certificate was rejected only for being marked as a CA, and is itself trusted. OpenSSL and Go accept
+/// these, and `openssl req -x509` creates them. Its dates are already checked at this point, but its name is not.
 fn is_trusted_itself(error: &Error, certificate: &CertificateDer<'_>, trusted: &Trusted) -> bool {
     matches!(error, Error::InvalidCertificate(CertificateError::Other(why)) if why.to_string() == MARKED_AS_AUTHORITY)
         && trusted.contains(certificate)
@@ -65,7 +65,7 @@ fn roots(certificates: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
     Arc::new(roots)
 }
 
-/// Says which servers are who they say they are.
+/// Verifies server certificates.
 #[derive(Debug)]
 pub(crate) struct Servers {
     usual: Arc<WebPkiServerVerifier>,
@@ -76,7 +76,7 @@ pub(crate) struct Servers {
 }
 
 impl Servers {
-    /// Those that these authorities have signed.
+    /// Trusts servers signed by these CAs.
     ///
     /// With `by_common_name`, a certificate without subject alternative names is valid for its common name. That is for
     /// a name that the operator has written down, never for one taken from an address.
@@ -95,7 +95,7 @@ impl Servers {
         })
     }
 
-    /// Those that the system trusts.
+    /// Trusts servers signed by the system's CAs.
     pub(crate) fn of_system() -> Result<Self, String> {
         let found = rustls_native_certs::load_native_certs();
         Self::strict(found.certs).map_err(|error| {
@@ -152,7 +152,7 @@ impl ServerCertVerifier for Servers {
     }
 }
 
-/// Believes every server: what `disableHostVerification` asks for.
+/// Accepts any server certificate, for `disableHostVerification`.
 #[derive(Debug)]
 pub(crate) struct Anybody(pub(crate) Arc<rustls::crypto::CryptoProvider>);
 
@@ -191,7 +191,7 @@ impl ServerCertVerifier for Anybody {
     }
 }
 
-/// Says which clients may connect: each must show a certificate.
+/// Verifies client certificates, and requires one from every client.
 #[derive(Debug)]
 pub(crate) struct Clients {
     usual: Arc<dyn ClientCertVerifier>,
@@ -200,7 +200,7 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    /// Those that these authorities have signed.
+    /// Trusts clients signed by these CAs.
     pub(crate) fn new(authorities: Vec<CertificateDer<'static>>) -> Result<Self, String> {
         let usual = WebPkiClientVerifier::builder_with_provider(roots(&authorities), provider()).build();
         let (usual, chains) = (usual.map_err(|error| error.to_string())?, Chains::new(&authorities));
@@ -275,7 +275,7 @@ CAu02Ih202mDtL3AEckCIDFcll2a2KG37HWLkLUuZO3f9mvdBhSB3HDmJSPv4TDo
 -----END CERTIFICATE-----
 ";
 
-    /// An authority that has nothing to do with it.
+    /// An unrelated CA.
     const OTHER: &str = "\
 -----BEGIN CERTIFICATE-----
 MIIBdjCCAR2gAwIBAgIUSFT3CbkrNSVfb1Rx8a5GIBpzJrowCgYIKoZIzj0EAwIw
@@ -289,7 +289,7 @@ eiLabxUKjwgCIH6ArGdYoP6y1hEZ3XJQry9IqrC4Z5QUzo0dObKIGvte
 -----END CERTIFICATE-----
 ";
 
-    /// Seconds since 1970 at the beginning of a year, nearly.
+    /// The approximate start of a year.
     fn year(year: u64) -> UnixTime {
         UnixTime::since_unix_epoch(Duration::from_secs((year - 1970) * 31_557_600))
     }

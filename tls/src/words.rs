@@ -1,4 +1,4 @@
-//! Why a handshake failed, in words for the operator: which side has to change, and what.
+//! Explains a failed handshake to the operator: which side must change, and how.
 
 use std::{error::Error as _, io};
 
@@ -8,41 +8,37 @@ use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 pub fn reason(error: &io::Error) -> String {
     let Some(tls) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) else {
         return match error.kind() {
-            io::ErrorKind::UnexpectedEof => "the other side hung up".to_owned(),
+            io::ErrorKind::UnexpectedEof => "the peer closed the connection".to_owned(),
             _ => error.source().map_or_else(|| error.to_string(), ToString::to_string),
         };
     };
     let words = match tls {
-        Error::InvalidMessage(InvalidMessage::InvalidContentType) => "the other side speaks no TLS",
-        Error::NoCertificatesPresented => "the other side shows no certificate, and one is asked for",
-        Error::InvalidCertificate(why) => return format!("the other side's certificate {}", rejection(why)),
+        Error::InvalidMessage(InvalidMessage::InvalidContentType) => "the peer does not use TLS",
+        Error::NoCertificatesPresented => "the peer presented no certificate, but one is required",
+        Error::InvalidCertificate(why) => return format!("the peer's certificate {}", rejection(why)),
         Error::AlertReceived(alert) => match alert {
-            AlertDescription::UnknownCA => {
-                "the other side does not know the authority of the certificate that it was shown"
-            }
-            AlertDescription::CertificateRequired => "the other side asks for a certificate, and none was shown",
+            AlertDescription::UnknownCA => "the peer does not trust the CA of the presented certificate",
+            AlertDescription::CertificateRequired => "the peer requires a certificate, but none was presented",
             AlertDescription::BadCertificate
             | AlertDescription::UnsupportedCertificate
-            | AlertDescription::CertificateUnknown => "the other side refuses the certificate that it was shown",
-            AlertDescription::CertificateExpired => {
-                "the other side finds that the certificate which it was shown has expired"
-            }
-            AlertDescription::UnrecognisedName => "the other side knows no such name",
+            | AlertDescription::CertificateUnknown => "the peer rejected the presented certificate",
+            AlertDescription::CertificateExpired => "the peer reports that the presented certificate has expired",
+            AlertDescription::UnrecognisedName => "the peer does not recognize the server name (SNI)",
             AlertDescription::ProtocolVersion | AlertDescription::HandshakeFailure => {
-                "the two sides have no version or cipher of TLS in common"
+                "the two sides have no TLS version or cipher suite in common"
             }
-            _ => return format!("the other side broke off: {alert:?}"),
+            _ => return format!("the peer aborted the handshake: {alert:?}"),
         },
         Error::PeerIncompatible(why) => {
-            return format!("the two sides have no version or cipher of TLS in common ({why:?})");
+            return format!("the two sides have no TLS version or cipher suite in common ({why:?})");
         }
-        Error::NoApplicationProtocol => "the other side does not speak HTTP/2",
+        Error::NoApplicationProtocol => "the peer does not speak HTTP/2",
         _ => return tls.to_string(),
     };
     words.to_owned()
 }
 
-/// Whether the other side of a failed handshake seems to speak no TLS at all.
+/// Whether the peer of a failed handshake appears not to use TLS.
 pub fn speaks_no_tls(error: &io::Error) -> bool {
     match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
         Some(tls) => matches!(tls, Error::InvalidMessage(InvalidMessage::InvalidContentType)),
@@ -54,7 +50,7 @@ pub fn speaks_no_tls(error: &io::Error) -> bool {
 pub(crate) fn rejection(why: &CertificateError) -> String {
     let words = match why {
         CertificateError::UnknownIssuer => {
-            "is signed by an authority that is not trusted here; trust its root CA, and put any intermediate CAs after \
+            "is signed by a CA that is not trusted here; trust its root CA, and put any intermediate CAs after \
              it in its file"
         }
         CertificateError::BadSignature => {
@@ -63,7 +59,7 @@ pub(crate) fn rejection(why: &CertificateError) -> String {
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => "has expired",
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => "is not valid yet",
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-            "has another name than the one that was asked for"
+            "does not match the requested server name"
         }
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
             "is not meant for this side of a connection (its extendedKeyUsage, or that of an intermediate CA); reissue \
@@ -75,11 +71,9 @@ pub(crate) fn rejection(why: &CertificateError) -> String {
         }
         CertificateError::Other(other) => match other.to_string().as_str() {
             "UnsupportedCertVersion" => {
-                "is of version 1 of X.509, as `openssl x509 -req` makes them; sign it anew with an -extfile"
+                "is of version 1 of X.509, as `openssl x509 -req` makes them; reissue it with an -extfile"
             }
-            "CaUsedAsEndEntity" => {
-                "is that of an authority; sign one for this use with it, or add it itself to the trusted ones"
-            }
+            "CaUsedAsEndEntity" => "is a CA certificate; use it to issue a leaf certificate, or trust it directly",
             "UnsupportedCriticalExtension" => {
                 "has a critical extension that is not supported, or an intermediate CA has one; reissue it with only \
                  basicConstraints, keyUsage, extendedKeyUsage, subjectAltName, nameConstraints and certificatePolicies \

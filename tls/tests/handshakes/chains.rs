@@ -133,7 +133,7 @@ impl Pki {
         match (&accepted, &predicted) {
             (Ok(name), Ok(())) => assert_eq!(name, "leaf"),
             (Err(why), Err(predicted)) => {
-                let why = why.trim_start_matches("the other side's certificate");
+                let why = why.trim_start_matches("the peer's certificate");
                 assert!(predicted.ends_with(why), "{why} / {predicted}");
             }
             _ => panic!("{accepted:?}, predicted {predicted:?}"),

@@ -1,4 +1,4 @@
-//! Both sides of a connection, each as a configuration says it, over real handshakes.
+//! Tests real handshakes between configured clients and servers.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
@@ -21,8 +21,8 @@ use tokio::{
 };
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
-/// Made by OpenSSL: `self` signed itself and is marked as an authority, its key in the form SEC1; `old` is of version 1,
-/// signed by `self`, its key in the form PKCS#1; `locked.key` has a passphrase.
+/// Files made by OpenSSL: `self` is self-signed and marked as a CA, with a SEC1 key; `old` is X.509 version 1, signed
+/// by `self`, with a PKCS#1 key; `locked.key` has a passphrase.
 const MADE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/made");
 
 fn now() -> Timestamp {
@@ -30,7 +30,7 @@ fn now() -> Timestamp {
     Timestamp::from_nanos(i64::try_from(now.as_nanos()).unwrap())
 }
 
-/// A folder of certificates: authorities `a` and `b`, a node and a client of each.
+/// A folder with the CAs `a` and `b`, and a node and a client certificate from each.
 fn certificates() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     for authority in ["a", "b"] {
@@ -59,7 +59,7 @@ fn tls(folder: &Path, yaml: &str) -> RootTls {
     config.global.tls
 }
 
-/// Whom the server let in, or why it did not; and what the client made of it.
+/// Performs a handshake. Returns the server's result (the client's name, or the error) and the client's.
 async fn meet(server: &ServerSide, client: Option<&ClientSide>) -> (Result<String, String>, Result<(), String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -90,7 +90,7 @@ async fn meet(server: &ServerSide, client: Option<&ClientSide>) -> (Result<Strin
 }
 
 #[tokio::test]
-async fn who_is_let_in() {
+async fn handshakes_are_accepted_or_rejected_as_configured() {
     let folder = certificates();
     let plain = "certFile: @/a-node.pem, keyFile: @/a-node.key";
     let mutual = format!("{plain}, requireClientAuth: true, clientCaFiles: [@/a.pem]");
@@ -101,16 +101,20 @@ async fn who_is_let_in() {
         // A certificate for the server alone.
         (plain, trusts.to_owned(), Ok("")),
         (plain, "client: {rootCaFiles: [@/b.pem, @/a.pem]}".to_owned(), Ok("")),
-        (plain, "client: {rootCaFiles: [@/b.pem]}".to_owned(), Err("does not know the authority")),
+        (plain, "client: {rootCaFiles: [@/b.pem]}".to_owned(), Err("does not trust the CA")),
         (plain, "client: {rootCaFiles: [@/b.pem], disableHostVerification: true}".to_owned(), Ok("")),
         (plain, "client: {rootCaFiles: [@/a.pem], serverName: localhost}".to_owned(), Ok("")),
-        (plain, "client: {rootCaFiles: [@/a.pem], serverName: elsewhere}".to_owned(), Err("refuses the certificate")),
-        // Clients must show one too.
+        (
+            plain,
+            "client: {rootCaFiles: [@/a.pem], serverName: elsewhere}".to_owned(),
+            Err("rejected the presented certificate"),
+        ),
+        // Mutual TLS.
         (&mutual, format!("{}{trusts}", shown("a-client")), Ok("worker")),
         (&mutual, format!("{}{trusts}", shown("a-node")), Ok("node")),
-        (&mutual, trusts.to_owned(), Err("shows no certificate")),
-        (&mutual, format!("{}{trusts}", shown("b-client")), Err("an authority that is not trusted here")),
-        // What OpenSSL makes without being asked for more.
+        (&mutual, trusts.to_owned(), Err("presented no certificate")),
+        (&mutual, format!("{}{trusts}", shown("b-client")), Err("a CA that is not trusted here")),
+        // Certificates made with OpenSSL's defaults.
         (&old_and_self, format!("server: {{certFile: made/self.pem, keyFile: made/self.key}}, {trusts}"), Ok("self")),
         (
             &old_and_self,
@@ -168,7 +172,7 @@ async fn plain_text_is_taken_only_where_it_is_allowed() {
         ServerSide::new(&config.global.tls.frontend).unwrap().unwrap()
     };
     let (let_in, _) = meet(&side(""), None).await;
-    assert_eq!(let_in.unwrap_err(), "the other side speaks no TLS");
+    assert_eq!(let_in.unwrap_err(), "the peer does not use TLS");
     let both = side(", allowPlaintext: true");
     assert_eq!(meet(&both, None).await, (Ok(String::new()), Ok(())));
     let client = tls(folder.path(), "frontend: {client: {rootCaFiles: [@/a.pem]}}").frontend;
@@ -177,7 +181,7 @@ async fn plain_text_is_taken_only_where_it_is_allowed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_never_finishes_a_handshake_is_cut_off() {
+async fn a_stalled_handshake_times_out() {
     let folder = certificates();
     let server = tls(folder.path(), "frontend: {server: {certFile: @/a-node.pem, keyFile: @/a-node.key}}");
     let server = ServerSide::new(&server.frontend).unwrap().unwrap();
@@ -193,7 +197,7 @@ async fn who_never_finishes_a_handshake_is_cut_off() {
 }
 
 #[tokio::test]
-async fn changed_files_hold_for_the_next_connection() {
+async fn reloaded_files_apply_to_the_next_connection() {
     let folder = certificates();
     let server = tls(
         folder.path(),
@@ -209,7 +213,7 @@ async fn changed_files_hold_for_the_next_connection() {
     assert_eq!(meet(&server, Some(&client)).await, (Ok("worker".to_owned()), Ok(())));
     assert_eq!((server.renew(), client.renew()), (Ok(Renewed::Unchanged), Ok(Renewed::Unchanged)));
 
-    // Half of a change, as a file system may show it, leaves what was there.
+    // A half-written update leaves the previous configuration in effect.
     let copy = |from: &str, to: &str| fs::copy(folder.path().join(from), folder.path().join(to)).unwrap();
     copy("b-node.pem", "a-node.pem");
     let problem = server.renew().unwrap_err().cause.to_string();
@@ -220,8 +224,8 @@ async fn changed_files_hold_for_the_next_connection() {
     copy("b.pem", "a.pem");
     assert_eq!(server.renew(), Ok(Renewed::Changed));
     let (let_in, _) = meet(&server, Some(&client)).await;
-    assert!(let_in.unwrap_err().contains("does not know the authority"));
-    // The client's authorities follow too, and its certificate.
+    assert!(let_in.unwrap_err().contains("does not trust the CA"));
+    // The client reloads its CAs and certificate too.
     copy("b-client.pem", "a-client.pem");
     copy("b-client.key", "a-client.key");
     assert_eq!(client.renew(), Ok(Renewed::Changed));
@@ -229,7 +233,7 @@ async fn changed_files_hold_for_the_next_connection() {
 }
 
 #[test]
-fn what_is_wrong_with_files_is_told_with_the_remedy() {
+fn file_errors_name_the_remedy() {
     let folder = certificates();
     let at = |name: &str| folder.path().join(name);
     let text = |name: &str| fs::read_to_string(at(name)).unwrap();
