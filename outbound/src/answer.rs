@@ -1,11 +1,11 @@
-//! What an HTTP answer says about a callback.
+//! Interprets the HTTP response to a callback.
 
 use http::{HeaderMap, StatusCode, header};
 use serde::Deserialize;
 
 use crate::Undelivered;
 
-/// Says of a refusal whether it may pass.
+/// The header that says whether an error is retryable.
 const RETRYABLE: &str = "nexus-request-retryable";
 
 /// A failure in the Nexus protocol.
@@ -17,7 +17,7 @@ struct NexusFailure {
     details: serde_json::Value,
 }
 
-/// What the details of a handler error say.
+/// The details of a handler error.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct HandlerError {
@@ -25,7 +25,7 @@ struct HandlerError {
     retryable_override: Option<bool>,
 }
 
-/// Reads an answer: anything in the 200s is success.
+/// Interprets a response. Any 2xx status is success.
 pub(crate) fn read(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Result<(), Undelivered> {
     if status.is_success() {
         return Ok(());
@@ -53,7 +53,7 @@ pub(crate) fn read(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Resu
     Err(Undelivered { text: handler_error(kind), retryable })
 }
 
-/// The refusal that a handler error tells.
+/// Converts a handler error to a delivery failure.
 fn told(failure: &NexusFailure) -> Undelivered {
     match HandlerError::deserialize(&failure.details) {
         Ok(error) => {
@@ -97,7 +97,7 @@ fn kind_of(status: StatusCode) -> Option<&'static str> {
     })
 }
 
-/// Whether a kind of handler error passes, unless it says so itself. Kinds that are not known do.
+/// Whether a handler error type is retryable by default. Unknown types are.
 fn is_retryable(kind: &str) -> bool {
     const FOR_GOOD: [&str; 6] =
         ["BAD_REQUEST", "UNAUTHENTICATED", "UNAUTHORIZED", "NOT_FOUND", "CONFLICT", "NOT_IMPLEMENTED"];

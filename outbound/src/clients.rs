@@ -1,5 +1,5 @@
-//! HTTP clients with and without TLS. Connections are kept and shared; redirects are not followed, for they could lead to
-//! an address that is not allowed.
+//! HTTP and HTTPS clients with connection pooling. Redirects are not followed, because they could lead to a disallowed
+//! address.
 
 use std::{
     error::Error,
@@ -18,24 +18,24 @@ use perdure_tls::{ClientSide, trust};
 
 use crate::proxy::{Connector, Proxies};
 
-/// Bytes of an answer that are read; a longer one counts as broken.
+/// Maximum response size in bytes. A longer response is an error.
 const ANSWER_MAX: usize = 2 * 1024 * 1024;
 
 /// Idle connections kept for each destination.
 const IDLE_PER_HOST_MAX: usize = 8;
 
-/// Sends requests to whom their addresses name, through proxies where there are any.
+/// Sends HTTP requests, through proxies if configured.
 #[derive(Clone, Debug)]
 pub struct Clients {
     plain: Client<Connector, Full<Bytes>>,
-    /// Made when it is needed: it takes milliseconds to read what the system trusts, and most servers never ask.
+    /// Built on first use: loading the system's CAs takes milliseconds, and most servers never need them.
     secure: Arc<OnceLock<Secure>>,
     proxies: Proxies,
-    /// In place of what the system trusts.
+    /// Replaces the system's CAs.
     tls: Option<Arc<ClientSide>>,
 }
 
-/// Or why there is none: a machine may have no certificates that it trusts.
+/// The HTTPS client, or why it could not be built: a machine may have no trusted CAs.
 type Secure = Result<Client<HttpsConnector<Connector>, Full<Bytes>>, String>;
 
 impl Clients {
@@ -63,11 +63,11 @@ impl Clients {
         })
     }
 
-    /// Sends a request and reads the whole answer.
+    /// Sends a request and reads the whole response.
     ///
     /// # Errors
     ///
-    /// There is no whole answer. The text is the innermost cause: what the outer ones add is about this program.
+    /// No complete response arrived. The text is the root cause, because the outer errors only describe internals.
     pub async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, String> {
         let mut request = request.map(Full::new);
         if let Some(authorization) = self.proxies.authorization(request.uri()) {

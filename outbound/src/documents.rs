@@ -1,4 +1,4 @@
-//! Documents that others publish, such as the keys of an identity provider.
+//! Fetches external documents, such as an identity provider's keys.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use http::{
 
 use crate::{clients::Clients, proxy::Proxies};
 
-/// How long a document may take.
+/// Timeout for fetching a document.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Redirects that are followed for one document.
 const REDIRECTS_MAX: usize = 10;
 
-/// Some firewalls refuse whoever does not say what he is.
+/// Some firewalls reject requests without a `User-Agent`.
 const AGENT: &str = concat!("perdure/", env!("CARGO_PKG_VERSION"));
 
 /// Reads documents over HTTP.
@@ -29,11 +29,11 @@ impl Documents {
         Self(Clients::new(proxies))
     }
 
-    /// The document at this address.
+    /// Fetches the document at `url`.
     ///
     /// # Errors
     ///
-    /// There is none, or it took too long.
+    /// The fetch failed or timed out.
     pub async fn get(&self, url: &str) -> Result<Bytes, String> {
         let late = |_elapsed| format!("no answer within {} s", TIMEOUT.as_secs());
         tokio::time::timeout(TIMEOUT, self.follow(url.to_owned())).await.map_err(late)?
@@ -49,14 +49,15 @@ impl Documents {
             url = match location.filter(|_| answer.status().is_redirection()) {
                 Some(location) => redirected(&from, location)?,
                 None if answer.status().is_success() => return Ok(answer.into_body()),
-                None => return Err(format!("the answer is {}", answer.status())),
+                None => return Err(format!("the response status is {}", answer.status())),
             };
         }
         Err(format!("it redirects more than {REDIRECTS_MAX} times"))
     }
 }
 
-/// Where a `Location` leads. Never out of TLS: whoever can change keys on their way can sign tokens.
+/// Resolves a `Location` header. A downgrade from HTTPS is rejected: an attacker that can replace keys in transit can
+/// sign tokens.
 fn redirected(from: &Uri, location: &str) -> Result<String, String> {
     let (scheme, host) = (from.scheme_str().unwrap_or("http"), from.authority().map_or("", |host| host.as_str()));
     let folder = from.path().rsplit_once('/').map_or("", |(folder, _)| folder);

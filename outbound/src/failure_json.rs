@@ -1,5 +1,4 @@
-//! A failure as the Nexus protocol tells it: its message and stack trace, and all else of it as the JSON form
-//! of its protobuf message.
+//! Encodes a failure for the Nexus protocol: its message and stack trace, with the remaining fields as protobuf JSON.
 
 use base64::{Engine, engine::general_purpose};
 use perdure_proto::api::{
@@ -12,7 +11,7 @@ use serde_json::{Map, Value, json};
 /// Name of the message that the details hold.
 const FAILURE_TYPE: &str = "temporal.api.failure.v1.Failure";
 
-/// Failures nested deeper than this are cut off: the depth is the client's, the stack is ours.
+/// Failures nested deeper than this are truncated, because the client controls the depth and could overflow the stack.
 const DEPTH_MAX: usize = 64;
 
 /// The Nexus form of a failure.
@@ -187,7 +186,7 @@ fn flag(json: &mut Map<String, Value>, name: &str, value: bool) {
     }
 }
 
-/// 64-bit numbers are text in this form: JSON's own are not exact.
+/// Protobuf JSON writes 64-bit integers as strings, because JSON numbers are not exact.
 fn number(json: &mut Map<String, Value>, name: &str, value: i64) {
     if value != 0 {
         json.insert(name.to_owned(), value.to_string().into());

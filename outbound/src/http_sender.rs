@@ -28,7 +28,7 @@ impl HttpSender {
 impl CallbackSender for HttpSender {
     async fn send(&self, request: CallbackRequest) -> Result<(), Undelivered> {
         match request.callback.url.as_str() {
-            // Both lead to Nexus operations of this cluster, which there are none of.
+            // Both URLs refer to Nexus operations in this cluster, which has none.
             SYSTEM_URL => return Err(Undelivered::for_good("handler error (BAD_REQUEST): invalid callback token")),
             INTERNAL_URL => return Err(Undelivered::for_good("internal error: no operation waits for this callback")),
             _ => {}

@@ -1,8 +1,8 @@
-//! HTTP requests to the world outside the cluster: completion callbacks, and documents that others publish.
+//! Outbound HTTP requests: completion callbacks, and fetching external documents.
 //!
-//! What goes over the wire is the completion request of the Nexus protocol, as Temporal sends it. Callers
-//! hand over a [`CallbackRequest`] and learn whether it was taken, or why not and whether trying again makes
-//! sense. Retries, backoff and circuit breakers are theirs.
+//! A callback is sent as a Nexus completion request, as Temporal sends it. The caller passes a [`CallbackRequest`] and
+//! learns whether it was delivered, or else why not and whether to retry. Retries, backoff and circuit breakers are the
+//! caller's responsibility.
 
 mod answer;
 mod clients;
@@ -27,30 +27,30 @@ pub use proxy::Proxies;
 /// A completion callback to deliver.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CallbackRequest {
-    /// Where it goes, and the header it carries.
+    /// The URL and headers.
     pub callback: callback::Nexus,
-    /// What it tells.
+    /// The completion to report.
     pub completion: Completion,
-    /// How long the answer may take.
+    /// Timeout for the response.
     pub timeout: Duration,
 }
 
-/// Why a callback was not taken.
+/// Why a callback was not delivered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Undelivered {
-    /// What went wrong, for whoever looks at the callback.
+    /// The error text, shown when the callback is described.
     pub text: String,
-    /// Whether another try may succeed.
+    /// Whether a retry may succeed.
     pub retryable: bool,
 }
 
 impl Undelivered {
-    /// Another try may succeed.
+    /// A retryable failure.
     pub fn retryable(text: impl Into<String>) -> Self {
         Self { text: text.into(), retryable: true }
     }
 
-    /// No other try will succeed.
+    /// A non-retryable failure.
     pub fn for_good(text: impl Into<String>) -> Self {
         Self { text: text.into(), retryable: false }
     }
@@ -59,6 +59,6 @@ impl Undelivered {
 /// Delivers completion callbacks.
 #[async_trait]
 pub trait CallbackSender: Send + Sync + 'static {
-    /// Delivers one, once. Whoever drops the future gives up waiting: it may have arrived all the same.
+    /// Makes one delivery attempt. If the future is dropped, the callback may still have been delivered.
     async fn send(&self, request: CallbackRequest) -> Result<(), Undelivered>;
 }

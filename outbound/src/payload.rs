@@ -10,7 +10,7 @@ pub(crate) struct Content {
     pub(crate) body: Bytes,
 }
 
-/// The content of a result. What HTTP has a media type for goes as it is; other encodings are wrapped.
+/// Converts a result to HTTP content. Encodings with a media type are sent as they are; others are wrapped.
 pub(crate) fn content(payload: Option<&Payload>) -> Content {
     let Some(payload) = payload else { return Content { headers: Vec::new(), body: Bytes::new() } };
     let text = |key: &str| payload.metadata.get(key).map(|value| String::from_utf8_lossy(value).into_owned());

@@ -1,5 +1,5 @@
-//! The way to a destination: straight, or through the proxy that the environment names. Variables are read as Go's programs
-//! read them, Temporal's server among them.
+//! Connects to a destination, directly or through the proxy in the environment. The variables are interpreted as in Go,
+//! and so as in Temporal's server.
 
 use std::{
     io,
@@ -24,7 +24,7 @@ use tower::Service;
 
 use crate::request::without_credentials;
 
-/// Bytes of a proxy's answer that are read before a tunnel stands.
+/// Maximum size of a proxy's response to `CONNECT`, in bytes.
 const ANSWER_MAX: usize = 8 * 1024;
 
 /// Proxies for HTTP requests, by scheme and host of their destination. Cheap to clone.
@@ -41,7 +41,7 @@ struct Known {
 #[derive(Clone, Debug)]
 struct Proxy {
     address: Uri,
-    /// Who asks.
+    /// The `Proxy-Authorization` value.
     authorization: Option<HeaderValue>,
 }
 
@@ -55,9 +55,9 @@ struct Exempt {
 #[derive(Debug)]
 enum Hosts {
     All,
-    /// Addresses that begin with so many bits of this one.
+    /// An IP network and its prefix length.
     Network(IpAddr, u32),
-    /// Hosts whose name ends so, which begins with a dot, and perhaps the one without it.
+    /// Hosts with this suffix, which starts with a dot, and optionally the domain itself.
     Domain {
         end: String,
         itself: bool,
@@ -65,7 +65,7 @@ enum Hosts {
 }
 
 impl Proxies {
-    /// What `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` say, in capitals or not.
+    /// Reads `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`, in upper or lower case.
     pub fn from_environment(environment: &dyn Fn(&str) -> Option<String>) -> Self {
         let given = |name: &str| {
             let values = [environment(name), environment(&name.to_lowercase())];
@@ -80,7 +80,7 @@ impl Proxies {
         }))
     }
 
-    /// The proxy for a destination. This machine is reached without any.
+    /// The proxy for a destination. Loopback destinations never use one.
     fn of(&self, to: &Uri) -> Option<&Proxy> {
         let is_http = to.scheme() == Some(&Scheme::HTTP);
         let proxy = if is_http { &self.0.http } else { &self.0.https }.as_ref()?;
@@ -90,7 +90,7 @@ impl Proxies {
         (!is_here && !self.0.without.iter().any(|exempt| exempt.has(&host, port))).then_some(proxy)
     }
 
-    /// How a proxy is told who asks, when the request itself goes to it. Tunnels tell it by themselves.
+    /// The `Proxy-Authorization` value for a request that the proxy relays. A tunnel sends it with `CONNECT` instead.
     pub(crate) fn authorization(&self, to: &Uri) -> Option<HeaderValue> {
         self.of(to).filter(|_| to.scheme() == Some(&Scheme::HTTP))?.authorization.clone()
     }
@@ -110,7 +110,7 @@ impl Proxy {
         Some(Self { address, authorization })
     }
 
-    /// Has the proxy connect a stream to the destination.
+    /// Opens a `CONNECT` tunnel to the destination.
     async fn tunnel(&self, mut stream: TcpStream, to: &Uri) -> io::Result<TcpStream> {
         let place = format!("{}:{}", to.host().unwrap_or_default(), to.port_u16().unwrap_or(443));
         let mut ask = format!("CONNECT {place} HTTP/1.1\r\nHost: {place}\r\n").into_bytes();
@@ -119,11 +119,11 @@ impl Proxy {
         }
         ask.extend(b"\r\n");
         stream.write_all(&ask).await?;
-        // The destination is silent until it is spoken to, so nothing comes after the head.
+        // The destination does not send first, so nothing follows the response head.
         let mut answer = Vec::new();
         while !answer.ends_with(b"\r\n\r\n") {
             if answer.len() >= ANSWER_MAX || stream.read_buf(&mut answer).await? == 0 {
-                return Err(io::Error::other("the proxy did not answer as one"));
+                return Err(io::Error::other("the proxy sent an invalid response"));
             }
         }
         let answer = String::from_utf8_lossy(&answer);
@@ -186,7 +186,7 @@ pub(crate) struct Connector {
 impl Connector {
     pub(crate) fn new(proxies: Proxies) -> Self {
         let mut straight = HttpConnector::new();
-        // TLS, where there is any, is another's part.
+        // An outer connector handles TLS.
         straight.enforce_http(false);
         Self { straight, proxies }
     }
@@ -221,11 +221,11 @@ impl Service<Uri> for Connector {
     }
 }
 
-/// A connection to a destination, or to a proxy that hands requests on.
+/// A connection to a destination, or to a proxy that relays requests.
 #[derive(Debug)]
 pub(crate) struct Way {
     stream: TokioIo<TcpStream>,
-    /// Requests go to the proxy itself, which wants to know where to.
+    /// Requests go to the proxy itself, which needs their absolute URI.
     relayed: bool,
 }
 
@@ -272,10 +272,10 @@ mod tests {
     use super::*;
     use crate::{CallbackRequest, CallbackSender, HttpSender};
 
-    /// No name, as its first part is too long: only a proxy is ever asked for it.
+    /// Not a valid DNS name, as its first label is too long, so only a proxy ever receives it.
     const FAR: &str = "a-callback-of-somebody-who-has-very-much-to-say-about-their-own-host.invalid";
 
-    /// A proxy that gives the same answer to everybody, and tells the head of each request.
+    /// A mock proxy that always sends `answer`, and reports the head of each request.
     async fn proxy(answer: &'static str) -> (String, mpsc::UnboundedReceiver<String>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -324,7 +324,7 @@ mod tests {
     #[tokio::test]
     async fn tls_goes_through_a_tunnel() {
         let (address, mut heads) = proxy("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n").await;
-        // Without a scheme, and in small letters.
+        // Without a scheme, and in lower case.
         let proxies = Proxies::from_environment(&|name| (name == "https_proxy").then(|| address.clone()));
         let refused = Connector::new(proxies).call(format!("https://{FAR}/done").parse().unwrap()).await.unwrap_err();
         assert_eq!(refused.to_string(), "Forbidden");

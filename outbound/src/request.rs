@@ -1,4 +1,4 @@
-//! The HTTP request that tells of a completion.
+//! Builds the HTTP request of a completion callback.
 
 use std::fmt::Write;
 
@@ -14,7 +14,7 @@ use perdure_proto::api::{
 
 use crate::{Undelivered, failure_json::nexus_failure, payload::content};
 
-/// Who sends, as Temporal calls itself: receivers know it.
+/// Temporal's user agent, which receivers recognize.
 const USER_AGENT: &str = "temporalio/server";
 
 const OPERATION_STATE: HeaderName = HeaderName::from_static("nexus-operation-state");
@@ -32,7 +32,7 @@ const OF_THE_CONNECTION: [HeaderName; 6] = [
     header::UPGRADE,
 ];
 
-/// The request for a callback. The callback's own header has the last word.
+/// Builds the request. The callback's own headers override the generated ones.
 pub(crate) fn build(callback: &callback::Nexus, completion: &Completion) -> Result<Request<Bytes>, Undelivered> {
     let failed = |why: String| Undelivered::retryable(format!("Post {:?}: {why}", callback.url));
     let mut headers = HeaderMap::new();
@@ -99,7 +99,7 @@ fn canonical(name: &HeaderName) -> String {
     words.collect::<Vec<_>>().join("-")
 }
 
-/// The address without user, password and fragment, and the first two.
+/// Splits a URL into the URL without credentials and fragment, and the credentials.
 pub(crate) fn without_credentials(url: &str) -> (String, Option<String>) {
     let url = url.split_once('#').map_or(url, |(url, _)| url);
     let plain = || (url.to_owned(), None);
@@ -198,7 +198,7 @@ fn camel(name: &str) -> String {
     words.collect()
 }
 
-/// What Go leaves as it is in a segment of a path, beside letters and digits.
+/// Characters besides letters and digits that Go does not escape in a path segment.
 const PATH: &str = "-_.~$&+=:@";
 
 /// The same for a value in a query.
