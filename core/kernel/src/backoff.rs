@@ -1,59 +1,57 @@
-//! The maths of waiting: exponential intervals, jitter, and the growing time limit of workflow tasks
-//! that keep failing.
+//! Backoff: exponential intervals, jitter, and the growing timeout of workflow tasks that keep failing.
 //!
-//! Attempts count from 1: attempt 1 is the first try, and the interval *of* attempt n is the wait
-//! between attempt n and attempt n + 1. Nothing here overflows; what would is held at [`LONGEST`].
+//! Attempts count from 1. The interval of attempt n is the wait between attempt n and attempt n + 1. Results saturate
+//! at [`LONGEST`] instead of overflowing.
 
 use std::time::Duration;
 
 use crate::Random;
 
-/// The longest interval that is ever answered: 2^63 - 1 nanoseconds, some 292 years.
+/// The maximum interval: 2^63 - 1 nanoseconds, about 292 years.
 pub const LONGEST: Duration = Duration::from_nanos(i64::MAX.unsigned_abs());
 
-/// Workflow tasks up to this attempt get the plain time limit.
+/// Workflow tasks up to this attempt get the default timeout.
 const WORKFLOW_TASK_PLAIN_ATTEMPTS: i32 = 3;
-/// What the first slow attempt of a workflow task gets on top of the plain time limit.
+/// The time added to the default timeout on the first attempt with backoff.
 const WORKFLOW_TASK_EXTRA_INITIAL: Duration = Duration::from_secs(5);
-/// The share of that extra time that jitter may take away.
+/// The fraction of the added time that jitter may subtract.
 const WORKFLOW_TASK_EXTRA_JITTER: f64 = 0.2;
 
-/// `initial * coefficient^(attempt - 1)`, at most `max`. A `max` of zero is no cap, attempts below 1
-/// count as 1, and a result that is no number is zero.
+/// Returns `initial * coefficient^(attempt - 1)`, capped at `max`. A `max` of zero is no cap. Attempts below 1 count as
+/// 1, and a NaN result becomes zero.
 pub fn exponential(initial: Duration, coefficient: f64, max: Duration, attempt: i32) -> Duration {
     let exponent = f64::from(attempt.max(1) - 1);
-    // A float cast saturates, and turns what is negative or no number into 0.
+    // A float cast saturates, and turns negative values and NaN into 0.
     let nanos = (initial.as_nanos() as f64 * coefficient.powf(exponent)) as u64;
     let cap = if max.is_zero() { LONGEST } else { max.min(LONGEST) };
     Duration::from_nanos(nanos).min(cap)
 }
 
-/// An even draw from `interval * (1 - share)` up to `interval * (1 + share)`. `share` is held within
-/// 0..=1; a share of 0 leaves the interval as it is.
+/// Draws uniformly from `interval * (1 - share)` to `interval * (1 + share)`. `share` is clamped to 0..=1; a share of 0
+/// returns `interval`.
 pub fn jitter(interval: Duration, share: f64, random: &mut dyn Random) -> Duration {
     let (nanos, slack) = slack(interval, share);
     Duration::from_nanos(nanos - slack + random.below(2 * slack))
 }
 
-/// An even draw from `interval * (1 - share)` up to `interval`: never longer than asked. A share of 1
-/// is full jitter.
+/// Draws uniformly from `interval * (1 - share)` to `interval`. A share of 1 is full jitter.
 pub fn jitter_down(interval: Duration, share: f64, random: &mut dyn Random) -> Duration {
     let (nanos, slack) = slack(interval, share);
     Duration::from_nanos(nanos - slack + random.below(slack))
 }
 
-/// The interval, and how much of it jitter may take, both in nanoseconds; slack <= interval < 2^63.
+/// Returns the interval and the maximum jitter (slack) in nanoseconds; slack <= interval < 2^63.
 fn slack(interval: Duration, share: f64) -> (u64, u64) {
     let nanos = u64::try_from(interval.min(LONGEST).as_nanos()).unwrap_or(u64::MAX);
     let slack = (nanos as f64 * share.clamp(0.0, 1.0)) as u64;
     (nanos, slack.min(nanos))
 }
 
-/// How long a worker may hold attempt `attempt` of a workflow task (its start-to-close timeout).
+/// Returns the start-to-close timeout for an attempt of a workflow task.
 ///
-/// The first three attempts get `default`. Later ones get `default` plus 5 s, 10 s, 20 s, ... up to
-/// `cap` (zero is no cap), of which jitter leaves 0.8 to 1.0: a worker that keeps crashing on a task is
-/// asked less and less often. A cap below the first 5 s switches the extra time off.
+/// The first three attempts get `default`. Later ones add 5 s, 10 s, 20 s, ... up to `cap` (zero is no cap), scaled by
+/// a jitter of 0.8 to 1.0. A worker that keeps crashing on a task therefore receives it less and less often. A cap
+/// below 5 s disables the backoff.
 pub fn workflow_task_timeout(default: Duration, attempt: i32, cap: Duration, random: &mut dyn Random) -> Duration {
     let slow_attempt = attempt.saturating_sub(WORKFLOW_TASK_PLAIN_ATTEMPTS);
     if slow_attempt < 1 || (!cap.is_zero() && cap < WORKFLOW_TASK_EXTRA_INITIAL) {
@@ -97,7 +95,7 @@ mod tests {
     #[test]
     fn workflow_task_timeout_grows_after_the_third_attempt() {
         let cap = 600 * SECOND;
-        // attempt, least and most extra seconds on top of the 10 s default
+        // attempt, minimum and maximum seconds added to the 10 s default
         let cases = [(1, 0, 0), (3, 0, 0), (4, 4, 5), (5, 8, 10), (6, 16, 20), (11, 480, 600), (i32::MAX, 480, 600)];
         let mut random = SplitMix::new(3);
         for (attempt, least, most) in cases {
@@ -129,7 +127,7 @@ mod tests {
             let interval = Duration::from_nanos(nanos).min(LONGEST);
             let mut random = SplitMix::new(seed);
             let held = share.clamp(0.0, 1.0);
-            // Half a microsecond in 292 years: what a float cannot tell apart.
+            // Tolerance for float precision: half a microsecond in 292 years.
             let blur = Duration::from_micros(2);
             let around = jitter(interval, share, &mut random);
             prop_assert!(around + blur >= interval.mul_f64(1.0 - held));

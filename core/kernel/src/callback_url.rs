@@ -1,30 +1,30 @@
-//! Addresses of completion callbacks: where they may go.
+//! Parsing of completion callback URLs, and the allowlist of their addresses.
 
 use std::sync::Arc;
 
-/// The address of a system that runs inside the cluster, delivered without HTTP.
+/// The URL of a system service inside the cluster. Delivery does not use HTTP.
 pub const SYSTEM_URL: &str = "temporal://system";
 
-/// The address of an execution of the cluster, delivered without HTTP.
+/// The URL of an execution in the cluster. Delivery does not use HTTP.
 pub const INTERNAL_URL: &str = "temporal://internal";
 
-/// Addresses that callbacks may go to (`callback.allowedAddresses`). The default allows none.
+/// The allowlist of callback addresses (`callback.allowedAddresses`). The default allows none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AllowedAddresses(Arc<[AddressRule]>);
 
-/// An address, or a family of them, that callbacks may go to.
+/// An entry of the allowlist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddressRule {
-    /// `host:port`, where `*` stands for any characters.
+    /// `host:port`, where `*` matches any characters.
     pub pattern: String,
-    /// Whether `http` will do; otherwise it must be `https`.
+    /// Whether `http` is allowed as well as `https`.
     pub allow_insecure: bool,
 }
 
-/// The parts of an address that deliveries look at.
+/// The parts of a callback URL that delivery needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CallbackUrl<'a> {
-    /// As given; case does not matter.
+    /// The scheme as written. It is case-insensitive.
     pub scheme: &'a str,
     /// `host` or `host:port`, without user and password.
     pub host: &'a str,
@@ -37,12 +37,12 @@ impl From<Vec<AddressRule>> for AllowedAddresses {
 }
 
 impl AllowedAddresses {
-    /// The addresses, in the order in which they are tried.
+    /// The rules, in matching order.
     pub fn rules(&self) -> &[AddressRule] {
         &self.0
     }
 
-    /// Whether a callback may go to `url`; otherwise why not, in Temporal's words.
+    /// Checks that callbacks to `url` are allowed. Error messages are Temporal's.
     pub fn check(&self, url: &str) -> Result<(), String> {
         if url == SYSTEM_URL || url == INTERNAL_URL {
             return Ok(());
@@ -67,7 +67,7 @@ impl AllowedAddresses {
 }
 
 impl<'a> CallbackUrl<'a> {
-    /// Takes an address apart. The error is that of Go's `net/url`, which clients know from Temporal.
+    /// Parses a URL. Error messages are those of Go's `net/url`, as in Temporal.
     pub fn parse(url: &'a str) -> Result<Self, String> {
         if url.bytes().any(|byte| byte < b' ' || byte == 0x7f) {
             return Err("net/url: invalid control character in URL".to_owned());
@@ -87,13 +87,13 @@ impl<'a> CallbackUrl<'a> {
         Ok(Self { scheme, host })
     }
 
-    /// What deliveries to the same place share: connections, concurrency and the circuit breaker.
+    /// The key under which deliveries share connections, a concurrency limit and a circuit breaker.
     pub fn destination(&self) -> String {
         format!("{}://{}", self.scheme.to_ascii_lowercase(), self.host)
     }
 }
 
-/// The scheme, empty when there is none, and what follows it.
+/// Splits a URL into its scheme (empty if it has none) and the rest.
 fn split_scheme(url: &str) -> Result<(&str, &str), String> {
     for (at, byte) in url.bytes().enumerate() {
         match byte {
@@ -142,7 +142,7 @@ fn check_escapes(part: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether `text` is `pattern`, with any characters in place of each `*`.
+/// True if `text` matches `pattern`, where `*` matches any characters.
 fn matches(pattern: &str, text: &str) -> bool {
     let mut parts = pattern.split('*');
     let Some(mut rest) = parts.next().and_then(|first| text.strip_prefix(first)) else { return false };
@@ -154,7 +154,7 @@ fn matches(pattern: &str, text: &str) -> bool {
     rest.ends_with(last)
 }
 
-/// As Go quotes a string.
+/// Quotes a string as Go does.
 fn quoted(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
@@ -183,9 +183,9 @@ mod tests {
         rules.iter().map(rule).collect::<Vec<_>>().into()
     }
 
-    /// The texts are a Temporal server's.
+    /// The expected messages come from a Temporal server.
     #[test]
-    fn what_is_no_address_is_refused_in_temporals_words() {
+    fn invalid_urls_are_rejected_with_temporals_messages() {
         let any = rules(&[("*", true)]);
         for (url, text) in [
             ("", "invalid url: unknown scheme: "),
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_allowed_is_allowed() {
+    fn only_listed_addresses_are_allowed() {
         let none = AllowedAddresses::default();
         assert_eq!(none.check(SYSTEM_URL), Ok(()));
         let refused = "invalid url: url does not match any configured callback address: https://h/".to_owned();

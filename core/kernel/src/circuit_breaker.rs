@@ -1,24 +1,23 @@
-//! A circuit breaker: a destination that keeps failing is left alone for a while.
+//! A circuit breaker, which suspends calls to a destination that keeps failing.
 //!
-//! Its states and numbers are those of the breaker that Temporal puts before destinations outside the
-//! cluster: closed until calls in a row failed, open for a time, then half open for a single call that
-//! decides.
+//! States and thresholds match Temporal's breaker for outbound calls. It is closed until several consecutive calls
+//! fail, then open for a fixed time, then half-open for a single trial call.
 
 use std::time::Duration;
 
 use crate::Timestamp;
 
-/// Failures in a row after which the breaker opens.
+/// Consecutive failures after which the breaker opens.
 pub const FAILURES_MAX: u32 = 6;
 
-/// How long it stays open before a call may try again.
+/// How long the breaker stays open before it allows a trial call.
 pub const OPEN_FOR: Duration = Duration::from_secs(60);
 
 /// A breaker. Starts closed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CircuitBreaker {
     state: State,
-    /// Grows with every change of state: outcomes of calls begun in an earlier state do not count.
+    /// Incremented on every state change. Outcomes of calls from an earlier generation are ignored.
     generation: u64,
 }
 
@@ -35,22 +34,22 @@ impl Default for State {
     }
 }
 
-/// A call that was let through; its outcome goes to [`CircuitBreaker::done`].
+/// The permit for one call. Report the call's outcome to [`CircuitBreaker::done`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use = "a call without an outcome keeps a half-open breaker from closing"]
 pub struct Pass(u64);
 
-/// Why a call was not let through.
+/// Why a call was blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Blocked {
     /// The breaker is open until then.
     Until(Timestamp),
-    /// Another call decides whether it closes.
+    /// The breaker is half-open and its trial call is in flight.
     Trying,
 }
 
 impl CircuitBreaker {
-    /// Lets a call through, or not.
+    /// Requests a permit for one call.
     pub fn enter(&mut self, now: Timestamp) -> Result<Pass, Blocked> {
         match self.state {
             State::Closed { .. } => {}
@@ -62,7 +61,7 @@ impl CircuitBreaker {
         Ok(Pass(self.generation))
     }
 
-    /// Takes note of a call's outcome: whether the destination did its part.
+    /// Records whether a call succeeded.
     pub fn done(&mut self, pass: Pass, succeeded: bool, now: Timestamp) {
         if pass.0 != self.generation {
             return;
@@ -80,19 +79,19 @@ impl CircuitBreaker {
         }
     }
 
-    /// Takes back a call that was let through and never made.
+    /// Returns the permit of a call that was never made.
     pub fn cancel(&mut self, pass: Pass) {
         if pass.0 == self.generation && matches!(self.state, State::HalfOpen { .. }) {
             self.state = State::HalfOpen { trying: false };
         }
     }
 
-    /// Whether calls pass freely.
+    /// True if the breaker is closed, so calls are allowed.
     pub fn is_closed(&self) -> bool {
         matches!(self.state, State::Closed { .. })
     }
 
-    /// Whether nothing is known against the destination: a fresh breaker is as good.
+    /// True if the breaker is in its initial state, so it can be dropped without losing information.
     pub fn is_fresh(&self) -> bool {
         self.state == State::default()
     }
@@ -135,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_try_opens_it_again_and_a_try_that_was_not_made_counts_for_nothing() {
+    fn a_failed_trial_reopens_it_and_a_canceled_trial_is_ignored() {
         let mut breaker = CircuitBreaker::default();
         fail(&mut breaker, FAILURES_MAX);
         let half = START + OPEN_FOR;

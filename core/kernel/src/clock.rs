@@ -1,47 +1,47 @@
-//! The clock as an argument.
+//! The injectable clock.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use crate::Timestamp;
 
-/// Tells the time. Shells hold one; machines get a [`Timestamp`] in their environment instead.
+/// A source of time. Actors hold one; state machines get a [`Timestamp`] in their environment instead.
 pub trait Clock: Send + Sync + 'static {
-    /// The present instant. Never goes back within one process, and so may be ahead of the time of day.
+    /// The current time. It is monotonic within a process, so it may be ahead of wall-clock time.
     fn now(&self) -> Timestamp;
 
-    /// How far it is ahead: by how much the machine's clock was set back.
+    /// How far this clock is ahead of wall-clock time, because the system clock was set back.
     fn ahead(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// How far the time of day is ahead of it instead: what a test server has skipped.
+    /// How far wall-clock time is ahead of this clock, because a test server skipped time.
     fn skipped(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// The time of day, as people and calendars have it.
+    /// The current wall-clock time.
     fn time_of_day(&self) -> Timestamp {
         self.to_time_of_day(self.now())
     }
 
-    /// The time of day at an instant of this clock, as far as one can tell now.
+    /// Converts an instant of this clock to wall-clock time, using the current offset.
     fn to_time_of_day(&self, at: Timestamp) -> Timestamp {
         at - self.ahead() + self.skipped()
     }
 
-    /// When this clock will show a time of day, as far as one can tell now.
+    /// Converts wall-clock time to an instant of this clock, using the current offset.
     fn at_time_of_day(&self, time_of_day: Timestamp) -> Timestamp {
         time_of_day + self.ahead() - self.skipped()
     }
 }
 
-/// A clock that stands still until it is told to move. For tests and simulations.
+/// A clock that only moves when it is advanced. For tests and simulations.
 #[derive(Debug)]
 pub struct ManualClock(AtomicI64);
 
 impl ManualClock {
-    /// A clock that shows `now`.
+    /// Creates a clock set to `now`.
     pub fn new(now: Timestamp) -> Self {
         Self(AtomicI64::new(now.as_nanos()))
     }

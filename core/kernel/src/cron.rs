@@ -5,8 +5,8 @@
 //! `@hourly`; `@every <duration>`; all of them after an optional `CRON_TZ=<zone> ` or `TZ=<zone> `. The
 //! default zone is UTC.
 //!
-//! A calendar schedule fires at every instant whose local time in its zone matches. A local time that a
-//! change of clocks skips does not fire that day; one that happens twice fires twice.
+//! A calendar schedule fires at every instant whose local time in its zone matches. A local time that a daylight saving
+//! transition skips does not fire that day; one that occurs twice fires twice.
 
 mod calendar;
 mod fields;
@@ -29,20 +29,20 @@ pub struct CronSchedule(Recurrence);
 enum Recurrence {
     /// Whenever the local time of a zone matches.
     Calendar { fields: Fields, zone: TimeZone },
-    /// A fixed time after the instant before: whole seconds, at least one.
+    /// A fixed interval after the previous instant: whole seconds, at least one.
     Every { seconds: i64 },
 }
 
-/// Why a text is no usable schedule. `Display` gives Temporal's words.
+/// Why a cron expression is invalid. `Display` gives Temporal's message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CronError {
-    /// Not of the dialect.
+    /// The expression has a syntax error.
     #[error("invalid CronSchedule.")]
     Malformed {
         /// What is wrong, for logs.
         reason: String,
     },
-    /// It names a time that does not come within five years, such as 30 February.
+    /// No time within five years matches, as with 30 February.
     #[error("invalid CronSchedule, no time can be found to satisfy the schedule")]
     NeverFires,
 }
@@ -54,17 +54,17 @@ impl From<CronError> for ServiceError {
 }
 
 impl CronSchedule {
-    /// Reads a schedule.
+    /// Parses a schedule.
     ///
     /// # Errors
     ///
-    /// [`CronError::Malformed`] for a text outside the dialect, an unknown zone, and the empty text.
-    /// Whether the schedule ever fires is not looked at.
+    /// [`CronError::Malformed`] for invalid syntax, an unknown zone or an empty string. Does not check that the
+    /// schedule ever fires.
     pub fn parse(spec: &str) -> Result<Self, CronError> {
         parse::parse(spec).map(Self).map_err(|reason| CronError::Malformed { reason })
     }
 
-    /// Reads the `cron_schedule` of a request as a server accepts it at `now`: empty is no schedule.
+    /// Parses and validates a request's `cron_schedule` at `now`. An empty string means no schedule.
     ///
     /// # Errors
     ///
@@ -80,10 +80,10 @@ impl CronSchedule {
         }
     }
 
-    /// The first time to fire that is later than `after`, on a whole second; `None` when none comes in
-    /// the year of `after` or the five years after it.
+    /// Returns the first fire time after `after`, on a whole second. Returns `None` if there is none in the year of
+    /// `after` or the next five years.
     ///
-    /// `@every` counts from `after`, cut to the second.
+    /// `@every` counts from `after`, truncated to the second.
     pub fn next_after(&self, after: Timestamp) -> Option<Timestamp> {
         match &self.0 {
             Recurrence::Calendar { fields, zone } => calendar::next_after(fields, zone, after),
@@ -94,10 +94,10 @@ impl CronSchedule {
         }
     }
 
-    /// The first time not before `earliest` in the series of times that follow `start`.
+    /// Returns the first fire time at or after `earliest`, in the series that begins after `start`.
     fn next_from(&self, start: Timestamp, earliest: Timestamp) -> Option<Timestamp> {
         match &self.0 {
-            // Memoryless: what fires after `start` and what fires later are the same times.
+            // A calendar schedule's fire times do not depend on where the series begins.
             Recurrence::Calendar { .. } => self.next_after(start.max(earliest - Duration::from_nanos(1))),
             Recurrence::Every { seconds } => {
                 let first = self.next_after(start)?;
@@ -111,20 +111,20 @@ impl CronSchedule {
     }
 }
 
-/// How long the next run of a cron chain waits, from the close of the run before.
+/// Returns the delay between the close of a cron run and the start of the next.
 ///
-/// `start_time` is when that run was due to begin (its execution time: start plus first backoff) and
-/// `close_time` is when it closed. Times to fire that passed while it ran are skipped. The wait is rounded
-/// up to whole seconds and may be zero. `None` when the schedule has no further time: the chain ends.
+/// `start_time` is the closed run's execution time (start plus first backoff), and `close_time` is when it closed. Fire
+/// times that passed while it ran are skipped. The delay is rounded up to whole seconds and may be zero. `None` means
+/// that the schedule never fires again, which ends the chain.
 pub fn cron_backoff(schedule: &CronSchedule, start_time: Timestamp, close_time: Timestamp) -> Option<Duration> {
-    // A run that closed before it was due leaves its own time to its successor.
+    // If a run closed before its execution time, the next run takes that time.
     let next = if close_time < start_time { start_time } else { schedule.next_from(start_time, close_time)? };
     let wait = next.since(close_time);
     Some(Duration::from_secs(wait.as_secs() + u64::from(wait.subsec_nanos() > 0)))
 }
 
-/// How long the first run of a cron chain waits after its start at `start_time`: whole seconds, zero when
-/// the schedule has no further time.
+/// Returns the delay of the first cron run after `start_time`, in whole seconds. It is zero if the schedule never fires
+/// again.
 pub fn first_cron_backoff(schedule: &CronSchedule, start_time: Timestamp) -> Duration {
     cron_backoff(schedule, start_time, start_time).unwrap_or(Duration::ZERO)
 }

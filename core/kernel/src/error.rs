@@ -1,7 +1,7 @@
-//! What a caller is told when a request is refused.
+//! The errors that requests fail with.
 //!
-//! One small closed set, mapped to gRPC status and details in one place (the frontend). Every kind
-//! answers the two questions a caller has: may I try again, and did anything change?
+//! The frontend maps this small closed set to gRPC statuses and details in one place. Every kind defines whether the
+//! request is retryable and whether it may have changed state.
 
 use std::{borrow::Cow, fmt};
 
@@ -11,26 +11,25 @@ use perdure_api::failure::Failure;
 /// A result whose failure can be shown to a client.
 pub type ServiceResult<T> = Result<T, ServiceError>;
 
-/// A refusal: its kind decides status and details, its message is for the person who reads it.
+/// A request's error. The kind determines the gRPC status and details; the message is for humans.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceError {
-    /// What happened.
+    /// The category of the error.
     pub kind: ErrorKind,
-    /// What happened, and what to do about it, in words.
+    /// A description of the error and its remedy.
     pub message: Cow<'static, str>,
 }
 
-/// The kinds of refusal. Each maps to exactly one status and detail of Temporal's API
-/// (temporalio/api `errordetails/v1`).
+/// The kinds of error. Each maps to exactly one status and detail of Temporal's API (temporalio/api `errordetails/v1`).
 #[derive(Clone, Debug, PartialEq)]
 pub enum ErrorKind {
-    /// The request is malformed or breaks a limit. Nothing changed; trying again will not help.
+    /// The request is malformed or exceeds a limit. Nothing changed, and a retry will not help.
     InvalidArgument,
-    /// The named thing does not exist (any more). Nothing changed.
+    /// The object does not exist, or no longer does. Nothing changed.
     NotFound,
     /// The namespace does not exist.
     NamespaceNotFound {
-        /// As the caller wrote it.
+        /// The name in the request.
         namespace: String,
     },
     /// The namespace name is taken.
@@ -46,77 +45,75 @@ pub enum ErrorKind {
     },
     /// The id is in use, or was used and its policy forbids reuse.
     WorkflowExecutionAlreadyStarted {
-        /// Request id that started the run in the way.
+        /// The request id that started the conflicting run.
         start_request_id: String,
-        /// The run in the way.
+        /// The conflicting run.
         run_id: String,
         /// First run of its chain.
         first_execution_run_id: String,
     },
     /// A standalone activity's id is in use, or was used and its policy forbids reuse.
     ActivityExecutionAlreadyStarted {
-        /// Request id that started the run in the way.
+        /// The request id that started the conflicting run.
         start_request_id: String,
-        /// The run in the way.
+        /// The conflicting run.
         run_id: String,
     },
-    /// State forbids the call now.
+    /// The current state does not allow the call.
     FailedPrecondition,
-    /// The workflow cannot answer a query or take an update in its present state.
+    /// The workflow cannot answer a query or accept an update in its current state.
     WorkflowNotReady,
     /// The worker answered the query with a failure.
     QueryFailed {
-        /// As the worker gave it.
+        /// The failure that the worker reported.
         failure: Option<Box<Failure>>,
     },
-    /// A bound was reached; try later.
+    /// A limit was reached. Retry later.
     ResourceExhausted {
-        /// Which bound.
+        /// Which limit.
         cause: ResourceExhaustedCause,
-        /// Whose bound.
+        /// Whether the limit is the namespace's or the system's.
         scope: ResourceExhaustedScope,
     },
-    /// Something else came in between; the whole of it may be tried again.
+    /// A concurrent change conflicted with the request. Retry the whole request.
     Aborted,
-    /// Operations that were to be done together were not, or not all: what each came to, in their order; `None`
-    /// for one that was done.
+    /// At least one operation of a multi-operation request failed.
     MultiOperation {
-        /// By operation.
+        /// The error of each operation, in request order; `None` for one that succeeded.
         operations: Vec<Option<ServiceError>>,
     },
-    /// Among such operations: one that was given up because of another.
+    /// An operation of a multi-operation request was aborted because another failed.
     MultiOperationAborted,
-    /// The caller may not do this.
+    /// The caller is not authorized.
     PermissionDenied,
-    /// The deadline passed. What the request asked for may or may not have happened.
+    /// The deadline passed. The request may or may not have taken effect.
     DeadlineExceeded,
-    /// The caller went away.
+    /// The caller canceled the request or disconnected.
     Canceled,
-    /// The server cannot answer now (a shard is moving, the store is away); try again.
+    /// The server is temporarily unavailable, for example while a shard moves or the database is down. Retry.
     Unavailable,
-    /// This server does not serve the call.
+    /// This server does not implement the call.
     Unimplemented,
-    /// Stored data is damaged.
+    /// Stored data is corrupt.
     DataLoss,
-    /// A defect of the server.
+    /// A bug in the server.
     Internal,
-    /// Inside the cluster only: the task was started by another poller, or is no longer wanted; the
-    /// task queue drops it.
+    /// Internal to the cluster: another poller started the task, or it is obsolete. The task queue drops it.
     StaleTask,
-    /// Inside the cluster only: no worker polls the sticky queue; use the normal one.
+    /// Internal to the cluster: no worker polls the sticky queue. Use the normal queue.
     StickyWorkerUnavailable,
 }
 
-/// Whether trying the same request again can help.
+/// Whether an error is retryable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
-    /// The same request will be refused again.
+    /// The same request will fail again.
     No,
     /// The same request may succeed later.
     Yes,
 }
 
-/// Whether a refused request may have changed state.
+/// Whether a failed request may have changed state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StateChange {
     /// Nothing changed.
@@ -126,7 +123,7 @@ pub enum StateChange {
 }
 
 impl ErrorKind {
-    /// May the caller try again?
+    /// Whether the caller may retry.
     pub fn retry(&self) -> Retry {
         match self {
             Self::ResourceExhausted { .. } | Self::DeadlineExceeded | Self::Unavailable | Self::Aborted => Retry::Yes,
@@ -152,7 +149,7 @@ impl ErrorKind {
         }
     }
 
-    /// Did state change?
+    /// Whether the request may have changed state.
     pub fn state_change(&self) -> StateChange {
         match self {
             Self::DeadlineExceeded
@@ -183,7 +180,7 @@ impl ErrorKind {
 }
 
 impl ServiceError {
-    /// A refusal of `kind` with `message`.
+    /// Creates an error of `kind` with `message`.
     pub fn new(kind: ErrorKind, message: impl Into<Cow<'static, str>>) -> Self {
         Self { kind, message: message.into() }
     }
@@ -230,8 +227,8 @@ impl ServiceError {
         Self::new(ErrorKind::ResourceExhausted { cause, scope }, message)
     }
 
-    /// The database takes no writes now, for this `reason`: nothing changed. [`ErrorKind::ResourceExhausted`], so that
-    /// whoever has work in hand tries again; clients are told in a way that they do not repeat.
+    /// The database rejects writes for `reason`, and nothing changed. The kind is [`ErrorKind::ResourceExhausted`] so
+    /// that internal callers retry. The frontend converts it to an error that clients do not retry.
     pub fn not_stored(reason: &str) -> Self {
         Self::exhausted(
             ResourceExhaustedCause::PersistenceStorageLimit,

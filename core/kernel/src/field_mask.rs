@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use perdure_api::FieldMask;
 
-/// Checks that every path of a mask names a field of `message`. `known` lists the paths there are. The
-/// refusal is in the words of Temporal's protobuf library.
+/// Checks that every path of a mask names a field of `message`. `known` lists the valid paths. The error message is
+/// that of Temporal's protobuf library.
 pub fn check(mask: &FieldMask, message: &str, known: &[&str]) -> Result<(), String> {
     match mask.paths.iter().find(|path| !known.contains(&path.as_str())) {
         Some(path) => Err(format!("proto: invalid path {path:?} for message {message:?}")),
@@ -55,28 +55,28 @@ const WORKFLOW_OPTIONS: &[&str] = &[
 pub struct Paths(BTreeSet<String>);
 
 impl Paths {
-    /// A mask as a request carries it: paths in either case.
+    /// Normalizes a request's mask, whose paths may be in snake case or camel case.
     pub fn of(mask: &FieldMask) -> Self {
         Self(mask.paths.iter().map(|path| json_path(path)).collect())
     }
 
-    /// Whether it names nothing.
+    /// True if the mask has no paths.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether it names exactly `path`.
+    /// True if the mask contains exactly `path`.
     pub fn has(&self, path: &str) -> bool {
         self.0.contains(path)
     }
 
-    /// Whether it names a field of `message`, but not `message` itself.
+    /// True if the mask contains a subfield of `message`. The path `message` itself does not count.
     pub fn has_part_of(&self, message: &str) -> bool {
         self.0.iter().any(|path| path.strip_prefix(message).is_some_and(|rest| rest.starts_with('.')))
     }
 }
 
-/// `retry_policy.initial_interval` as JSON names it. A path that is so named already stays as it is.
+/// Converts a path such as `retry_policy.initial_interval` to camel case. A camel case path is unchanged.
 pub fn json_path(path: &str) -> String {
     let segment = |segment: &str| {
         let mut words = segment.split('_');

@@ -1,11 +1,11 @@
 //! Durations in Go's notation: `1h30m`, `-1.5s`, `300ms`.
 
-/// Fraction digits that are looked at: more than a nanosecond of the longest unit (an hour) needs.
+/// Fractional digits that are read: enough for nanosecond precision in the longest unit (an hour).
 const FRACTION_DIGITS: usize = 18;
 
 const HOUR: i128 = 3600 * 1_000_000_000;
 
-/// Nanoseconds; `None` when the text is no duration or does not fit.
+/// Parses a duration into nanoseconds. Returns `None` if it is invalid or overflows.
 pub fn parse(text: &str) -> Option<i64> {
     parse_in(text, scale)
 }

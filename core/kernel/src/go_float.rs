@@ -1,6 +1,6 @@
-//! Floating-point numbers in Go's notation, as texts of errors show them.
+//! Formats floating-point numbers as Go does, for error messages.
 
-/// A number as Go writes it by default: with an exponent from a million on.
+/// Formats a number in Go's default format, which uses an exponent from one million up.
 pub fn show(value: f64) -> String {
     let magnitude = value.abs();
     if magnitude != 0.0 && !(1e-4..1e6).contains(&magnitude) {

@@ -1,8 +1,8 @@
-//! Names of things.
+//! Identifiers of shards, namespaces and executions.
 
 use std::{fmt, sync::Arc};
 
-/// Number of a history shard, `1..`. Stable for the shard's life; split and merge make new ones.
+/// The number of a history shard, starting at 1. It never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardId(pub u32);
 
@@ -12,7 +12,7 @@ impl fmt::Display for ShardId {
     }
 }
 
-/// A namespace's immutable id: a UUID as text. Names can change hands, ids do not.
+/// A namespace's immutable id: a UUID string. A name can be reused; an id cannot.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NamespaceId(pub Arc<str>);
 
@@ -56,12 +56,12 @@ impl Archetype {
     pub const BATCH: Self = Self(4);
 }
 
-/// Names all runs of one business id (for workflows: the workflow id). Decides the shard.
+/// Identifies all runs of one business id (for workflows, the workflow id). Determines the shard.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BusinessKey {
     /// The namespace that the id lives in.
     pub namespace_id: NamespaceId,
-    /// The kind of execution: ids of different kinds do not clash.
+    /// The kind of execution. Each kind has its own id space.
     pub archetype: Archetype,
     /// The id that the user chose.
     pub business_id: Arc<str>,
@@ -89,10 +89,10 @@ impl BusinessKey {
     }
 }
 
-/// Names one run of one execution.
+/// Identifies one run of an execution.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ExecutionKey {
-    /// Whose run it is.
+    /// The business id that the run belongs to.
     pub business: BusinessKey,
     /// The run: a UUID as text.
     pub run_id: Arc<str>,

@@ -1,46 +1,46 @@
-//! What a cluster promises whatever happens to it, by name.
+//! The invariants that a cluster maintains under any fault.
 
 use std::fmt;
 
-/// A promise. Tests, simulations and servers name a broken one alike.
+/// An invariant. Tests, simulations and servers report violations under the same names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Invariant {
-    /// The events of a history are numbered from 1 on, without a gap.
+    /// History event ids start at 1 and have no gaps.
     EventsAreContiguous,
-    /// What is stored of a run, its history and lists say the same.
+    /// A run's stored state, history and visibility record are consistent.
     StoredStateAgrees,
-    /// Of the runs of an id one is open at most.
+    /// A business id has at most one open run.
     OneOpenRun,
-    /// Only whoever took a shard's lease last writes to it.
+    /// Fencing: only the latest holder of a shard's lease can write to the shard.
     OldLeasesWriteNothing,
-    /// What was acknowledged is there.
+    /// Durability: every acknowledged write is kept.
     NothingAcknowledgedIsLost,
-    /// A request that was made again counts once.
+    /// Idempotency: a retried request takes effect once.
     RequestsCountOnce,
-    /// A task has one result, and it is the one that was acknowledged.
+    /// A task has exactly one result: the one that was acknowledged.
     ResultsCountOnce,
-    /// No worker gets a try that another has.
+    /// A task attempt is dispatched to at most one worker.
     TasksAreGivenOnce,
-    /// An activity is tried as often as its policy says.
+    /// An activity's attempts follow its retry policy.
     TriesFollowPolicies,
-    /// A timer does not fire before its time.
+    /// A timer never fires before its deadline.
     TimersAreNotEarly,
-    /// Once nothing fails any more, a timer fires soon after its time.
+    /// Once faults stop, a timer fires soon after its deadline.
     TimersAreNotLate,
-    /// A run that has closed does not change.
+    /// A closed run is immutable.
     ClosedRunsStay,
-    /// Lists show what there is.
+    /// Visibility queries and other listings match the actual state.
     ListsAgree,
-    /// Nothing is left of what was deleted.
+    /// A deletion leaves no data behind.
     DeletedIsGone,
-    /// A refusal tells what the caller did, or that he may try again.
+    /// Every error is either caused by the request or retryable.
     RefusalsAreFair,
-    /// Once nothing fails any more, everything ends.
+    /// Liveness: once faults stop, every execution finishes.
     EverythingEnds,
 }
 
 impl Invariant {
-    /// All of them.
+    /// Every invariant.
     pub const ALL: [Self; 16] = [
         Self::EventsAreContiguous,
         Self::StoredStateAgrees,
@@ -60,7 +60,7 @@ impl Invariant {
         Self::EverythingEnds,
     ];
 
-    /// Its name in reports and metrics.
+    /// The name used in reports and metrics.
     pub const fn name(self) -> &'static str {
         match self {
             Self::EventsAreContiguous => "events_are_contiguous",
@@ -89,14 +89,14 @@ impl fmt::Display for Invariant {
     }
 }
 
-/// A promise that was not kept.
+/// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvariantViolation {
-    /// Which.
+    /// The violated invariant.
     pub invariant: Invariant,
-    /// What it is about: an id, mostly.
+    /// The affected object, usually an id.
     pub about: String,
-    /// What was found.
+    /// What the check observed.
     pub found: String,
 }
 

@@ -1,7 +1,7 @@
-//! What every crate above shares: ids, time, errors, limits, the shard map and the maths of backoff.
+//! Types shared by all higher layers: ids, time, errors, limits, the shard map and backoff.
 //!
-//! This crate reads no clock, draws no random numbers, spawns nothing and does no IO. Time, randomness
-//! and ids are handed in: see [`clock::Clock`] and [`random::Random`].
+//! This crate reads no clock, draws no random numbers, spawns nothing and does no IO. Time, randomness and ids are
+//! injected: see [`clock::Clock`] and [`random::Random`].
 
 pub mod backoff;
 pub mod callback_url;

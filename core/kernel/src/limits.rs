@@ -1,4 +1,4 @@
-//! Bounds that a client can meet.
+//! Limits and feature switches that apply to client requests and executions.
 
 use std::time::Duration;
 
@@ -8,36 +8,38 @@ const KIB: usize = 1024;
 const MIB: usize = 1024 * 1024;
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Requests of a namespace that a frontend takes.
+/// One frontend's admission limits for a namespace.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RequestLimits {
-    /// A second.
+    /// Requests per second.
     pub rate: f64,
-    /// Seconds' worth of them that may come at once.
+    /// Burst size, as a multiple of `rate`.
     pub burst_ratio: f64,
-    /// Long-running ones of one kind that may be in flight.
+    /// Maximum long-running requests in flight, per request type.
     pub waiting_max: u32,
 }
 
 settings! {
-    /// What [`RequestLimits`] are made of.
+    /// The settings from which [`RequestLimits`] are computed.
     pub struct RequestSettings {
-        /// Requests a second that a frontend serves for a namespace.
+        /// Requests per second that one frontend serves for a namespace.
         rps: usize = 2400, "frontend.namespaceRPS" (Namespace, Positive);
-        /// Burst over the namespace's rate, as a factor. The frontend's own has the same.
+        /// Burst of a namespace's requests, as a multiple of its rate limit. The value without constraints also sets
+        /// the burst of `frontend.rps`.
         burst_ratio: f64 = 2.0, "frontend.namespaceBurstRatio" (Namespace, Positive);
-        /// Polls and other long requests that a frontend holds for a namespace, of each kind.
+        /// Maximum concurrent polls and other long-running requests of a namespace, per frontend and request type.
         waiting_max: usize = 1200, "frontend.namespaceCount" (Namespace, Positive);
-        /// Requests a second that all frontends of a cluster serve for a namespace, each its share; 0:
-        /// `frontend.namespaceRPS` holds.
+        /// Requests per second that all frontends together serve for a namespace, divided evenly among them. 0:
+        /// `frontend.namespaceRPS` applies.
         cluster_rps: usize = 0, "frontend.globalNamespaceRPS" (Namespace, Any);
-        /// The same of polls and other long requests; 0: `frontend.namespaceCount` holds.
+        /// Maximum concurrent polls and other long-running requests of a namespace, per request type, across all
+        /// frontends. 0: `frontend.namespaceCount` applies.
         cluster_waiting_max: usize = 0, "frontend.globalNamespaceCount" (Namespace, Any);
     }
 }
 
 impl RequestSettings {
-    /// A frontend's part, where limits hold for all `frontends` of a cluster together.
+    /// Returns one frontend's limits. Cluster-wide limits are divided among `frontends`.
     pub fn limits(&self, frontends: usize) -> RequestLimits {
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         let frontends = frontends.max(1);
@@ -51,164 +53,168 @@ impl RequestSettings {
 }
 
 settings! {
-    /// Limits in force for a namespace. Sizes are bytes.
+    /// The limits in effect for a namespace. Sizes are in bytes.
     pub struct Limits {
-        /// What a frontend takes.
+        /// Admission limits of one frontend.
         requests: RequestLimits = RequestSettings::default().limits(1);
-        /// Whether workers may tell about themselves.
+        /// Whether worker heartbeats are accepted.
         worker_heartbeats: bool = true, "frontend.WorkerHeartbeatsEnabled" (Namespace, Any);
-        /// Fairness weights that may be set for a task queue.
+        /// Maximum number of fairness weight overrides of a task queue.
         fairness_weight_overrides_max: usize = 1000, "matching.maxFairnessKeyWeightOverrides" (TaskQueue, Any);
-        /// Whether a worker's polls end when it says that it shuts down.
+        /// Whether a worker's outstanding polls are canceled when it calls `ShutdownWorker`.
         cancel_polls_on_shutdown: bool = false, "frontend.enableCancelWorkerPollsOnShutdown" (Namespace, Any);
-        /// Longest id, name or type, in bytes.
+        /// Maximum length of an id, name or type, in bytes.
         id_length_max: usize = 1000, "limit.maxIDLength" (Global, Positive);
-        /// Largest payload set, in bytes.
+        /// Maximum size of a set of payloads, such as an input or a result, in bytes.
         blob_size_max: usize = 2 * MIB, "limit.blobSize.error" (Namespace, Positive);
-        /// Size to which failures that are too large are cut, in bytes.
+        /// Size to which oversized failures are truncated, in bytes.
         blob_size_warn: usize = 512 * KIB, "limit.blobSize.warn" (Namespace, Any);
-        /// Largest memo, in bytes.
+        /// Maximum size of a memo, in bytes.
         memo_size_max: usize = 2 * MIB, "limit.memoSize.error" (Namespace, Positive);
-        /// Most search attributes in a request.
+        /// Maximum number of search attributes in a request.
         search_attribute_keys_max: usize = 100, "frontend.searchAttributesNumberOfKeysLimit" (Namespace, Any);
-        /// Largest search attribute value, in bytes.
+        /// Maximum size of a search attribute value, in bytes.
         search_attribute_value_size_max: usize = 2 * KIB, "frontend.searchAttributesSizeOfValueLimit" (Namespace, Any);
-        /// Largest set of search attributes, in bytes.
+        /// Maximum total size of a set of search attributes, in bytes.
         search_attribute_total_size_max: usize = 40 * KIB, "frontend.searchAttributesTotalSizeLimit" (Namespace, Any);
-        /// Largest user metadata summary, in bytes.
+        /// Maximum size of a user metadata summary, in bytes.
         user_metadata_summary_size_max: usize = 400, "limit.userMetadataSummarySize" (Namespace, Any);
-        /// Largest user metadata details, in bytes.
+        /// Maximum size of user metadata details, in bytes.
         user_metadata_details_size_max: usize = 20_000, "limit.userMetadataDetailsSize" (Namespace, Any);
-        /// Most links in a request.
+        /// Maximum number of links in a request.
         links_per_request_max: usize = 10, "frontend.maxlinksPerRequest" (Namespace, Any);
-        /// Largest link, in bytes.
+        /// Maximum size of a link, in bytes.
         link_size_max: usize = 4000, "frontend.linkMaxSize" (Namespace, Any);
-        /// Most completion callbacks of an execution.
+        /// Maximum number of completion callbacks of an execution.
         callbacks_per_execution_max: usize = 2000, "callback.maxPerExecution" (Namespace, Any);
-        /// Longest address of a completion callback, in bytes.
+        /// Maximum length of a completion callback's URL, in bytes.
         callback_url_length_max: usize = 1000, "frontend.callbackURLMaxLength" (Namespace, Any);
-        /// Largest header of a completion callback, in bytes.
+        /// Maximum size of a completion callback's header, in bytes.
         callback_header_size_max: usize = 8192, "frontend.callbackHeaderMaxLength" (Namespace, Any);
-        /// Addresses that completion callbacks may go to.
+        /// Address patterns that completion callbacks may be sent to. An empty list allows no HTTP address.
         callback_addresses: AllowedAddresses = AllowedAddresses::default(), "callback.allowedAddresses" (Namespace, Any);
-        /// Wait before a completion callback is tried a second time.
+        /// Delay before the first retry of a completion callback.
         callback_retry_interval_initial: Duration = SECOND, "callback.retryPolicy.initialInterval" (Global, Positive);
-        /// Longest wait between tries of a completion callback.
+        /// Maximum delay between attempts of a completion callback.
         callback_retry_interval_max: Duration = SECOND * 3600, "callback.retryPolicy.maxInterval" (Global, Positive);
-        /// Largest failure of an attempt that is kept while the activity is retried, in bytes.
+        /// Maximum size of the last failure that is stored while an activity is retried, in bytes.
         activity_failure_size_max: usize = 4 * KIB, "limit.mutableStateActivityFailureSize.error" (Namespace, Positive);
-        /// History size from which workers are told to continue as new, in bytes.
+        /// History size at which the server suggests continue-as-new, in bytes.
         history_size_suggest: usize = 4 * MIB, "limit.historySize.suggestContinueAsNew" (Namespace, Any);
-        /// History size over which a workflow is terminated, in bytes.
+        /// History size above which a workflow is terminated, in bytes.
         history_size_max: usize = 50 * MIB, "limit.historySize.error" (Namespace, Positive);
-        /// Event count from which workers are told to continue as new.
+        /// History event count at which the server suggests continue-as-new.
         history_count_suggest: usize = 4096, "limit.historyCount.suggestContinueAsNew" (Namespace, Any);
-        /// Event count over which a workflow is terminated.
+        /// History event count above which a workflow is terminated.
         history_count_max: usize = 51_200, "limit.historyCount.error" (Namespace, Positive);
-        /// State size over which a workflow is terminated, in bytes.
+        /// Mutable state size above which a workflow is terminated, in bytes.
         mutable_state_size_max: usize = 8 * MIB, "limit.mutableStateSize.error" (Global, Positive);
-        /// Most pending activities of a workflow.
+        /// Maximum number of pending activities of a workflow.
         pending_activities_max: usize = 2000, "limit.numPendingActivities.error" (Namespace, Any);
-        /// Most pending children of a workflow.
+        /// Maximum number of pending child workflows of a workflow.
         pending_children_max: usize = 2000, "limit.numPendingChildExecutions.error" (Namespace, Any);
-        /// Most pending signals of a workflow to others.
+        /// Maximum number of pending signals from a workflow to other workflows.
         pending_external_signals_max: usize = 2000, "limit.numPendingSignals.error" (Namespace, Any);
-        /// Most pending cancellations of others by a workflow.
+        /// Maximum number of pending cancellation requests from a workflow to other workflows.
         pending_external_cancels_max: usize = 2000, "limit.numPendingCancelRequests.error" (Namespace, Any);
-        /// Most signals of a run; 0 is no limit.
+        /// Maximum number of signals that a run may receive. 0 is no limit.
         signals_per_execution_max: usize = 10_000, "history.maximumSignalsPerExecution" (Namespace, Any);
-        /// Most events buffered behind a workflow task.
+        /// Maximum number of events buffered while a workflow task is running.
         buffered_events_max: usize = 100, "history.maximumBufferedEventsBatch" (Global, Positive);
-        /// Most bytes of events buffered behind a workflow task.
+        /// Maximum size of the events buffered while a workflow task is running, in bytes.
         buffered_events_size_max: usize = 2 * MIB, "history.maximumBufferedEventsSizeInBytes" (Global, Positive);
-        /// Most queries that wait for a workflow task.
+        /// Maximum number of a workflow's queries that wait for a workflow task.
         buffered_queries_max: usize = 1, "history.MaxBufferedQueryCount" (Global, Any);
-        /// Most updates of a workflow that are under way; 0 is no limit.
+        /// Maximum number of in-flight updates of a workflow. 0 is no limit.
         updates_in_flight_max: usize = 10, "history.maxInFlightUpdates" (Namespace, Any);
-        /// Most bytes of a workflow's updates that are under way; 0 is no limit.
+        /// Maximum total size of a workflow's in-flight updates, in bytes. 0 is no limit.
         updates_in_flight_size_max: usize = 20 * MIB, "history.maxInFlightUpdatePayloads" (Namespace, Any);
-        /// Most updates of a run; 0 is no limit.
+        /// Maximum number of updates of a run. 0 is no limit.
         updates_total_max: usize = 2000, "history.maxTotalUpdates" (Namespace, Any);
-        /// Part of the most updates of a run from which on workers are told to continue as new.
+        /// Fraction of `history.maxTotalUpdates` at which the server suggests continue-as-new.
         updates_suggest_share: f64 = 0.9, "history.maxTotalUpdates.suggestContinueAsNewThreshold" (Namespace, Any);
-        /// Most events that a workflow task which comes to nothing may send again.
+        /// Maximum number of events that a speculative workflow task may carry and still be discarded. The next
+        /// workflow task resends them.
         speculative_task_events_max: usize = 10, "history.discardSpeculativeWorkflowTaskMaximumEventsCount" (Global, Any);
-        /// Most events of a page of history; above 256 it is 256.
+        /// Maximum number of events in a page of history. Values above 256 count as 256.
         history_page_size_max: usize = 256, "frontend.historyMaxPageSize" (Namespace, UpTo(256));
-        /// Most executions of a page of a list.
+        /// Maximum number of executions in a page of visibility results.
         visibility_page_size_max: usize = 1000, "frontend.visibilityMaxPageSize" (Namespace, Positive);
-        /// Workflow task timeout when a client names none; above 2 minutes it is 2 minutes.
+        /// Workflow task timeout if the client sets none. Values above 2 minutes count as 2 minutes.
         workflow_task_timeout_default: Duration = SECOND * 10, "history.defaultWorkflowTaskTimeout" (Namespace, UpTo(120));
-        /// Longest workflow task timeout that a client may ask for.
+        /// Maximum workflow task timeout that a client may request.
         workflow_task_timeout_max: Duration = SECOND * 120;
-        /// Longest chain of workflow task heartbeats.
+        /// Maximum time for which a worker may extend a workflow task by heartbeating.
         workflow_task_heartbeat_max: Duration = SECOND * 1800, "history.workflowTaskHeartbeatTimeout" (Namespace, Positive);
-        /// Longest wait between attempts of a failing workflow task.
+        /// Maximum backoff added to the timeout of a workflow task that keeps failing.
         workflow_task_retry_interval_max: Duration = SECOND * 600, "history.workflowTaskRetryMaxInterval" (Global, Positive);
-        /// Shortest time between runs of a chain; between all runs of a workflow id where that is enforced.
+        /// Minimum time between the starts of consecutive runs of a chain. With
+        /// `history.enableWorkflowIdReuseStartTimeValidation`, it applies to all runs of a workflow id.
         id_reuse_interval_min: Duration = SECOND, "history.workflowIdReuseMinimalInterval" (Namespace, Any);
-        /// Whether a start is refused that follows the last one of its workflow id within that time.
+        /// Whether a start is rejected if its workflow id was last started within
+        /// `history.workflowIdReuseMinimalInterval`.
         id_reuse_interval_enforced: bool = false, "history.enableWorkflowIdReuseStartTimeValidation" (Namespace, Any);
-        /// How long a wait for history events is held.
+        /// Timeout of a long poll for history events.
         history_long_poll: Duration = SECOND * 20, "history.longPollExpirationInterval" (Namespace, Positive);
-        /// Most by which the deletion of a closed workflow is put off, to spread it.
+        /// Maximum random delay added to a closed workflow's retention, to spread deletions over time.
         retention_jitter_max: Duration = SECOND * 1800, "history.retentionTimerJitterDuration" (Global, Any);
-        /// Most by which a closed workflow waits to be archived, to spread the load. It never waits longer than its retention.
+        /// Maximum random delay before a closed workflow is archived, to spread the load. Capped at the retention.
         archive_delay_max: Duration = SECOND * 300, "history.archivalProcessorArchiveDelay" (Global, Any);
-        /// Failing workflow tasks in a row after which they are reported; 0 is never.
+        /// Consecutive workflow task failures after which the `TemporalReportedProblems` search attribute is set. 0 is
+        /// never.
         workflow_task_problems_to_report: i32 = 5, "system.numConsecutiveWorkflowTaskProblemsToTriggerSearchAttribute" (Namespace, Any);
-        /// Whether workflow rules can be made and read.
+        /// Whether the workflow rules API is enabled.
         workflow_rules: bool = false, "frontend.workflowRulesAPIsEnabled" (Namespace, Any);
-        /// Most workflow rules of a namespace.
+        /// Maximum number of workflow rules of a namespace.
         workflow_rules_max: usize = 10, "frontend.maxWorkflowRulesPerNamespace" (Namespace, Any);
-        /// Whether a start may answer with the first workflow task.
+        /// Whether eager workflow start is enabled: the response to a start may carry the first workflow task.
         eager_workflow_start: bool = true, "system.enableEagerWorkflowStart" (Namespace, Any);
-        /// Whether a workflow task completion may answer with activity tasks.
+        /// Whether eager activities are enabled: the response to a workflow task completion may carry activity tasks.
         eager_activities: bool = true, "system.enableActivityEagerExecution" (Namespace, Any);
         /// Whether workflows may be paused.
         workflow_pause: bool = false, "frontend.WorkflowPauseEnabled" (Namespace, Any);
-        /// Whether workflows may skip time.
+        /// Whether workflows may use time skipping.
         time_skipping: bool = false, "frontend.WorkflowTimeSkippingEnabled" (Namespace, Any);
-        /// Skips of a workflow after which it stops skipping time, unless its client names another number.
+        /// Number of skips after which a workflow stops skipping time, unless the client sets its own limit.
         time_skips_max: usize = 200, "frontend.WorkflowTimeSkippingMaxSkipPerSession" (Namespace, Any);
-        /// Whether workflows may act on workflows of other namespaces.
+        /// Whether workflow commands may target workflows in other namespaces.
         cross_namespace_commands: bool = false, "system.enableCrossNamespaceCommands" (Global, Any);
-        /// Children from which a closing parent leaves them to another identity.
+        /// Number of children at which a closing parent's close policy is applied under a system worker's identity.
         parent_close_policy_threshold: usize = 10, "history.parentClosePolicyThreshold" (Namespace, Any);
-        /// Whether there are schedules.
+        /// Whether schedules are enabled.
         schedules: bool = true, "frontend.enableSchedules" (Namespace, Any);
-        /// Whether there are batch operations.
+        /// Whether batch operations are enabled.
         batches: bool = true, "frontend.enableBatcher" (Namespace, Any);
-        /// Batch operations of a namespace that may run at a time.
+        /// Maximum number of concurrent batch operations in a namespace.
         batches_max: usize = 1, "frontend.MaxConcurrentBatchOperationPerNamespace" (Namespace, Any);
-        /// Whether batch operations may be about standalone activities.
+        /// Whether batch operations may target standalone activities.
         activity_batches: bool = false, "frontend.enableBatchOperationsForStandaloneActivities" (Namespace, Any);
-        /// Executions a second that a batch operation deals with when its start names no rate.
+        /// Executions per second that a batch operation processes if its request sets no rate.
         batch_rate: usize = 50, "worker.batcherRPS" (Namespace, Positive);
-        /// Executions that a batch operation deals with at a time; above 1000 it is 1000. 50, where Temporal's is 5: calls
-        /// of one moment share a write, so a high rate needs many of them.
+        /// Executions that a batch operation processes concurrently. Values above 1000 count as 1000. Temporal's
+        /// default is 5; here concurrent calls share a commit, so a high rate needs more of them.
         batch_concurrency: usize = 50, "worker.batcherConcurrency" (Namespace, UpTo(1000));
-        /// Whether activities may be started without a workflow.
+        /// Whether standalone activities (started without a workflow) are enabled.
         standalone_activities: bool = true, "activity.enableStandalone" (Namespace, Any);
         /// Whether the start of a standalone activity may be delayed.
         activity_start_delay: bool = true, "activity.startDelayEnabled" (Namespace, Any);
-        /// Whether standalone activities can be paused, unpaused, reset and given other options.
+        /// Whether standalone activities can be paused, unpaused, reset and have their options updated.
         activity_operator_commands: bool = false, "history.enableStandaloneActivityOperatorCommands" (Namespace, Any);
-        /// How long a wait for a standalone activity is held.
+        /// Timeout of a long poll on a standalone activity.
         activity_long_poll: Duration = SECOND * 60, "activity.longPollTimeout" (Namespace, Positive);
-        /// Most links of a standalone activity.
+        /// Maximum number of links of a standalone activity.
         links_per_activity_max: usize = 2000, "chasm.maxLinksPerComponent" (Namespace, Any);
-        /// Longest duration kept as given; longer ones are cut to it without an error.
+        /// Maximum duration in a request. Longer durations are capped without an error.
         duration_max: Duration = SECOND * (100 * 365 * 24 * 3600);
-        /// Shortest retention a namespace may have.
+        /// Minimum retention of a namespace.
         retention_min: Duration = SECOND * 3600, "system.namespaceMinRetentionLocal" (Global, Any);
-        /// Most bad binaries of a namespace.
+        /// Maximum number of bad binaries of a namespace.
         bad_binaries_max: usize = 10, "frontend.maxBadBinaries" (Namespace, Any);
     }
 }
 
 impl Limits {
-    /// Updates of a run from which on workers are told to continue as new; 0 is never.
+    /// The number of updates in a run at which the server suggests continue-as-new. 0 is never.
     pub fn updates_total_suggest(&self) -> usize {
         (self.updates_total_max as f64 * self.updates_suggest_share).ceil() as usize
     }
@@ -219,7 +225,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_holds_for_a_cluster_is_dealt_out_to_its_frontends() {
+    fn cluster_limits_are_divided_among_frontends() {
         let own = Limits::default().requests;
         let share = |cluster_rps, cluster_waiting_max, frontends| {
             let settings = RequestSettings { cluster_rps, cluster_waiting_max, ..RequestSettings::default() };

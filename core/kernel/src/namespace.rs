@@ -1,4 +1,4 @@
-//! A namespace's settings as plain values: what machines and handlers need to know about it.
+//! A namespace's settings as plain values, for state machines and request handlers.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,12 +9,12 @@ use perdure_api::{
 
 use crate::{Limits, NamespaceId};
 
-/// Where a namespace's closed workflows go, or went once.
+/// A namespace's current or former archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NamespaceArchive {
-    /// The archive; empty where there never was one.
+    /// The archive's URI; empty if archival was never configured.
     pub uri: String,
-    /// Whether they go there now.
+    /// Whether closed workflows are currently archived.
     pub enabled: bool,
 }
 
@@ -23,15 +23,15 @@ pub struct NamespaceArchive {
 pub struct Namespace {
     /// Immutable id.
     pub id: NamespaceId,
-    /// Grows with every change of its record.
+    /// Incremented on every change to the namespace's record.
     pub version: i64,
-    /// Present name.
+    /// Current name.
     pub name: String,
     /// Lifecycle state.
     pub state: NamespaceState,
     /// How long closed executions are kept.
     pub retention: Duration,
-    /// Binary checksums whose workflow tasks are refused, with the reason given.
+    /// Binary checksums whose workflow tasks are rejected, each with its reason.
     pub bad_binaries: BTreeMap<String, String>,
     /// Custom search attributes by the name users give them.
     pub search_attributes: BTreeMap<String, IndexedValueType>,
@@ -39,9 +39,9 @@ pub struct Namespace {
     pub workflow_rules: BTreeMap<String, WorkflowRule>,
     /// The archive of its histories.
     pub history_archive: NamespaceArchive,
-    /// The archive of what lists show.
+    /// The archive of its visibility records.
     pub visibility_archive: NamespaceArchive,
-    /// Limits in force.
+    /// The limits in effect.
     pub limits: Limits,
 }
 

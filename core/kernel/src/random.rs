@@ -1,8 +1,8 @@
-//! Randomness as an argument.
+//! Injectable randomness.
 
 use crate::Timestamp;
 
-/// A stream of random numbers. Shells hold a seeded one; the same seed gives the same run.
+/// A stream of random numbers. Actors hold a seeded one, so the same seed reproduces the same run.
 pub trait Random {
     /// The next 64 random bits.
     fn next_u64(&mut self) -> u64;
@@ -12,7 +12,7 @@ pub trait Random {
         uuid_of((u128::from(self.next_u64()) << 64) | u128::from(self.next_u64()), 4)
     }
 
-    /// A fresh id that begins with the time, in milliseconds: a version 7 UUID.
+    /// A fresh id that begins with the time in milliseconds: a version 7 UUID.
     fn timed_uuid(&mut self, now: Timestamp) -> String {
         let millis = u128::from(u64::try_from(now.as_nanos() / 1_000_000).unwrap_or(0));
         let random = (u128::from(self.next_u64()) << 64) | u128::from(self.next_u64());
@@ -21,19 +21,19 @@ pub trait Random {
 
     /// A number in `0..bound`; 0 when `bound` is 0.
     fn below(&mut self, bound: u64) -> u64 {
-        // The high half of a 128-bit product: without the bias of a remainder.
+        // Take the high half of a 128-bit product to avoid modulo bias.
         u64::try_from((u128::from(self.next_u64()) * u128::from(bound)) >> 64).unwrap_or(0)
     }
 }
 
-/// Bits as a UUID of a version, in its lower-case hyphenated form.
+/// Formats `bits` as a lower-case hyphenated UUID of the given version.
 fn uuid_of(bits: u128, version: u128) -> String {
     let bits = bits & !(0xf << 76) & !(0x3 << 62) | (version << 76) | (0x2 << 62);
     let hex = format!("{bits:032x}");
     format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
 }
 
-/// Whether a text is a UUID as ids are written.
+/// True if `text` is a hyphenated UUID.
 pub fn is_uuid(text: &str) -> bool {
     let fits = |(index, byte): (usize, u8)| match index {
         8 | 13 | 18 | 23 => byte == b'-',

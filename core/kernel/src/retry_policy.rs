@@ -1,5 +1,4 @@
-//! Retry policies: their defaults, what makes one valid, and whether and when a failed attempt is
-//! tried again.
+//! Retry policies: defaults, validation, and the decision whether and when to retry a failed attempt.
 //!
 //! Policies are kept in their protobuf form, as events and clients carry them.
 
@@ -15,23 +14,23 @@ use crate::backoff::{LONGEST, exponential};
 use crate::time::{span, span_to_proto};
 use crate::{ServiceError, ServiceResult, Timestamp};
 
-/// An entry of `non_retryable_error_types` that starts so names a timeout type, not an error type:
+/// An entry of `non_retryable_error_types` with this prefix names a timeout type instead of an error type:
 /// `TemporalTimeout:StartToClose` or `TemporalTimeout:Heartbeat`.
 pub const TIMEOUT_TYPE_PREFIX: &str = "TemporalTimeout:";
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
-/// What unset fields of a policy become. Temporal's `history.defaultActivityRetryPolicy` and
+/// Defaults for unset fields of a policy: Temporal's `history.defaultActivityRetryPolicy` and
 /// `history.defaultWorkflowRetryPolicy`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RetryDefaults {
-    /// Wait after the first attempt.
+    /// The interval before the first retry.
     pub initial_interval: Duration,
-    /// What each further wait is multiplied by.
+    /// The factor by which each later interval grows.
     pub backoff_coefficient: f64,
-    /// The longest wait, as a multiple of the first one; its fraction is dropped.
+    /// The maximum interval, as a multiple of the initial interval. Truncated to an integer.
     pub maximum_interval_coefficient: f64,
-    /// Attempts in all; 0 is no limit.
+    /// The maximum number of attempts. 0 is no limit.
     pub maximum_attempts: i32,
 }
 
@@ -46,7 +45,8 @@ impl Default for RetryDefaults {
     }
 }
 
-/// Fills the unset (zero) fields of `policy`. The longest wait follows the policy's own first wait.
+/// Fills the unset (zero) fields of `policy`. The default maximum interval is a multiple of the policy's own initial
+/// interval.
 pub fn fill_defaults(policy: &mut RetryPolicy, defaults: &RetryDefaults) {
     if policy.maximum_attempts == 0 {
         policy.maximum_attempts = defaults.maximum_attempts;
@@ -65,14 +65,14 @@ pub fn fill_defaults(policy: &mut RetryPolicy, defaults: &RetryDefaults) {
     }
 }
 
-/// Checks a policy whose defaults are filled in, and cuts intervals longer than `duration_max`
-/// ([`crate::Limits::duration_max`]) to it.
+/// Validates a policy whose defaults are filled in, and caps its intervals at `duration_max`
+/// ([`crate::Limits::duration_max`]).
 ///
 /// # Errors
 ///
-/// `InvalidArgument` in Temporal's words: a negative interval or attempt count, a coefficient below 1, a
-/// longest interval shorter than the first, or an unknown type after [`TIMEOUT_TYPE_PREFIX`]. A policy of
-/// exactly one attempt never retries, so the rest of it is not looked at.
+/// `InvalidArgument` with Temporal's message for a negative interval or attempt count, a coefficient below 1, a maximum
+/// interval below the initial one, or an unknown type after [`TIMEOUT_TYPE_PREFIX`]. A policy of exactly one attempt
+/// never retries, so its other fields are not validated.
 pub fn validate_and_cap(policy: &mut RetryPolicy, duration_max: Duration) -> ServiceResult<()> {
     if policy.maximum_attempts == 1 {
         return Ok(());
@@ -122,7 +122,7 @@ fn is_timeout_type(name: &str) -> bool {
         || TimeoutType::from_str_name(name).is_some_and(|known| known != TimeoutType::Unspecified)
 }
 
-/// Signed nanoseconds; 0 when unset, held at the ends of an `i64`.
+/// Converts to signed nanoseconds, saturating. Unset is 0.
 fn nanos(value: Option<&proto::Duration>) -> i64 {
     value.map_or(0, |value| value.seconds.saturating_mul(NANOS_PER_SECOND).saturating_add(i64::from(value.nanos)))
 }
@@ -132,14 +132,14 @@ fn nanos(value: Option<&proto::Duration>) -> i64 {
 pub enum RetrySubject {
     /// An attempt of an activity.
     Activity {
-        /// Whether the workflow asked for its cancellation: then nothing is tried again.
+        /// Whether the workflow requested cancellation, which prevents any retry.
         cancel_requested: bool,
     },
     /// A run of a workflow.
     WorkflowRun,
 }
 
-/// All that decides whether a failed attempt is followed by another one.
+/// The inputs of a retry decision.
 #[derive(Clone, Copy, Debug)]
 pub struct RetryQuestion<'a> {
     /// What failed.
@@ -148,7 +148,7 @@ pub struct RetryQuestion<'a> {
     pub policy: Option<&'a RetryPolicy>,
     /// The attempt that failed, from 1.
     pub attempt: i32,
-    /// The present instant.
+    /// The current time.
     pub now: Timestamp,
     /// The instant after which no attempt may begin: for an activity its first schedule time plus
     /// schedule-to-close, for a workflow the end of its execution timeout. `None` and
@@ -161,17 +161,17 @@ pub struct RetryQuestion<'a> {
 /// The answer to a [`RetryQuestion`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetryDecision {
-    /// Try again (`RETRY_STATE_IN_PROGRESS`).
+    /// Retry (`RETRY_STATE_IN_PROGRESS`).
     Retry {
-        /// How long after now.
+        /// The delay from now.
         interval: Duration,
     },
-    /// Do not try again, for this reason (never `InProgress`).
+    /// Do not retry, for this reason (never `InProgress`).
     Stop(RetryState),
 }
 
-/// Whether and when to try again. The reasons to stop are weighed in this order: no policy, cancel
-/// requested, server-side timeout of an activity, non-retryable failure, attempts used up, no time left.
+/// Decides whether and when to retry. Reasons to stop are checked in this order: no policy, cancel requested,
+/// server-side timeout of an activity, non-retryable failure, attempts exhausted, no time left.
 pub fn next_retry(question: &RetryQuestion<'_>) -> RetryDecision {
     let Some(policy) = question.policy else { return RetryDecision::Stop(RetryState::RetryPolicyNotSet) };
     if let Some(state) = refusal(question) {
@@ -185,7 +185,7 @@ pub fn next_retry(question: &RetryQuestion<'_>) -> RetryDecision {
     let mut max = nanos(policy.maximum_interval.as_ref());
     let mut interval = match delay {
         Some(delay) => {
-            // An activity's own delay also lifts the cap; a workflow's stays under its policy's.
+            // An activity's requested delay overrides the maximum interval. A workflow's is capped by it.
             if matches!(question.subject, RetrySubject::Activity { .. }) {
                 max = delay;
             }
@@ -212,13 +212,13 @@ pub fn next_retry(question: &RetryQuestion<'_>) -> RetryDecision {
     }
 }
 
-/// The reasons to stop that do not depend on attempts or time. An activity that is paused asks only
-/// these: it is held, not tried again, and neither its attempts nor its time run out meanwhile.
+/// Checks the reasons to stop that do not depend on attempts or time. Only these apply to a paused activity: it is held
+/// instead of retried, and runs out of neither attempts nor time while paused.
 pub fn refusal(question: &RetryQuestion<'_>) -> Option<RetryState> {
     let Some(policy) = question.policy else { return Some(RetryState::RetryPolicyNotSet) };
     match question.subject {
         RetrySubject::Activity { cancel_requested: true } => return Some(RetryState::CancelRequested),
-        // The server's deadlines on waiting are not failures of the activity's code.
+        // Schedule-to-start and schedule-to-close timeouts are not failures of the activity's code.
         RetrySubject::Activity { cancel_requested: false } if question.failure.is_some_and(is_schedule_timeout) => {
             return Some(RetryState::Timeout);
         }
@@ -230,10 +230,9 @@ pub fn refusal(question: &RetryQuestion<'_>) -> Option<RetryState> {
 
 /// Whether a failure allows another attempt under a policy's `non_retryable_error_types`.
 ///
-/// Never: termination, cancellation, schedule-to-start and schedule-to-close timeouts, and application
-/// and server failures that say so. By name: application failures by their type, start-to-close and
-/// heartbeat timeouts by [`TIMEOUT_TYPE_PREFIX`]. All else, wrappers around another failure included, is
-/// retryable.
+/// Termination, cancellation, schedule-to-start and schedule-to-close timeouts, and application and server failures
+/// marked non-retryable are never retried. The list matches application failures by type, and start-to-close and
+/// heartbeat timeouts by [`TIMEOUT_TYPE_PREFIX`]. Everything else is retryable, including a failure that wraps another.
 pub fn is_retryable(failure: &Failure, non_retryable_types: &[String]) -> bool {
     let Some(info) = &failure.failure_info else { return true };
     match info {
@@ -263,7 +262,7 @@ fn is_schedule_timeout(failure: &Failure) -> bool {
     matches!(timeout.timeout_type(), TimeoutType::ScheduleToStart | TimeoutType::ScheduleToClose)
 }
 
-/// The wait that the failing code asked for, in nanoseconds.
+/// The retry delay that the application failure requests, in nanoseconds.
 fn next_retry_delay(failure: &Failure) -> Option<i64> {
     let Some(FailureInfo::ApplicationFailureInfo(application)) = &failure.failure_info else { return None };
     application.next_retry_delay.as_ref().map(|delay| nanos(Some(delay)))

@@ -1,6 +1,6 @@
-//! Instants as text, as Go reads them: up to the year 9999, which people take for "never".
+//! Parses RFC 3339 timestamps as Go does, up to the year 9999, which users write to mean "never".
 
-/// Nanoseconds since 1970 of an instant; what lies beyond what fits counts as the end of it.
+/// Parses a timestamp into nanoseconds since 1970. Out-of-range values saturate.
 pub(crate) fn instant(text: &str) -> Option<i64> {
     // An hour may have one digit.
     let padded = match text.as_bytes().get(12) {
@@ -37,7 +37,7 @@ pub(crate) fn instant(text: &str) -> Option<i64> {
         b"Z" => 0,
         [sign @ (b'+' | b'-'), rest @ ..] if rest.len() == 5 && rest[2] == b':' => {
             let (hours, minutes) = (digits(at + 1, 2)?, digits(at + 4, 2)?);
-            // Some write a day as 24 hours, and Go lets them.
+            // Go accepts an offset of 24 hours.
             (hours <= 24 && minutes <= 60).then_some(())?;
             let seconds = hours * 3600 + minutes * 60;
             if *sign == b'-' { -seconds } else { seconds }

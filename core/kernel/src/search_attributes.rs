@@ -1,4 +1,4 @@
-//! Search attributes: which names there are, and what values they take.
+//! Search attributes: built-in names, and validation of names, values and sizes.
 
 mod values;
 
@@ -12,7 +12,7 @@ use prost::Message;
 
 use crate::{Namespace, ServiceError, ServiceResult};
 
-/// Attributes that the server keeps itself; nobody sets them. Sorted.
+/// Attributes that the server maintains and clients cannot set. Sorted.
 pub const SYSTEM: &[(&str, IndexedValueType)] = &[
     ("CloseTime", Datetime),
     ("ExecutionDuration", Int),
@@ -64,7 +64,7 @@ pub fn built_in_type(name: &str) -> Option<IndexedValueType> {
     system.or_else(|| predefined_type(name))
 }
 
-/// Fields that custom attributes are names for, by type: `Keyword01` to `Keyword10`.
+/// The predefined fields that custom attributes are aliases of, by type: for example `Keyword01` to `Keyword10`.
 pub const FIELDS: [(IndexedValueType, &str, usize); 7] = [
     (Bool, "Bool", 3),
     (Datetime, "Datetime", 3),
@@ -80,10 +80,10 @@ pub fn fields(prefix: &str, count: usize) -> impl Iterator<Item = String> {
     (1..=count).map(move |number| format!("{prefix}{number:02}"))
 }
 
-/// Begins every name that belongs to the server.
+/// Every name with this prefix is reserved.
 const RESERVED_PREFIX: &str = "Temporal";
 
-/// Names that belong to the server besides those with [`RESERVED_PREFIX`].
+/// Reserved names that lack [`RESERVED_PREFIX`].
 const RESERVED: [&str; 24] = [
     "BatcherNamespace",
     "BatcherUser",
@@ -111,12 +111,12 @@ const RESERVED: [&str; 24] = [
     "WorkflowType",
 ];
 
-/// Whether a name belongs to the server: no custom attribute may have it.
+/// True if a name is reserved, so no custom attribute may use it.
 pub fn is_reserved(name: &str) -> bool {
     name.starts_with(RESERVED_PREFIX) || RESERVED.binary_search(&name).is_ok()
 }
 
-/// A name as a namespace knows it.
+/// The result of looking up a name in a namespace.
 enum Known {
     Settable(IndexedValueType),
     Reserved,
@@ -201,8 +201,8 @@ fn lookup(name: &str, namespace: &Namespace) -> ServiceResult<Known> {
     )))
 }
 
-/// Writes each attribute's type into its payload, where it is missing: readers without the namespace's
-/// map go by it.
+/// Adds each attribute's type to its payload metadata if it is missing. Readers that lack the namespace's type map rely
+/// on it.
 pub fn add_types(attributes: &mut SearchAttributes, namespace: &Namespace) {
     for (name, payload) in &mut attributes.indexed_fields {
         if let Ok(Known::Settable(value_type)) = lookup(name, namespace) {
@@ -211,13 +211,13 @@ pub fn add_types(attributes: &mut SearchAttributes, namespace: &Namespace) {
     }
 }
 
-/// Labels attributes with the types that they are `registered` with, which visibility stores index them by. Clients label
-/// them as they see fit, and read their own labels back from histories: this is for visibility records alone.
+/// Labels attributes with their `registered` types, by which visibility stores index them. Use this only for visibility
+/// records: clients may label attributes differently, and read their own labels back from history.
 pub fn retype(attributes: &mut Arc<SearchAttributes>, registered: impl Fn(&str) -> Option<IndexedValueType>) {
     let mislabelled = |(name, payload): (&String, &Payload)| {
         let value_type = registered(name).or_else(|| predefined_type(name))?;
         let is_right = payload.metadata.get("type").is_some_and(|label| label == type_name(value_type).as_bytes());
-        // A value from before the name was registered anew may be of no such type.
+        // A value written before the name was re-registered may not fit the new type.
         (!is_right && values::is_of_type(payload, value_type)).then(|| (name.clone(), value_type))
     };
     let wrong: Vec<(String, IndexedValueType)> = attributes.indexed_fields.iter().filter_map(mislabelled).collect();
@@ -252,13 +252,13 @@ fn typed(value_type: IndexedValueType, value: &serde_json::Value) -> Payload {
     }
 }
 
-/// The keywords that a payload of that type holds; none in one of another.
+/// Decodes a keyword list. A payload of another type yields no keywords.
 pub fn keywords(payload: &Payload) -> Vec<String> {
     let values: Vec<Option<String>> = serde_json::from_slice(&payload.data).unwrap_or_default();
     values.into_iter().flatten().collect()
 }
 
-/// A type as payload metadata and error texts show it.
+/// A type's name in payload metadata and error messages.
 pub fn type_name(value_type: IndexedValueType) -> &'static str {
     match value_type {
         IndexedValueType::Text => "Text",

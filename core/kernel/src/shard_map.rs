@@ -1,11 +1,11 @@
-//! Which shard holds a business id.
+//! Maps business ids to shards.
 
 use crate::{BusinessKey, ShardId};
 
 /// Token ranges of a 32-bit hash, each with the shard that holds it.
 ///
-/// A map, not `hash % n`, so that a shard can be split or merged by editing ranges while the others
-/// stay where they are. Stored with a version in the cluster's metadata.
+/// Unlike `hash % n`, ranges would allow splitting or merging one shard without moving the others; that is not
+/// implemented. The map is stored with a version in the cluster's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardMap {
     version: u64,
@@ -33,7 +33,7 @@ impl ShardMap {
         (starts_at_zero && ascends).then_some(Self { version, ranges })
     }
 
-    /// Grows with every change of the ranges.
+    /// Incremented on every change to the ranges.
     pub fn version(&self) -> u64 {
         self.version
     }
@@ -56,8 +56,8 @@ impl ShardMap {
     }
 }
 
-/// Token of a business id. The archetype is left out on purpose: executions of one id that talk to
-/// each other are neighbours.
+/// Hashes a business id. The archetype is deliberately left out, so that executions of different kinds with the same id
+/// share a shard.
 fn token(key: &BusinessKey) -> u32 {
     let mut hash = Fnv::default();
     hash.write(key.namespace_id.as_str().as_bytes());
@@ -102,7 +102,7 @@ mod tests {
     use crate::NamespaceId;
 
     #[test]
-    fn spreads_evenly_and_stays_put() {
+    fn distribution_is_even_and_stable() {
         let map = ShardMap::uniform(4);
         let namespace = NamespaceId::from("2f1d4d1c-6a0e-4d4f-9a52-0f3f3c1f9a11");
         let mut counts = [0_u32; 4];
@@ -113,7 +113,7 @@ mod tests {
         assert!(counts.iter().all(|count| (850..1150).contains(count)), "{counts:?}");
     }
 
-    /// Stored runs are found by these values. They come from an independent implementation.
+    /// Stored runs are located by these tokens. The values come from an independent implementation.
     #[test]
     fn the_token_of_an_id_never_changes() {
         for (namespace, id, expected, shard_of_512) in [
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_ranges_with_gaps_at_the_start_or_out_of_order() {
+    fn rejects_ranges_with_gaps_at_the_start_or_out_of_order() {
         assert!(ShardMap::from_ranges(1, vec![(5, ShardId(1))]).is_none());
         assert!(ShardMap::from_ranges(1, vec![(0, ShardId(1)), (0, ShardId(2))]).is_none());
         assert!(ShardMap::from_ranges(1, vec![(0, ShardId(1)), (9, ShardId(2))]).is_some());

@@ -50,8 +50,8 @@ impl Timestamp {
         Self(value.seconds.saturating_mul(1_000_000_000).saturating_add(i64::from(value.nanos)))
     }
 
-    /// From text as RFC 3339 has it, such as `2024-01-31T10:00:00.5+02:00`; out-of-range values saturate. `None` for
-    /// anything else.
+    /// Parses an RFC 3339 timestamp such as `2024-01-31T10:00:00.5+02:00`. Out-of-range values saturate. Returns `None`
+    /// for invalid text.
     pub fn from_rfc3339(text: &str) -> Option<Self> {
         rfc3339::instant(text).map(Self)
     }
@@ -91,15 +91,15 @@ impl fmt::Display for Timestamp {
     }
 }
 
-/// A protobuf duration as a span; negative and missing values are zero. Validation that must refuse
-/// negative values looks at the protobuf form first.
+/// Converts a protobuf duration. Negative and missing values become zero, so validation that rejects negative values
+/// must check the protobuf value first.
 pub fn span(value: Option<&proto::Duration>) -> Duration {
     let Some(value) = value else { return Duration::ZERO };
     let nanos = value.seconds.saturating_mul(1_000_000_000).saturating_add(i64::from(value.nanos));
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))
 }
 
-/// A span in its protobuf form.
+/// Converts a duration to protobuf.
 pub fn span_to_proto(value: Duration) -> proto::Duration {
     proto::Duration {
         seconds: i64::try_from(value.as_secs()).unwrap_or(i64::MAX),
@@ -107,13 +107,13 @@ pub fn span_to_proto(value: Duration) -> proto::Duration {
     }
 }
 
-/// Nanoseconds, which may be negative, as a span in its protobuf form.
+/// Converts signed nanoseconds to a protobuf duration.
 pub fn nanos_to_proto(value: i64) -> proto::Duration {
     const SECOND: i64 = 1_000_000_000;
     proto::Duration { seconds: value / SECOND, nanos: i32::try_from(value % SECOND).unwrap_or(0) }
 }
 
-/// A span in its protobuf form, or `None` when it is zero.
+/// Converts a duration to protobuf, or returns `None` if it is zero.
 pub fn span_to_proto_opt(value: Duration) -> Option<proto::Duration> {
     (!value.is_zero()).then(|| span_to_proto(value))
 }

@@ -1,7 +1,7 @@
-//! Time that is skipped: when the clock of a test server may jump, and where to.
+//! Time skipping: decides when a test server's clock may jump, and to what time.
 //!
-//! Executions say what they wait for ([`Pending`]). A lock is never taken and given back for a piece of their work: what
-//! holds the clock follows from their state, so nothing is left of it when they close, time out or lose their worker.
+//! Executions report what they are waiting for ([`Pending`]) instead of taking and releasing locks. Whether they block
+//! the clock is derived from their state, so no lock leaks when they close, time out or lose their worker.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,19 +13,19 @@ use crate::{ExecutionKey, ShardId, Timestamp};
 /// What an execution waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pending {
-    /// Somebody is at work for it, or is to be: a worker, another execution, the store. Time goes on as it does.
+    /// Work by a worker, another execution or the store is in flight or queued. Time passes normally.
     Work,
-    /// Activities that workers have or are to get, and nothing else. Each holds the clock like a lock, which a test can
-    /// release from inside the activity.
+    /// Only activities, scheduled or running. Each blocks the clock like a lock, which a test can release from inside
+    /// the activity.
     Activities {
-        /// How many.
+        /// The number of activities.
         count: usize,
         /// The next instant that the execution waits for.
         next: Option<Timestamp>,
     },
-    /// This instant, if nothing happens before.
+    /// This instant, unless something else happens first.
     Time(Timestamp),
-    /// Nothing that time brings.
+    /// Nothing that depends on time.
     Nothing,
 }
 
@@ -50,47 +50,47 @@ impl Pending {
 /// The execution timeout that Temporal's test server gives a workflow without one.
 pub const TEST_EXECUTION_TIMEOUT: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
-/// Who has something pending.
+/// The owner of a [`Pending`] entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Party {
     /// A run.
     Run(ExecutionKey),
-    /// What the runs of a shard have to say to others.
+    /// A shard's internal tasks: messages from its runs to other executions.
     InternalTasks(ShardId),
 }
 
-/// More was unlocked than was locked.
+/// An unlock without a matching lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("time skipping is not locked: there is nothing to unlock")]
 pub struct NotLocked;
 
-/// Names somebody who sleeps.
+/// Identifies a sleeping call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SleeperId(u64);
 
 /// Decides when the clock jumps.
 ///
-/// As large as what it is told of: one entry for each run that waits, one for each call under way.
+/// Memory use is one entry per waiting run and one per call in flight.
 #[derive(Debug, Default)]
 pub struct TimeSkipping {
-    /// Locks of clients. Negative while they have released those of activities.
+    /// Locks held by clients. Negative while clients have released the locks of activities.
     locks: i64,
     activities: i64,
-    /// Calls of clients that are being worked on.
+    /// Client calls in flight.
     calls: u64,
-    /// All that have something pending.
+    /// What each party is waiting for.
     pending: BTreeMap<Party, Pending>,
-    /// How many of them wait for work.
+    /// The number of parties in [`Pending::Work`].
     at_work: usize,
-    /// Those that wait for an instant.
+    /// The parties that wait for an instant, earliest first.
     due: BTreeSet<(Timestamp, Party)>,
-    /// Whether a sleeper locks again when he wakes.
+    /// Sleepers by deadline. The value is true if the sleeper takes a lock on waking.
     sleepers: BTreeMap<(Timestamp, SleeperId), bool>,
     last_sleeper: u64,
 }
 
 impl TimeSkipping {
-    /// With so many locks held.
+    /// Creates a state with `locks` locks held.
     pub fn new(locks: u64) -> Self {
         Self { locks: i64::try_from(locks).unwrap_or(i64::MAX), ..Self::default() }
     }
@@ -100,11 +100,11 @@ impl TimeSkipping {
         self.locks = self.locks.saturating_add(1);
     }
 
-    /// Gives a lock back.
+    /// Releases a lock.
     ///
     /// # Errors
     ///
-    /// None is held. Nothing changed.
+    /// No lock is held. Nothing changed.
     pub fn unlock(&mut self) -> Result<(), NotLocked> {
         if !self.is_locked() {
             return Err(NotLocked);
@@ -117,17 +117,17 @@ impl TimeSkipping {
         self.locks.saturating_add(self.activities) > 0
     }
 
-    /// A client's call begins that time has to wait for.
+    /// Records the start of a client call that blocks time skipping.
     pub fn begin_call(&mut self) {
         self.calls = self.calls.saturating_add(1);
     }
 
-    /// Such a call has ended.
+    /// Records the end of such a call.
     pub fn end_call(&mut self) {
         self.calls = self.calls.saturating_sub(1);
     }
 
-    /// Notes what somebody has pending, in place of what he had before.
+    /// Replaces what `party` is waiting for.
     pub fn note(&mut self, party: Party, pending: Pending) {
         let before = if pending == Pending::Nothing {
             self.pending.remove(&party)
@@ -143,7 +143,7 @@ impl TimeSkipping {
         self.due.extend(pending.instant().map(|at| (at, party)));
     }
 
-    /// Somebody sleeps until an instant. If he `locks`, he takes a lock as he wakes: time does not go beyond.
+    /// Registers a sleeper. If `locks` is true, it takes a lock on waking, so the clock does not skip past `until`.
     pub fn sleep(&mut self, until: Timestamp, locks: bool) -> SleeperId {
         self.last_sleeper += 1;
         let id = SleeperId(self.last_sleeper);
@@ -151,19 +151,19 @@ impl TimeSkipping {
         id
     }
 
-    /// Whether somebody still sleeps.
+    /// True if the sleeper has not woken yet.
     pub fn sleeps(&self, until: Timestamp, id: SleeperId) -> bool {
         self.sleepers.contains_key(&(until, id))
     }
 
-    /// Somebody does not wait for his instant any more. If he was to take a lock he takes it now.
+    /// Cancels a sleeper. If it would have taken a lock on waking, it takes the lock now.
     pub fn rouse(&mut self, until: Timestamp, id: SleeperId) {
         if self.sleepers.remove(&(until, id)) == Some(true) {
             self.lock();
         }
     }
 
-    /// Wakes those who have slept until `now`. Says whether there were any.
+    /// Wakes the sleepers that are due at `now`. Returns true if there were any.
     pub fn wake(&mut self, now: Timestamp) -> bool {
         let mut woke = false;
         while let Some(((until, _), _)) = self.sleepers.first_key_value()
@@ -176,14 +176,15 @@ impl TimeSkipping {
         woke
     }
 
-    /// Where the clock, which shows `now`, may jump to. Not while somebody is due who has not been heard of since.
+    /// Returns the time that the clock may jump to from `now`. Returns `None` while it is blocked, or while a party is
+    /// due and has not reported its new state.
     pub fn jump(&self, now: Timestamp) -> Option<Timestamp> {
         if self.is_locked() || self.calls > 0 || self.at_work > 0 {
             return None;
         }
         let due = self.due.first().map(|(at, _)| *at);
         let sleeper = self.sleepers.first_key_value().map(|((at, _), _)| *at);
-        // What lies beyond the end of time stays there.
+        // Never jump to `Timestamp::MAX`, which means "never".
         [due, sleeper].into_iter().flatten().min().filter(|at| *at > now && *at < Timestamp::MAX)
     }
 }
@@ -219,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn jumps_to_the_earliest_instant_that_somebody_waits_for() {
+    fn jumps_to_the_earliest_deadline() {
         let mut time = TimeSkipping::new(0);
         assert_eq!(time.jump(at(1)), None, "nobody waits");
         time.note(run("a"), Pending::Time(at(100)));
@@ -233,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn waits_while_anything_is_under_way() {
+    fn waits_while_anything_is_in_flight() {
         let mut time = TimeSkipping::new(0);
         time.note(run("sleeps"), Pending::Time(at(100)));
         time.note(run("works"), Pending::Work);
@@ -251,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn locks_are_counted_and_never_below_none() {
+    fn unlock_without_a_lock_fails() {
         let mut time = TimeSkipping::new(1);
         time.note(run("a"), Pending::Time(at(100)));
         time.lock();
@@ -265,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn who_locks_as_he_wakes_stops_the_clock_where_he_is() {
+    fn a_locking_sleeper_stops_the_clock_at_its_deadline() {
         let mut time = TimeSkipping::new(0);
         time.note(run("a"), Pending::Time(at(100)));
         let id = time.sleep(at(60), true);
@@ -279,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn who_goes_away_in_his_sleep_leaves_the_locks_as_they_were() {
+    fn a_canceled_sleeper_restores_the_lock_count() {
         let mut time = TimeSkipping::new(1);
         time.unlock().unwrap();
         let id = time.sleep(at(60), true);

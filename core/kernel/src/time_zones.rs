@@ -1,19 +1,19 @@
-//! The rules of time zones. They are in the program, so that no machine differs; a process may be given newer ones when
-//! it starts, since laws change more often than programs are released.
+//! Time zone rules. The tz database is bundled in the binary, so all nodes agree. A process can load newer rules at
+//! startup, because they change more often than the server is released.
 
 use std::{collections::BTreeMap, sync::OnceLock};
 
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 
-/// Rules that go before those in the program, for the zones that they name.
+/// Rules that override the bundled ones for the zones that they contain.
 #[derive(Clone, Debug, Default)]
 pub struct ZoneRules(BTreeMap<String, Vec<u8>>);
 
-/// Set once, before anybody reads a schedule.
+/// Set once, before any schedule is parsed.
 static GIVEN: OnceLock<ZoneRules> = OnceLock::new();
 
 impl ZoneRules {
-    /// Takes the compiled rules (TZif) of a zone, by its name in the tz database. Says whether they are any.
+    /// Adds a zone's compiled rules (TZif) under its tz database name. Returns false if `data` is invalid.
     pub fn add(&mut self, name: &str, data: Vec<u8>) -> bool {
         let is_zone = TimeZone::tzif(name, &data).is_ok();
         if is_zone {
@@ -22,17 +22,17 @@ impl ZoneRules {
         is_zone
     }
 
-    /// How many zones they are about.
+    /// The number of zones.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether they say nothing.
+    /// True if there are no zones.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Has this process go by them from now on. It does so once: later rules are not taken.
+    /// Installs the rules for this process. Only the first call has an effect and returns true.
     pub fn install(self) -> bool {
         GIVEN.set(self).is_ok()
     }
@@ -42,7 +42,7 @@ impl ZoneRules {
     }
 }
 
-/// The zone of a name, which is spelt as the tz database spells it, capitals included.
+/// Looks up a zone by its case-sensitive tz database name.
 pub fn time_zone(name: &str) -> Option<TimeZone> {
     let given = GIVEN.get().and_then(|rules| rules.zone(name));
     given.or_else(|| {
@@ -56,7 +56,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    /// Compiled rules of a zone that is always so many seconds east of Greenwich.
+    /// Compiled rules of a zone with a fixed offset of `east` seconds from UTC.
     fn fixed(east: i32) -> Vec<u8> {
         let counts = [0_u32, 0, 0, 0, 1, 4].map(u32::to_be_bytes).concat();
         let block = [b"TZif2", [0; 15].as_slice(), &counts, &east.to_be_bytes(), &[0, 0], b"XXX\0"].concat();
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn given_rules_hold_for_the_zones_that_they_name() {
+    fn loaded_rules_override_their_zones() {
         let mut rules = ZoneRules::default();
         assert!(rules.add("Europe/Berlin", fixed(5 * 3600)));
         assert!(!rules.add("zone.tab", b"# not a zone".to_vec()));

@@ -1,4 +1,4 @@
-//! What a list shows of an execution.
+//! The visibility record of an execution.
 
 use std::sync::Arc;
 
@@ -9,11 +9,11 @@ use perdure_api::{
 
 use crate::{ExecutionKey, Timestamp};
 
-/// The search attribute that keeps the executions of the system apart from the workflows of users.
+/// The search attribute that separates system executions from user workflows.
 pub const NAMESPACE_DIVISION: &str = "TemporalNamespaceDivision";
 
-/// A row of visibility: one run of one execution, as lists show and filter it. Written in the commit that
-/// changes what it shows.
+/// The visibility record of one run: what list queries return and filter on. It is written in the same commit as the
+/// change that it reflects.
 #[derive(Clone, Debug, PartialEq)]
 pub struct VisibilityRecord {
     /// Which run.
@@ -28,32 +28,32 @@ pub struct VisibilityRecord {
     pub execution_time: Timestamp,
     /// Its task queue.
     pub task_queue: String,
-    /// What is known of it once it has closed.
+    /// The fields that are set once the run has closed.
     pub closed: Option<ClosedRecord>,
     /// Workflow and run id of its parent.
     pub parent: Option<(String, String)>,
-    /// Workflow and run id of the root of its tree; `None` when it is the root; both
-    /// are empty for what has no tree, as standalone activities.
+    /// Workflow id and run id of the root workflow; `None` if this run is the root. Both are empty for executions
+    /// without a hierarchy, such as standalone activities.
     pub root: Option<(String, String)>,
-    /// Its memo: shown, not searched.
+    /// Its memo, which is returned but not searchable.
     pub memo: Arc<Memo>,
-    /// Its search attributes by name. Each payload says its type in its metadata.
+    /// Its search attributes by name. Each payload has its type in its metadata.
     pub search_attributes: Arc<SearchAttributes>,
 }
 
 /// The part of a [`VisibilityRecord`] that only closed executions have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClosedRecord {
-    /// When it closed: never before its start, whatever clocks said, and never [`Timestamp::MAX`]. Lists
-    /// since a start time rest on that.
+    /// The close time. It is never before the start time, even with clock skew, and never [`Timestamp::MAX`]. Queries
+    /// by start time rely on this.
     pub close_time: Timestamp,
     /// Events in its history.
     pub history_length: i64,
     /// Bytes of its history.
     pub history_size_bytes: i64,
-    /// Nanoseconds from its execution time to its close: negative for what was ended before it was to execute.
+    /// Nanoseconds from execution time to close time. Negative if the run closed before its execution time.
     pub execution_duration: i64,
-    /// Transitions it went through.
+    /// The number of state transitions.
     pub state_transition_count: i64,
 }
 

@@ -1,4 +1,4 @@
-//! The next instant whose local time matches.
+//! Finds the next instant whose local time matches a schedule.
 
 use jiff::tz::TimeZone;
 
@@ -6,13 +6,13 @@ use super::fields::Fields;
 use super::{NANOS_PER_SECOND, whole_seconds};
 use crate::Timestamp;
 
-/// A schedule that does not fire in the present year or this many after it never does.
+/// How many years after the current one are searched before a schedule counts as never firing.
 const YEARS_SEARCHED: i16 = 5;
 
 /// See [`super::CronSchedule::next_after`].
 ///
-/// Between two changes of clocks local time runs evenly, so each such stretch is plain calendar
-/// arithmetic; a match beyond the end of its stretch does not exist and the next stretch is searched.
+/// The UTC offset is constant between two zone transitions, so each such span needs only calendar arithmetic. A match
+/// beyond the end of the span is discarded, and the search continues in the next span.
 pub(super) fn next_after(fields: &Fields, zone: &TimeZone, after: Timestamp) -> Option<Timestamp> {
     let mut from = jiff::Timestamp::from_second(whole_seconds(after) + 1).ok()?;
     let last_year = zone.to_datetime(from).year() + YEARS_SEARCHED;

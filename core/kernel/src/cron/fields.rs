@@ -15,7 +15,7 @@ impl Field {
         self.first_from(value) == Some(value)
     }
 
-    /// The least allowed value that is not below `least`.
+    /// The smallest allowed value at or above `least`.
     fn first_from(self, least: i8) -> Option<i8> {
         let least = u32::try_from(least).ok()?;
         let rest = self.values.checked_shr(least)?;
@@ -41,7 +41,7 @@ impl Fields {
     /// The earliest matching local time from `from` (included) to the end of `last_year`.
     pub(super) fn first_match(&self, from: DateTime, last_year: i16) -> Option<DateTime> {
         let (first_hour, first_minute) = self.time_from(0, 0)?;
-        // Times are on whole minutes: with seconds on the clock this minute has passed.
+        // Schedules fire on whole minutes, so a minute that has already begun cannot match.
         let minute = from.minute() + i8::from(from.second() > 0);
         let mut date = from.date();
         if self.matches_date(date)
@@ -60,7 +60,7 @@ impl Fields {
         }
     }
 
-    /// When both day fields are restricted one of them is enough, else both must match.
+    /// If both day fields are restricted, either may match. Otherwise both must match.
     fn matches_date(&self, date: Date) -> bool {
         let day = self.days.has(date.day());
         let weekday = self.weekdays.has(date.weekday().to_sunday_zero_offset());

@@ -1,4 +1,4 @@
-//! From text to schedule. Errors are reasons in words.
+//! The cron expression parser. Errors are plain messages.
 
 use jiff::tz::TimeZone;
 
@@ -7,7 +7,7 @@ use super::Recurrence;
 use super::fields::{Field, Fields};
 use crate::{go_duration, time_zones};
 
-/// Schedules that have a name.
+/// The predefined schedules.
 const NAMED: [(&str, &str); 7] = [
     ("@yearly", "0 0 1 1 *"),
     ("@annually", "0 0 1 1 *"),
@@ -18,7 +18,7 @@ const NAMED: [(&str, &str); 7] = [
     ("@hourly", "0 * * * *"),
 ];
 
-/// What a field may hold. `names` stand for `min`, `min + 1`, ...
+/// A field's valid values. `names` are aliases for `min`, `min + 1`, ...
 struct Bounds {
     min: u64,
     max: u64,
@@ -88,7 +88,7 @@ fn field(text: &str, bounds: &Bounds) -> Result<Field, String> {
     Ok(field)
 }
 
-/// `*`, `a` or `a-b`, and `/step` behind any of them; `a/step` runs from `a` to the field's end.
+/// Parses `*`, `a` or `a-b`, each with an optional `/step`. `a/step` runs from `a` to the field's maximum.
 fn range(text: &str, bounds: &Bounds) -> Result<Field, String> {
     let (ends, step) = match text.split_once('/') {
         Some((ends, step)) => (ends, Some(number(step)?)),

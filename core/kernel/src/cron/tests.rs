@@ -30,7 +30,7 @@ fn next_known_values() {
         ("2012-07-09T23:45:00Z", "20-35/15 * * * *", "2012-07-10T00:20:00Z"),
         ("2012-07-09T23:35:51Z", "20-35/15 1/2 */2 * *", "2012-07-11T01:20:00Z"),
         ("2012-07-09T23:35:00Z", "0 0 9 Apr-Oct ?", "2012-08-09T00:00:00Z"),
-        // Two restricted day fields: one is enough. A step takes the star away.
+        // With two restricted day fields, either may match. A star with a step counts as restricted.
         ("2012-07-09T23:35:00Z", "0 0 */5 Apr,Aug,Oct Mon", "2012-08-01T00:00:00Z"),
         ("2012-07-09T23:35:00Z", "0 0 */5 Oct MON", "2012-10-01T00:00:00Z"),
         ("2012-07-10T00:00:00Z", "0 0 1,15 * Sun", "2012-07-15T00:00:00Z"),
@@ -99,7 +99,7 @@ fn clock_changes() {
 }
 
 #[test]
-fn what_is_no_schedule() {
+fn invalid_schedules_are_rejected() {
     let malformed = [
         "invalid-cron-spec",
         "* * * *",
@@ -153,7 +153,7 @@ fn what_is_no_schedule() {
 }
 
 #[test]
-fn odd_texts_that_temporal_takes() {
+fn unusual_expressions_that_temporal_accepts() {
     for (spec, plain) in [
         ("*-9 * * * *", "* * * * *"),
         (",5,,6, * * * *", "5-6 * * * *"),
@@ -167,7 +167,7 @@ fn odd_texts_that_temporal_takes() {
 }
 
 #[test]
-fn zones_go_by_every_name_of_the_tz_database() {
+fn every_tz_database_name_is_accepted() {
     for name in ["UTC", "Etc/UTC", "GMT", "US/Eastern", "EST5EDT", "Asia/Calcutta", "America/Argentina/Buenos_Aires"] {
         assert!(CronSchedule::parse(&format!("TZ={name} @daily")).is_ok(), "{name}");
     }
@@ -215,7 +215,7 @@ fn backoff_known_values() {
 }
 
 #[test]
-fn the_end_of_time_is_no_time() {
+fn nothing_fires_beyond_the_maximum_timestamp() {
     for spec in ["* * * * *", "@every 1h", "TZ=Europe/Berlin @daily", "@every 2562047h"] {
         assert_eq!(parse(spec).next_after(Timestamp::MAX), None, "{spec}");
         assert_eq!(cron_backoff(&parse(spec), Timestamp::MAX, Timestamp::MAX), None, "{spec}");
@@ -250,7 +250,7 @@ fn five_fields() -> impl Strategy<Value = [Sample; 5]> {
     (field(0, 59), field(0, 23), field(1, 31), field(1, 12), field(0, 6)).prop_map(|(a, b, c, d, e)| [a, b, c, d, e])
 }
 
-/// The rule, straight from its words.
+/// A naive reference implementation of the matching rule.
 fn matches(fields: &[Sample; 5], local: &Zoned) -> bool {
     let [minutes, hours, days, months, weekdays] = fields;
     let day = days.1.contains(&local.day());
@@ -274,7 +274,7 @@ const ZONES: [&str; 8] = [
     "Africa/Casablanca",
 ];
 
-/// Instants of 2020 to 2040; every other one near a change of clocks.
+/// Instants from 2020 to 2040, half of them near a daylight saving transition.
 fn instant(zone: &'static str) -> impl Strategy<Value = Timestamp> {
     let (first, last) = (at("2020-01-01T00:00:00Z").as_nanos(), at("2040-01-01T00:00:00Z").as_nanos());
     (first..last, 0i64..NANOS_PER_SECOND * 86_400, any::<bool>()).prop_map(move |(nanos, before, near)| {

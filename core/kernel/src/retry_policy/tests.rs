@@ -85,7 +85,7 @@ fn defaults_fill_only_what_is_unset() {
 }
 
 #[test]
-fn validation_speaks_temporals_words() {
+fn validation_uses_temporals_messages() {
     let valid = filled(RetryPolicy::default());
     let named = |name: &str| RetryPolicy { non_retryable_error_types: vec![name.into()], ..valid.clone() };
     let cases = [
@@ -132,7 +132,7 @@ fn validation_speaks_temporals_words() {
 }
 
 #[test]
-fn long_intervals_are_cut() {
+fn long_intervals_are_capped() {
     let mut policy = filled(RetryPolicy { initial_interval: seconds(i64::MAX), ..RetryPolicy::default() });
     validate_and_cap(&mut policy, DAY).unwrap();
     assert_eq!((span(policy.initial_interval.as_ref()), span(policy.maximum_interval.as_ref())), (DAY, DAY));
@@ -176,7 +176,7 @@ fn reasons_to_stop_in_their_order() {
     let plain = server(false);
     let stop = RetryDecision::Stop;
 
-    // Each question would also meet every later reason.
+    // Each case also satisfies every later reason to stop.
     let worst = RetryQuestion { expiration: Some(NOW), ..question(&policy, 2, &fatal) };
     let canceled = RetrySubject::Activity { cancel_requested: true };
     assert_eq!(
@@ -193,11 +193,11 @@ fn reasons_to_stop_in_their_order() {
     assert_eq!(next_retry(&RetryQuestion { expiration: Some(NOW + SECOND), ..expired }), retry(SECOND));
     assert_eq!(next_retry(&RetryQuestion { expiration: Some(Timestamp::EPOCH), ..expired }), retry(SECOND));
 
-    // A run has no server-side waiting deadline to excuse it.
+    // Schedule timeouts get no special treatment for a workflow run.
     let run = RetryQuestion { subject: RetrySubject::WorkflowRun, failure: Some(&late), ..worst };
     assert_eq!(next_retry(&run), stop(RetryState::NonRetryableFailure));
 
-    // What a paused activity asks: neither attempts nor time count.
+    // A paused activity ignores attempts and time.
     assert_eq!(refusal(&worst), Some(RetryState::NonRetryableFailure));
     assert_eq!(refusal(&exhausted), None);
     assert_eq!(refusal(&RetryQuestion { policy: None, ..exhausted }), Some(RetryState::RetryPolicyNotSet));

@@ -1,4 +1,4 @@
-//! Values of search attributes: JSON of the attribute's type, or nothing to remove it.
+//! Search attribute values: JSON of the attribute's type, or an empty value that removes the attribute.
 
 use std::fmt::Write as _;
 
@@ -42,7 +42,7 @@ fn is_one<T: DeserializeOwned>(json: &[u8], fits: impl Fn(&T) -> bool) -> bool {
     is::<Vec<Option<T>>>(json).is_some_and(|list| list.len() <= 1 && list.iter().flatten().all(fits))
 }
 
-/// A value for an error text.
+/// Formats a value for an error message.
 pub(super) fn display(payload: &Payload) -> String {
     let mut text = String::new();
     match serde_json::from_slice(&payload.data) {
@@ -56,7 +56,7 @@ pub(super) fn display(payload: &Payload) -> String {
     text
 }
 
-/// As Temporal prints it: bare strings, lists in brackets with blanks between.
+/// Formats as Temporal does: unquoted strings, and space-separated lists in brackets.
 fn write_value(text: &mut String, value: &Value) {
     // Writing into a string does not fail.
     let _ = match value {

@@ -1,4 +1,4 @@
-//! What a frontend goes by, whatever the namespace. What a namespace may ask is in [`crate::Limits`].
+//! Frontend settings that apply to all namespaces. Per-namespace limits are in [`crate::Limits`].
 
 use std::time::Duration;
 
@@ -7,38 +7,38 @@ use crate::settings;
 const SECOND: Duration = Duration::from_secs(1);
 
 settings! {
-    /// What a frontend admits and answers.
+    /// A frontend's admission control and response limits.
     pub struct FrontendSettings {
-        /// Requests a second that a frontend serves.
+        /// Requests per second that one frontend serves, across all namespaces.
         rps: usize = 2400, "frontend.rps" (Global, Positive);
-        /// Seconds' worth of them that may come at once.
+        /// Burst size, as a multiple of `rps`.
         burst_ratio: f64 = 2.0;
-        /// Longest name of a namespace, in bytes. It is checked before there is a namespace with limits, and is one of them.
+        /// Maximum length of a namespace name, in bytes. Duplicates the id length limit, because the name is checked
+        /// before the namespace's limits are known.
         namespace_name_length_max: usize = 1000;
-        /// Longest text of an error, in bytes; longer ones are cut.
+        /// Maximum length of an error message, in bytes. Longer messages are truncated.
         error_message_length_max: usize = 4000, "system.maxServiceErrorMessageLength" (Global, Positive);
-        /// Most bytes of requests that are in memory at a time; beyond them `RESOURCE_EXHAUSTED`.
+        /// Memory budget for requests in flight, in bytes. Requests beyond it fail with `RESOURCE_EXHAUSTED`.
         request_bytes_max: usize = 256 * 1024 * 1024;
-        /// What clients of the HTTP API may call this server, port and all; `*` stands for any text.
+        /// Host names, including the port, that HTTP API requests may be addressed to. `*` matches any text.
         http_allowed_hosts: Vec<String> = vec!["*".to_owned()], "frontend.httpAllowedHosts" (Global, Any);
-        /// How connections are kept and ended.
+        /// Keepalive and lifetime of client connections.
         connections: ConnectionSettings = ConnectionSettings::default();
     }
 }
 
 settings! {
-    /// How client connections are kept and ended. A connection goes by what holds when it begins.
+    /// Keepalive and lifetime of client connections. A connection uses the values in effect when it was accepted.
     pub struct ConnectionSettings {
-        /// Age, a tenth more or less, at which a client is told to make its next calls on a new connection, so that load
-        /// spreads over new nodes.
+        /// Connection age, with 10% jitter, at which a client is asked to reconnect, so that load spreads to new nodes.
         age_max: Duration = SECOND * 300, "frontend.keepAliveMaxConnectionAge" (Global, Positive);
-        /// Time that calls under way, long polls among them, get after that.
+        /// Grace period for calls in flight, including long polls, after a connection reaches its maximum age.
         age_grace: Duration = SECOND * 70, "frontend.keepAliveMaxConnectionAgeGrace" (Global, Positive);
-        /// Time without a call after which a client's connection is ended.
+        /// Time without a call after which a client connection is closed.
         idle_max: Duration = SECOND * 120, "frontend.keepAliveMaxConnectionIdle" (Global, Positive);
-        /// Silence after which a client is pinged.
+        /// Time without traffic after which the server sends a client a keepalive ping.
         ping_interval: Duration = SECOND * 60, "frontend.keepAliveTime" (Global, Positive);
-        /// Time for an answer to that ping.
+        /// How long the server waits for the response to a keepalive ping.
         ping_timeout: Duration = SECOND * 10, "frontend.keepAliveTimeout" (Global, Positive);
     }
 }

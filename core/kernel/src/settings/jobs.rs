@@ -1,31 +1,31 @@
-//! What the server's own jobs, deletions and memory go by.
+//! Settings of background jobs, namespace deletion, memory and archival.
 
 use std::time::Duration;
 
 use crate::settings;
 
 settings! {
-    /// Knobs of the server's own jobs, read anew whenever one begins.
+    /// Settings of the server's background jobs. Each job reads them when it starts.
     pub struct JobSettings {
-        /// Executions of a deleted namespace that are removed each second; 0 is no limit.
+        /// Executions per second that are removed from a deleted namespace. 0 is no limit.
         deletion_rate: u32 = 100, "frontend.deleteNamespaceDeleteActivityRPS" (Global, Any);
-        /// Executions of a deleted namespace that are looked for at a time.
+        /// Page size for listing the executions of a deleted namespace.
         deletion_page: usize = 1000, "frontend.deleteNamespaceDeletePageSize" (Global, Positive);
-        /// Whether executions, histories and lists are held against each other twice a day. On, where Temporal's is off:
-        /// that one looks at no lists.
+        /// Whether the scavenger checks executions, histories and visibility records for consistency twice a day.
+        /// Temporal's scanner is off by default and does not check visibility.
         scavenger: bool = true, "worker.executionsScannerEnabled" (Global, Any);
-        /// Executions that such a check looks at each second; 0 is no limit. 1000, where Temporal's is 10: a look costs a
-        /// few reads.
+        /// Executions per second that the scavenger checks. 0 is no limit. Temporal's default is 10; here a check costs
+        /// only a few reads.
         scavenger_rate: u32 = 1000, "worker.executionScannerPerHostQPS" (Global, Any);
-        /// Whether it reads histories too.
+        /// Whether the scavenger also reads and validates histories.
         scavenger_histories: bool = true, "worker.executionEnableHistoryEventIdValidator" (Global, Any);
     }
 }
 
 settings! {
-    /// What holds for deletions of namespaces.
+    /// Settings of namespace deletion.
     pub struct DeletionRules {
-        /// How long a deleted namespace is kept when nothing is left in it and the request does not say.
+        /// How long a deleted namespace is kept after its executions are removed, if the request sets no delay.
         delay: Duration = Duration::ZERO, "frontend.deleteNamespaceNamespaceDeleteDelay" (Global, Any);
         /// Namespaces that cannot be deleted.
         protected: Vec<String> = Vec::new(), "worker.protectedNamespaces" (Global, Any);
@@ -33,27 +33,28 @@ settings! {
 }
 
 settings! {
-    /// The memory that a node may take.
+    /// A node's memory budget.
     pub struct MemorySettings {
-        /// Bytes of workflow state kept in memory. Temporal's default (1000 MiB) is for a machine of its own; this one suits
-        /// a laptop.
+        /// Size of a node's cache of workflow state, in bytes. Temporal's default (1000 MiB) assumes a dedicated
+        /// machine; this one suits a laptop.
         execution_cache_bytes: usize = 16 * 1024 * 1024, "history.hostLevelCacheMaxSizeBytes" (Global, Positive);
     }
 }
 
 settings! {
-    /// Whether archives of closed workflows are written and read, where the static configuration has them so. Both default to
-    /// on, where Temporal's take what the static configuration says: a value here only turns off.
+    /// Switches for writing and reading the archives that the static configuration enables. They default to on, while
+    /// Temporal's default to the static configuration: a value here can only turn archival off.
     pub struct ArchiveSettings {
-        /// Whether histories are archived: `enabled`, `paused` or `disabled`; empty: what `archival.history.state` says.
+        /// State of history archival: `enabled`, `paused` or `disabled`. If empty, `archival.history.state` applies.
         history_state: String = String::new(), "system.historyArchivalState" (Global, Any);
-        /// The same of what lists show: `archival.visibility.state`.
+        /// State of visibility archival: `enabled`, `paused` or `disabled`. If empty, `archival.visibility.state`
+        /// applies.
         visibility_state: String = String::new(), "system.visibilityArchivalState" (Global, Any);
-        /// Whether archived histories are read, where `archival.history.enableRead` allows it.
+        /// Whether archived histories can be read. Also requires `archival.history.enableRead`.
         history_read: bool = true, "system.enableReadFromHistoryArchival" (Global, Any);
-        /// The same of what lists show: `archival.visibility.enableRead`.
+        /// Whether archived visibility records can be read. Also requires `archival.visibility.enableRead`.
         visibility_read: bool = true, "system.enableReadFromVisibilityArchival" (Global, Any);
-        /// Most archived executions of a page of a list.
+        /// Maximum number of executions in a page of archived visibility results.
         page_size_max: usize = 10_000, "frontend.visibilityArchivalQueryMaxPageSize" (Global, Positive);
     }
 }

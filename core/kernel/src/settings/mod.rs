@@ -1,7 +1,7 @@
-//! Settings: what an operator may change while a server runs, by the keys of Temporal's dynamic configuration.
+//! Dynamic settings: values that an operator can change at run time, under Temporal's dynamic configuration keys.
 //!
-//! A setting is written once: as a field of the struct that its users hold, with its key, its default and what it
-//! decides. [`settings!`](crate::settings!) makes the rest of it. Defaults are Temporal's unless the field says why not.
+//! Each setting is declared once, as a field of the struct that uses it, with its key, default and description.
+//! [`settings!`](crate::settings!) generates the rest. Defaults are Temporal's unless the field explains why not.
 
 mod frontend;
 mod jobs;
@@ -21,22 +21,22 @@ pub use visibility::{VisibilitySettings, VisibilityWriteMode};
 
 use crate::{AllowedAddresses, retry_policy::RetryDefaults};
 
-/// A key that is served.
+/// A dynamic configuration key that this server supports.
 #[derive(Clone, Debug)]
 pub struct Served {
     /// Name as Temporal spells it.
     pub name: &'static str,
-    /// What its entries may be constrained by.
+    /// The constraints that the key's entries may have.
     pub scope: Scope,
-    /// Value without any entry. Its variant is the key's type.
+    /// The default value. Its variant is the key's type.
     pub default: Setting,
-    /// Which values are taken.
+    /// The accepted values.
     pub range: Range,
-    /// What the value decides.
+    /// The description shown to operators: the field's doc comment.
     pub feeds: String,
 }
 
-/// What the entries of a key may be constrained by.
+/// The constraints that a key's entries may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
     /// One value for the whole server.
@@ -49,22 +49,22 @@ pub enum Scope {
     TaskQueue,
     /// By shard number.
     Shard,
-    /// By kind of history task.
+    /// By history task type.
     HistoryTaskType,
     /// By namespace and destination of an outbound call.
     Destination,
-    /// By kind of a component's task.
+    /// By CHASM task type.
     ChasmTaskType,
 }
 
-/// Which values a key takes. Negative numbers and durations are never taken.
+/// The values that a key accepts. Negative numbers and durations are always rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Range {
     /// Every value of the type.
     Any,
-    /// Every value of the type but 0.
+    /// Every value of the type except 0.
     Positive,
-    /// The same; what is above this number, or this number of seconds, counts as it.
+    /// Every value except 0, capped at this number (of seconds, for a duration).
     UpTo(u32),
 }
 
@@ -75,25 +75,25 @@ pub enum Setting {
     Count(usize),
     /// A factor.
     Ratio(f64),
-    /// Something on or off.
+    /// A boolean.
     Switch(bool),
     /// A duration.
     Time(Duration),
-    /// Addresses of callbacks.
+    /// Allowed callback addresses.
     Addresses(AllowedAddresses),
-    /// Names.
+    /// A list of names.
     Names(Vec<String>),
-    /// Which of two stores lists are written to.
+    /// Which of two visibility stores are written.
     VisibilityWriteMode(VisibilityWriteMode),
-    /// A word.
+    /// A string.
     Text(String),
-    /// What unset fields of a retry policy become.
+    /// Defaults for unset fields of a retry policy.
     Retries(RetryDefaults),
 }
 
 /// A Rust type that a [`Setting`] can hold.
 pub trait SettingType: Sized {
-    /// The value, when the setting holds one of this type. Numbers that do not fit are cut.
+    /// Returns the value if the setting has this type. Numbers that do not fit saturate.
     fn of(setting: &Setting) -> Option<Self>;
 
     /// The value as a setting.
@@ -102,17 +102,17 @@ pub trait SettingType: Sized {
 
 /// Settings that are read together.
 pub trait Group: Sized {
-    /// The keys that feed them.
+    /// The keys of the group's fields.
     fn keys() -> Vec<Served>;
 
-    /// The settings with the values that `find` has for their keys, and defaults for the rest.
+    /// Builds the group from the values that `find` returns, with defaults for the other keys.
     fn read<'a>(find: impl Fn(&'static str) -> Option<&'a Setting>) -> Self;
 }
 
-/// Makes a [`Group`]: its struct, its defaults, its keys.
+/// Declares a [`Group`]: its struct, defaults and keys.
 ///
-/// A line is `field: Type = default, "key" (Scope, Range);`, or `field: Type = default;` for what cannot be set. The
-/// comment above it says what the value decides.
+/// A line is `field: Type = default, "key" (Scope, Range);`, or `field: Type = default;` for a fixed value. The doc
+/// comment of a field with a key is shown to operators, so it must make sense on its own.
 #[macro_export]
 macro_rules! settings {
     (
@@ -168,7 +168,7 @@ macro_rules! settings {
 }
 
 impl Setting {
-    /// Whether it is nothing.
+    /// True if the value is a zero number or duration.
     pub fn is_zero(&self) -> bool {
         match self {
             Self::Count(value) => *value == 0,
@@ -183,7 +183,7 @@ impl Setting {
         }
     }
 
-    /// The value, or the greatest that a range has.
+    /// Caps the value at the range's upper bound.
     #[must_use]
     pub fn within(self, range: Range) -> Self {
         match (self, range) {
@@ -249,7 +249,7 @@ mod tests {
             count: u32 = 3, "a.count" (Global, UpTo(9));
             /// How long.
             time: Duration = Duration::from_secs(1), "a.time" (Namespace, Positive);
-            /// What nobody can set.
+            /// A field without a key.
             fixed: usize = 7;
         }
     }
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_has_an_end() {
+    fn values_are_capped_at_the_upper_bound() {
         assert_eq!(Setting::Count(10).within(Range::UpTo(9)), Setting::Count(9));
         assert_eq!(
             Setting::Time(Duration::from_secs(10)).within(Range::UpTo(9)),

@@ -32,7 +32,8 @@ settings! {
         order_by_disabled: bool = true, "system.visibilityDisableOrderByClause" (Namespace, Any);
         /// Visibility requests per second that one frontend serves for a namespace. 0 is no limit; Temporal's default is 10.
         visibility_rps: usize = 0, "frontend.namespaceRPS.visibility" (Namespace, Any);
-        /// Visibility requests per second that all frontends together serve for a namespace. 0: `frontend.namespaceRPS.visibility` applies.
+        /// Visibility requests per second that all frontends together serve for a namespace. 0:
+        /// `frontend.namespaceRPS.visibility` applies.
         visibility_cluster_rps: usize = 0, "frontend.globalNamespaceRPS.visibility" (Namespace, Any);
         /// Burst of visibility requests, as a multiple of their rate.
         visibility_burst_ratio: f64 = 1.0, "frontend.namespaceBurstRatio.visibility" (Namespace, Positive);
@@ -52,7 +53,7 @@ impl NamespaceSettings {
         }
     }
 
-    /// Divides the cluster-wide limits among so many frontends.
+    /// Divides the cluster-wide limits among `frontends`.
     #[must_use]
     pub fn for_one_of(self, frontends: usize) -> Self {
         Self { visibility_rps: share_of(self.visibility_cluster_rps, frontends, self.visibility_rps), ..self }

@@ -18,11 +18,12 @@ settings! {
         matching_cluster: usize = 0, "matching.persistenceGlobalMaxQPS" (Global, Any);
         /// A node's reads and writes of namespaces per second. 0 is no limit; Temporal's default is 2000.
         frontend: usize = 0, "frontend.persistenceMaxQPS" (Global, Any);
-        /// Reads and writes of namespaces per second, of all nodes. 0: `frontend.persistenceMaxQPS` applies.
+        /// Reads and writes of namespaces per second, across all nodes. 0: `frontend.persistenceMaxQPS` applies.
         frontend_cluster: usize = 0, "frontend.persistenceGlobalMaxQPS" (Global, Any);
         /// Database calls of a node's scavenger and namespace deletions per second. 0 is no limit; Temporal's default is 500.
         worker: usize = 0, "worker.persistenceMaxQPS" (Global, Any);
-        /// Database calls of those jobs per second, on all nodes. 0: `worker.persistenceMaxQPS` applies.
+        /// Database calls of the scavenger and namespace deletions per second, across all nodes. 0:
+        /// `worker.persistenceMaxQPS` applies.
         worker_cluster: usize = 0, "worker.persistenceGlobalMaxQPS" (Global, Any);
         /// A node's visibility queries per second. 0 is no limit; Temporal's default is 9000.
         visibility_reads: usize = 0, "system.visibilityPersistenceMaxReadQPS" (Global, Any);
@@ -41,7 +42,7 @@ settings! {
         rps: usize = 0, "frontend.globalRPS" (Global, Any);
         /// How long a stopping frontend fails its health check and keeps serving, so that load balancers notice.
         fail_health_check: Duration = Duration::ZERO, "frontend.shutdownFailHealthCheckDuration" (Global, Any);
-        /// How long a stopping frontend then waits for requests in flight, if longer than the default of 10 s.
+        /// How long a stopping frontend waits for requests in flight. Values below 10 s count as 10 s.
         drain: Duration = Duration::ZERO, "frontend.shutdownDrainDuration" (Global, Any);
     }
 }

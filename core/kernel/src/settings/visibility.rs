@@ -1,14 +1,15 @@
-//! Which store lists are written to and read from, where there are two.
+//! Dual visibility: which of two stores are written, and which is read.
 
 use super::{Setting, SettingType};
 use crate::settings;
 
 settings! {
-    /// Knobs of two visibility stores at once. They have no effect where there is one.
+    /// Settings of dual visibility. They have no effect with a single visibility store.
     pub struct VisibilitySettings {
-        /// Where rows of lists are written: `off`, to `visibilityStore`; `on`, to `secondaryVisibilityStore`; `dual`, to both.
+        /// Where visibility records are written: `off` is `visibilityStore`, `on` is `secondaryVisibilityStore`, `dual`
+        /// is both.
         writes: VisibilityWriteMode = VisibilityWriteMode::First, "system.secondaryVisibilityWritingMode" (Global, Any);
-        /// Whether lists are read from `secondaryVisibilityStore`.
+        /// Whether visibility queries read from `secondaryVisibilityStore`.
         read_second: bool = false, "system.enableReadFromSecondaryVisibility" (Namespace, Any);
     }
 }
@@ -16,9 +17,9 @@ settings! {
 /// Which of two visibility stores are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VisibilityWriteMode {
-    /// The first.
+    /// The primary store.
     First,
-    /// The second.
+    /// The secondary store.
     Second,
     /// Both.
     Both,
@@ -27,7 +28,7 @@ pub enum VisibilityWriteMode {
 impl VisibilityWriteMode {
     const ALL: [Self; 3] = [Self::First, Self::Second, Self::Both];
 
-    /// As a configuration says it.
+    /// The mode's name in the configuration.
     pub const fn name(self) -> &'static str {
         match self {
             Self::First => "off",
@@ -36,7 +37,7 @@ impl VisibilityWriteMode {
         }
     }
 
-    /// What a name means, in any case.
+    /// Parses a mode's name, ignoring case.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|writes| writes.name().eq_ignore_ascii_case(name))
     }
