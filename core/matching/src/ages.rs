@@ -1,14 +1,14 @@
-//! How many tasks wait and for how long, without a line for each.
+//! A bounded histogram of task creation times, for backlog count and age.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use perdure_kernel::Timestamp;
 
-/// Spans of creation time that are told apart; over that many, neighbours are joined.
+/// Maximum number of buckets. Beyond it, neighbouring buckets are merged.
 const BUCKETS_MAX: usize = 1024;
 
-/// The shortest span that is told apart: ages are exact to it, or to a five hundredth of the time between the
-/// oldest task and the youngest where that is longer.
+/// Minimum bucket width. Ages are accurate to this, or to 1/500 of the time between the oldest and the newest task if
+/// that is longer.
 const SPAN_MIN: Duration = Duration::from_secs(1);
 
 /// Tasks counted by the time of their creation.
@@ -33,7 +33,7 @@ impl Default for Ages {
 }
 
 impl Ages {
-    /// Counts tasks; `created` is that of the oldest of them.
+    /// Adds `count` tasks, the oldest of which was created at `created`.
     pub(crate) fn add(&mut self, created: Timestamp, count: u64) {
         if count == 0 {
             return;
@@ -54,7 +54,7 @@ impl Ages {
         bucket.count += count;
     }
 
-    /// Counts a task no more.
+    /// Removes one task.
     pub(crate) fn remove(&mut self, created: Timestamp) {
         let span = created.as_nanos().div_euclid(self.span);
         let found = self.buckets.range(..=span).next_back().or_else(|| self.buckets.first_key_value());
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_and_the_oldest_follow() {
+    fn tracks_the_count_and_the_oldest_task() {
         let mut ages = Ages::default();
         for second in [5, 3, 9, 3] {
             ages.add(at(second), 1);
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn long_stretches_stay_small() {
+    fn bucket_count_is_bounded() {
         let mut ages = Ages::default();
         for second in 0..100_000 {
             ages.add(at(second), 1);

@@ -1,4 +1,4 @@
-//! What a partition tells about itself.
+//! A partition's pollers and statistics, for `DescribeTaskQueue`.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +7,19 @@ use perdure_proto::api::taskqueue::{PollerInfo, TaskIdBlock, TaskQueueStats, Tas
 
 use crate::{QueueMachine, settings::LEVELS_MAX, tasks::Entry};
 
-/// What a partition tells about itself.
+/// A snapshot of a partition's pollers and statistics.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Description {
-    /// Pollers seen of late, by identity.
+    /// Recently seen pollers, ordered by identity.
     pub pollers: Vec<PollerInfo>,
-    /// Stats by priority: of the default one, and of those that are in use.
+    /// Statistics by priority, for the default priority and any other in use.
     pub stats: BTreeMap<i32, TaskQueueStats>,
-    /// Where reading and deleting stand, at the default priority.
+    /// Read level and ack level of the default priority.
     pub status: TaskQueueStatus,
 }
 
 impl QueueMachine {
-    /// What the partition tells about itself.
+    /// Returns a snapshot of the partition.
     pub fn describe(&self, now: Timestamp) -> Description {
         let limited = self.is_limited(now);
         let default = self.settings.priority_levels.clamp(1, LEVELS_MAX).div_ceil(2) - 1;
@@ -52,7 +52,7 @@ impl QueueMachine {
         }
     }
 
-    /// Whether tasks wait because of a limit.
+    /// True if a rate limit is delaying tasks.
     pub(crate) fn is_limited(&self, now: Timestamp) -> bool {
         self.tasks.loaded() + self.tasks.fresh() > 0
             && (!self.limiter.is_ready(now)
@@ -63,19 +63,19 @@ impl QueueMachine {
                         .is_some_and(|entry| !self.key_limits.is_ready(entry.key, now)))
     }
 
-    /// Tasks of this partition that are neither offered nor in the store: paused, at the parent, or being
+    /// This partition's tasks that are neither dispatchable nor stored: in backoff, forwarded to the parent, or being
     /// written.
     fn away(&self, level: usize) -> impl Iterator<Item = &Entry> {
         let away = self.aside.values().chain(self.forwards.tasks()).chain(self.backlog.writing());
         away.filter(move |entry| entry.level == level && !entry.is_guest())
     }
 
-    /// Tasks of a level that wait for a poller.
+    /// The number of a level's tasks that wait for a poller.
     pub(crate) fn waiting_of(&self, level: usize) -> u64 {
         (self.tasks.own_of(level) + self.away(level).count()) as u64 + self.backlog.unread_of(level)
     }
 
-    /// Creation time of the oldest of them.
+    /// Creation time of a level's oldest waiting task.
     pub(crate) fn oldest_of(&self, level: usize) -> Option<Timestamp> {
         let away = self.away(level).map(Entry::created).min();
         [self.tasks.oldest_of(level), self.backlog.oldest_unread_of(level), away].into_iter().flatten().min()

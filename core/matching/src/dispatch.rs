@@ -1,4 +1,4 @@
-//! Pairing: who gets which work, and what history's answer means.
+//! Dispatch: matches polls with tasks and queries, and handles history's responses.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::{
     tasks::{Entry, Place, Source, level_of},
 };
 
-/// A pair that waits for history.
+/// A poll matched with work, waiting for history to record the start.
 #[derive(Debug)]
 pub(crate) struct Pair {
     poll: PollId,
@@ -29,7 +29,7 @@ enum Paired {
     Query(QueryId),
 }
 
-/// When a task is of no use any more.
+/// The task's expiry time.
 fn end_of(task: &QueuedTask) -> Timestamp {
     match task.expires_at {
         0 => Timestamp::MAX,
@@ -49,7 +49,7 @@ impl QueueMachine {
         }
     }
 
-    /// Takes a task in, or refuses it.
+    /// Accepts or rejects a new task.
     pub(crate) fn task_added(
         &mut self,
         now: Timestamp,
@@ -86,14 +86,14 @@ impl QueueMachine {
         if until.is_none() && !task.offered_before {
             self.added[level].add(now);
         }
-        // Behind an unread backlog there is no point in waiting for a poller.
+        // A task that is queued after unread backlog cannot be sync matched.
         if self.backlog.is_behind(level, pass) {
             self.backlog.spill_through(order);
         }
         self.tasks.insert(Entry { task, source, level, pass, key, request: None, failures: 0, since: now });
     }
 
-    /// Pairs waiting polls with work until one or the other runs out.
+    /// Matches waiting polls with work until either runs out.
     pub(crate) fn dispatch(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         while !self.line.is_empty() {
             let work = match self.queries.pop_waiting() {
@@ -122,7 +122,7 @@ impl QueueMachine {
         }
     }
 
-    /// The next task that may be dispatched now; expired ones on the way are dropped.
+    /// Takes the next task that may be dispatched now, dropping expired ones.
     fn take_next_task(&mut self, now: Timestamp, out: &mut Vec<Output>) -> Option<Entry> {
         let first = self.next_task(now, out)?;
         if !self.limiter.is_ready(now) {
@@ -131,7 +131,7 @@ impl QueueMachine {
         let may_go = |(place, key): &(Place, u64)| {
             self.key_limits.is_ready(*key, now) && self.tasks.get(*place).is_some_and(|entry| !entry.is_expired(now))
         };
-        // A key at its limit holds back nobody else, whatever its priority.
+        // A key at its rate limit does not block other keys, even those of lower priority.
         let first = Some((first, self.tasks.get(first)?.key));
         let (place, key) = first.filter(may_go).or_else(|| self.candidates().find(may_go))?;
         let entry = self.tasks.take(place)?;
@@ -143,7 +143,7 @@ impl QueueMachine {
         Some(entry)
     }
 
-    /// Where the next task is, whatever the rate limit says; expired ones on the way are dropped.
+    /// Finds the next task, ignoring rate limits and dropping expired tasks.
     pub(crate) fn next_task(&mut self, now: Timestamp, out: &mut Vec<Output>) -> Option<Place> {
         loop {
             let place = self.first_task()?;
@@ -157,7 +157,7 @@ impl QueueMachine {
         }
     }
 
-    /// A task needs no poller any more.
+    /// Finishes a task: acknowledges it to its sender, or marks it for deletion from the backlog.
     pub(crate) fn finish(&mut self, now: Timestamp, entry: &Entry, out: &mut Vec<Output>) {
         match entry.source {
             Source::Added { ask, .. } | Source::FromChild { ask, .. } | Source::Sticky { ask, .. } => {
@@ -170,13 +170,13 @@ impl QueueMachine {
         }
     }
 
-    /// A task goes back to whoever answers for it.
+    /// Returns a task to its sender.
     pub(crate) fn refuse(&mut self, entry: Entry, refusal: AddRefusal, out: &mut Vec<Output>) {
         let ask = entry.source.ask();
         self.unacknowledged -= usize::from(ask.is_some());
         let is_begun = !entry.task.start_request_id.is_empty() && !entry.is_guest();
         if is_begun && refusal == AddRefusal::Stopping {
-            // Whoever added it may have left, and nobody else knows that no worker has it.
+            // The sender may be gone, and only this partition knows that no worker has the task.
             out.push(Output::Return { task: entry.task, ask });
         } else if let Some(ask) = ask {
             out.push(Output::RefuseAdd { ask, refusal });
@@ -210,7 +210,7 @@ impl QueueMachine {
             },
             Paired::Query(query) => match outcome {
                 StartOutcome::Delivered => {}
-                // The shell has told the caller why.
+                // The actor has already sent the caller the error.
                 StartOutcome::Dropped | StartOutcome::Later => {
                     self.queries.remove(query);
                 }
@@ -224,14 +224,14 @@ impl QueueMachine {
         }
     }
 
-    /// A worker has its task: whoever added it need not answer for it any more.
+    /// The task reached its worker, so the sender is no longer responsible for it.
     pub(crate) fn arrived(&mut self, now: Timestamp, start: StartId, out: &mut Vec<Output>) {
         if let Some(entry) = self.delivering.remove(&start) {
             self.finish(now, &entry, out);
         }
     }
 
-    /// A task did not reach its worker: it takes its old place.
+    /// The task did not reach its worker. Requeues it at its original position.
     pub(crate) fn lost(
         &mut self,
         now: Timestamp,
@@ -250,7 +250,7 @@ impl QueueMachine {
         self.put_back(now, entry, out);
     }
 
-    /// A poll that got nothing waits on at its old place.
+    /// Requeues a poll that got no work at its original position.
     pub(crate) fn poll_returns(&mut self, now: Timestamp, poll: PollId, deadline: Timestamp, out: &mut Vec<Output>) {
         if self.draining || deadline <= now {
             out.push(Output::AnswerPollEmpty { poll });
@@ -267,7 +267,7 @@ impl QueueMachine {
         self.aside.insert((until, number), entry);
     }
 
-    /// A task that found no poller takes its old place.
+    /// Requeues an undelivered task at its original position.
     pub(crate) fn put_back(&mut self, now: Timestamp, entry: Entry, out: &mut Vec<Output>) {
         if self.draining {
             return self.refuse(entry, AddRefusal::Stopping, out);
@@ -284,14 +284,14 @@ impl QueueMachine {
         }
     }
 
-    /// A child's task found no poller here: its key is not charged for it.
+    /// Returns a forwarded task that found no poller to the child, and refunds its pass to its fairness key.
     fn send_home(&mut self, entry: Entry, out: &mut Vec<Output>) {
         let weight = self.weight(entry.key, &entry.task);
         self.fairness[entry.level].give_back(entry.key, weight, entry.pass);
         self.refuse(entry, AddRefusal::NoPoller, out);
     }
 
-    /// Tasks whose pause is over take their old places; those that only wait here leave when their time is up.
+    /// Requeues tasks whose backoff has ended, and removes forwarded and sticky tasks whose deadline has passed.
     pub(crate) fn expire_tasks(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         while let Some(first) = self.aside.first_entry().filter(|first| first.key().0 <= now) {
             let entry = first.remove();
@@ -300,7 +300,7 @@ impl QueueMachine {
         while let Some(entry) = self.tasks.take_ended(now) {
             match entry.source {
                 Source::FromChild { .. } => self.send_home(entry, out),
-                // The run's own timer sends it to the normal queue.
+                // The run's own timer reschedules the task on the normal queue.
                 Source::Sticky { .. } | Source::Added { .. } | Source::Backlog { .. } => {
                     self.finish(now, &entry, out);
                     out.push(Output::TaskExpired);

@@ -1,35 +1,35 @@
-//! Fair shares of a priority level: start-time fair queueing over fairness keys.
+//! Fairness within a priority level: start-time fair queueing over fairness keys.
 //!
-//! Every task gets a *pass* when it arrives, and tasks of a level are served by ascending pass. A key's next
-//! pass is a stride (the inverse of its weight) after its last one, but never before the level's present (the
-//! greatest pass served so far), so that a key saves nothing up while it is idle.
+//! Every task gets a *pass* (its virtual start time) on arrival, and a level's tasks are served in ascending pass
+//! order. A key's next pass is one stride (the inverse of its weight) after its last. It is never before the level's
+//! virtual time, `present` (the greatest pass served so far), so an idle key accumulates no credit.
 //!
-//! While the keys `a` and `b` both have tasks waiting, the numbers of their tasks that are served obey
-//! `|served(a) / weight(a) - served(b) / weight(b)| <= 1 / weight(a) + 1 / weight(b)`. A queue of `n`
-//! partitions, whose tasks of one key are dealt out in turn, holds `n` times that bound.
+//! While the keys `a` and `b` both have tasks waiting, the counts of their served tasks satisfy
+//! `|served(a) / weight(a) - served(b) / weight(b)| <= 1 / weight(a) + 1 / weight(b)`.
+//! A queue of `n` partitions, with each key's tasks distributed round-robin, satisfies `n` times that bound.
 
 use std::collections::BTreeMap;
 
 use perdure_kernel::shard_map::Fnv;
 use perdure_proto::api::common::Priority;
 
-/// Passes between two tasks of a key of weight 1.
+/// The stride of a key of weight 1.
 const STRIDE: i64 = 1_000_000;
 
-/// The smallest weight; smaller ones count as this.
+/// The minimum weight. Smaller weights are clamped to it.
 pub const WEIGHT_MIN: f32 = 0.001;
 
-/// The greatest weight; greater ones count as this.
+/// The maximum weight. Greater weights are clamped to it.
 pub const WEIGHT_MAX: f32 = 1000.0;
 
-/// Keys whose next pass is remembered for a level. Keys beyond, all of them with tasks waiting, share
-/// [`LANES`] lanes: those of one lane are served as if they were one key.
+/// Maximum number of keys that a level tracks individually. Further keys with waiting tasks are hashed into [`LANES`]
+/// overflow buckets, and the keys in one bucket are served as a single key.
 pub const KEYS_MAX: usize = 4096;
 
 /// See [`KEYS_MAX`].
 pub const LANES: u64 = 256;
 
-/// The number that stands for a fairness key.
+/// The hash of a priority's fairness key.
 pub fn key_number(priority: Option<&Priority>) -> u64 {
     match priority {
         Some(priority) if !priority.fairness_key.is_empty() => number_of(&priority.fairness_key),
@@ -37,7 +37,7 @@ pub fn key_number(priority: Option<&Priority>) -> u64 {
     }
 }
 
-/// The number that stands for a fairness key; 0 for the empty one.
+/// The hash of a fairness key; 0 for the empty key.
 pub fn number_of(key: &str) -> u64 {
     if key.is_empty() {
         return 0;
@@ -47,12 +47,12 @@ pub fn number_of(key: &str) -> u64 {
     hash.finish64()
 }
 
-/// The weight that a task has, when no override says otherwise.
+/// A task's own weight, used if its key has no override.
 pub(crate) fn weight_of(priority: Option<&Priority>) -> f32 {
     clamp(priority.map_or(0.0, |priority| priority.fairness_weight))
 }
 
-/// Weights that are not set (0) or make no sense are 1.
+/// Clamps a weight to its bounds. An unset (0), negative or NaN weight becomes 1.
 pub(crate) fn clamp(weight: f32) -> f32 {
     if weight > 0.0 { weight.clamp(WEIGHT_MIN, WEIGHT_MAX) } else { 1.0 }
 }
@@ -65,21 +65,21 @@ fn stride_of(weight: f32) -> i64 {
 #[derive(Debug, Default)]
 pub(crate) struct Fairness {
     present: i64,
-    /// The earliest pass of each key's next task. A key that is missing is at the present.
+    /// The earliest pass of each key's next task. A missing key is at `present`.
     next: BTreeMap<u64, i64>,
-    /// The same of keys that found no room.
+    /// The earliest next pass of each overflow bucket.
     lanes: BTreeMap<u64, i64>,
-    /// Tasks until keys that have come to the present are looked for again.
+    /// Calls of `make_room` to skip before the next sweep.
     patience: usize,
 }
 
 impl Fairness {
-    /// No task that arrives gets a pass before this.
+    /// The virtual time: no new task gets an earlier pass.
     pub(crate) fn present(&self) -> i64 {
         self.present
     }
 
-    /// The pass of a key's next task.
+    /// Assigns the pass of a key's next task.
     pub(crate) fn assign(&mut self, key: u64, weight: f32) -> i64 {
         let present = self.present;
         if self.next.len() >= KEYS_MAX && !self.next.contains_key(&key) {
@@ -97,7 +97,7 @@ impl Fairness {
         pass
     }
 
-    /// Keys that have come to the present need not be remembered.
+    /// Drops the keys that the virtual time has caught up with.
     fn make_room(&mut self) {
         if self.patience > 0 {
             self.patience -= 1;
@@ -109,23 +109,23 @@ impl Fairness {
         self.patience = KEYS_MAX / 8;
     }
 
-    /// Takes back the pass of a task that was not served, when it was its key's last.
+    /// Refunds the pass of an unserved task, if it was its key's latest.
     pub(crate) fn give_back(&mut self, key: u64, weight: f32, pass: i64) {
         if let Some(next) = self.next.get_mut(&key).filter(|next| **next == pass.saturating_add(stride_of(weight))) {
             *next = pass;
         }
     }
 
-    /// A task with this pass is served.
+    /// Advances the virtual time to a served task's pass.
     pub(crate) fn serve(&mut self, pass: i64) {
         self.present = self.present.max(pass);
     }
 
-    /// Learns from stored tasks: the first pass among them, and each key's last.
+    /// Recovers the state from stored tasks: their lowest pass, and each key's last pass.
     pub(crate) fn recover(&mut self, first: i64, last: impl IntoIterator<Item = (u64, i64)>) {
         self.serve(first);
         for (key, last) in last {
-            // What the next stride would have been is not stored: that of weight 1 stands for it.
+            // The key's weight is not stored, so assume 1.
             let after = last.saturating_add(STRIDE);
             if self.next.len() < KEYS_MAX {
                 self.next.insert(key, after);
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn idle_keys_save_nothing_up() {
+    fn idle_keys_accumulate_no_credit() {
         let mut fairness = Fairness::default();
         let passes: Vec<i64> = (0..3).map(|_| fairness.assign(1, 1.0)).collect();
         assert_eq!(passes, [0, STRIDE, 2 * STRIDE]);
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_served_is_given_back() {
+    fn an_unserved_pass_is_refunded() {
         let mut fairness = Fairness::default();
         let pass = fairness.assign(1, 1.0);
         fairness.give_back(1, 1.0, pass);

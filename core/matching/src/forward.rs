@@ -1,7 +1,7 @@
-//! What a child partition hands to its parent.
+//! Forwarding from a child partition to its parent.
 //!
-//! A few polls and tasks at a time wait at the parent, so that a poller on one partition meets a task on
-//! another. A task stays this partition's own until the parent says that a poller has it.
+//! A few polls and tasks at a time wait at the parent, so that a poller on one partition can match a task on another.
+//! The child owns a forwarded task until the parent reports that a poller has it.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ impl Forwards {
 }
 
 impl QueueMachine {
-    /// Hands on what finds no partner here.
+    /// Forwards polls, tasks and queries that have no local match.
     pub(crate) fn forward(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         if self.role != Role::Child || self.draining {
             return;
@@ -125,7 +125,7 @@ impl QueueMachine {
         }
     }
 
-    /// When something may be handed on that may not be now.
+    /// When the backoff that currently blocks forwarding ends.
     pub(crate) fn forward_wake(&self, now: Timestamp) -> Option<Timestamp> {
         if self.role != Role::Child {
             return None;
@@ -136,7 +136,7 @@ impl QueueMachine {
         polls.into_iter().chain(tasks).min()
     }
 
-    /// Gives everything forwarded back to whoever brought it.
+    /// Ends all forwarded polls, and returns all forwarded tasks to their senders.
     pub(crate) fn recall(&mut self, out: &mut Vec<Output>) {
         for poll in self.forwards.take_polls().into_keys() {
             out.push(Output::AnswerPollEmpty { poll });

@@ -1,36 +1,36 @@
-//! What a partition is told, and what it wants done.
+//! The inputs and outputs of a partition's state machine.
 
 use std::{sync::Arc, time::Duration};
 
 use perdure_kernel::Timestamp;
 use perdure_proto::records::QueuedTask;
 
-/// A poll. Numbered by the shell, ascending: the number is the poll's place in line.
+/// Identifies a poll. The actor assigns ascending ids, which order the poller queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PollId(pub u64);
 
-/// A request to add a task, waiting for its answer. Numbered by the shell.
+/// Identifies a pending request to add a task. Assigned by the actor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AskId(pub u64);
 
-/// A query. Numbered by the shell, ascending: the number is the query's place in line.
+/// Identifies a query. The actor assigns ascending ids, which order waiting queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QueryId(pub u64);
 
-/// A poller paired with work, until history has answered. Numbered by the machine.
+/// Identifies a match of a poll with work until history responds. Assigned by the machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StartId(pub u64);
 
-/// A task that waits at the parent partition. Numbered by the machine.
+/// Identifies a task forwarded to the parent partition. Assigned by the machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ForwardId(pub u64);
 
-/// Where a task stands in the backlog; they are served in this order.
+/// A task's position in the backlog. Tasks are served in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
     /// Index of its priority level.
     pub level: usize,
-    /// Its place within the level.
+    /// Its order within the level: see [`crate::fairness`].
     pub pass: i64,
     /// Unique in the queue, ascending with time.
     pub id: i64,
@@ -41,124 +41,124 @@ pub struct Position {
 pub struct StoredTask {
     /// Its position.
     pub place: Position,
-    /// Number of its fairness key: see [`crate::fairness`].
+    /// Hash of its fairness key: see [`crate::fairness`].
     pub key: u64,
     /// The task.
     pub task: Arc<QueuedTask>,
 }
 
-/// What earlier owners left in the backlog, summed up.
+/// A summary of the backlog left by previous owners.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BacklogSurvey {
     /// Levels with tasks.
     pub levels: Vec<LevelSurvey>,
 }
 
-/// What earlier owners left of a level.
+/// A summary of one priority level's backlog.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LevelSurvey {
     /// Index of the priority level.
     pub level: usize,
     /// Pass of the first task.
     pub first_pass: i64,
-    /// Tasks by time of creation: that of the oldest, and how many.
+    /// A histogram of creation times: each bucket's oldest time and task count.
     pub ages: Vec<(Timestamp, u64)>,
-    /// Numbers of fairness keys with their last passes; of many keys those of the greatest.
+    /// Fairness key hashes with their last passes. If there are too many keys, those with the greatest passes.
     pub last_passes: Vec<(u64, i64)>,
 }
 
-/// What an operator has set for a queue, as it is for one partition.
+/// An operator's task queue configuration, scaled to one partition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct QueueConfig {
-    /// Dispatches a second of a fairness key of weight 1; `None` for no limit.
+    /// Dispatches per second for a fairness key of weight 1; `None` for no limit.
     pub key_rate: Option<f64>,
-    /// Weights by the number of the fairness key, in place of those that tasks bring.
+    /// Weight overrides by fairness key hash. They replace the tasks' own weights.
     pub weights: std::collections::BTreeMap<u64, f32>,
 }
 
-/// What history said about a start.
+/// The result of recording a task's start in history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartOutcome {
-    /// The start counts; the shell has answered the poll. What becomes of the answer follows: see
-    /// [`Input::Arrived`] and [`Input::Lost`].
+    /// The start was recorded and the actor has answered the poll. The delivery outcome follows as [`Input::Arrived`]
+    /// or [`Input::Lost`].
     Delivered,
-    /// The task is no longer wanted (or can never be started): drop it and let the poller wait on.
+    /// The task is obsolete or can never start. Drop it and requeue the poll.
     Dropped,
-    /// It may work later: keep the task and let the poller wait on.
+    /// A transient failure. Retry the task later and requeue the poll.
     Later,
-    /// The poller's client had left before anything was asked of history.
+    /// The poller disconnected before history was called.
     PollerGone,
 }
 
 /// How a forwarded poll, task or query ended at the parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Forwarded {
-    /// The poll got work (and is answered), the task got a poller, the query an answer.
+    /// The poll was answered with work, the task found a poller, or the query was answered.
     Done,
-    /// Nothing was found in time.
+    /// No match before the deadline.
     Empty,
-    /// The parent could not be asked.
+    /// The call to the parent failed.
     Failed,
 }
 
-/// What happens to a partition.
+/// An event for a partition.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
-    /// The partition came to life.
+    /// The partition was loaded.
     Opened,
     /// A worker asks for work.
     PollArrived {
-        /// Its number.
+        /// Its id.
         poll: PollId,
-        /// When to answer that there was none.
+        /// When to send an empty response.
         deadline: Timestamp,
     },
-    /// A poll's client left.
+    /// A poller disconnected.
     PollGone {
         /// Which poll.
         poll: PollId,
     },
     /// History, or a child partition, offers a task.
     TaskAdded {
-        /// Where the acknowledgement goes.
+        /// The request to acknowledge.
         ask: AskId,
         /// The task.
         task: Arc<QueuedTask>,
         /// Set by a child partition: keep the task in memory until then, never store it.
         until: Option<Timestamp>,
     },
-    /// A worker has the task that it was given.
+    /// A task reached its worker.
     Arrived {
         /// The task's start.
         start: StartId,
     },
-    /// A task did not reach its worker: it goes to another at once.
+    /// A task did not reach its worker, and is dispatched again at once.
     Lost {
         /// The task's start.
         start: StartId,
-        /// The id under which history has recorded it: the next start goes on with that.
+        /// The request id under which history recorded the start. The next start reuses it.
         request_id: String,
-        /// A number for the task if another partition added it: it becomes this one's own, since the other does not
-        /// know of its start. Nobody waits for the acknowledgement.
+        /// A new request id for a forwarded task. This partition takes ownership of it, because the child does not know
+        /// that it was started. No caller waits for this acknowledgement.
         ask: AskId,
     },
-    /// History, or a child partition, asks a worker.
+    /// History, or a child partition, sends a query for a worker.
     QueryAdded {
-        /// Its number.
+        /// Its id.
         query: QueryId,
         /// When its caller stops waiting.
         deadline: Timestamp,
     },
-    /// A worker, or the parent partition, answered a query; the shell has passed the answer on.
+    /// A worker, or the parent partition, answered a query, and the actor has relayed the answer.
     QueryAnswered {
         /// Which query.
         query: QueryId,
     },
-    /// History answered a start.
+    /// History responded to a start.
     Started {
         /// Which start.
         start: StartId,
-        /// What it said.
+        /// The result.
         outcome: StartOutcome,
     },
     /// The store granted the lease.
@@ -166,24 +166,24 @@ pub enum Input {
         /// The lease's range id.
         range_id: i64,
     },
-    /// The store summed up the backlog.
+    /// The store summarized the backlog.
     Surveyed(BacklogSurvey),
     /// The store could not grant the lease.
     LeaseFailed,
     /// The store wrote the tasks of [`Output::Append`].
     Appended,
-    /// The store did not write them, or may not have.
+    /// The write failed, or its outcome is unknown.
     AppendFailed,
     /// The store read a page.
     PageRead {
         /// Tasks of one level, ascending, without those that could not be decoded.
         tasks: Vec<StoredTask>,
-        /// Place of the last row; `None` when there were no rows.
+        /// Position of the last row; `None` if there were no rows.
         last: Option<Position>,
         /// Whether the page was full, so that more may follow.
         full: bool,
     },
-    /// The store could not read, or sum up.
+    /// A read or survey failed.
     ReadFailed,
     /// Stored tasks whose work was done under an earlier owner of the queue.
     FoundDone(Vec<Position>),
@@ -191,51 +191,51 @@ pub enum Input {
     Acked,
     /// The store could not delete.
     AckFailed,
-    /// A forwarded poll came back.
+    /// A forwarded poll completed.
     PollForwarded {
         /// Which poll.
         poll: PollId,
         /// How it ended.
         outcome: Forwarded,
     },
-    /// A forwarded task came back.
+    /// A forwarded task completed.
     TaskForwarded {
         /// Which task.
         forward: ForwardId,
         /// How it ended.
         outcome: Forwarded,
     },
-    /// Dispatches a second this partition may make; `None` for no limit, 0 for none at all.
+    /// Sets the partition's dispatches per second: `None` is no limit, and 0 stops dispatch.
     RateSet(Option<f64>),
-    /// What an operator has set.
+    /// Sets the operator's configuration.
     Configured(Box<QueueConfig>),
     /// Time passed: see [`crate::QueueMachine::next_wake`].
     Tick,
-    /// The partition is about to stop: hand everything back.
+    /// The partition is about to stop: return all tasks to their senders and end all polls.
     Drain,
 }
 
 /// Where a dispatched task came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TaskSource {
-    /// Straight from whoever added it.
+    /// Directly from its sender (a sync match).
     Memory,
     /// From the backlog.
     Backlog,
 }
 
-/// What a poller is paired with.
+/// The work that a poll is matched with.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Work {
     /// A task.
     Task {
         /// The task.
         task: Arc<QueuedTask>,
-        /// Names the start: the same number for the same task until a start succeeds.
+        /// Makes the start idempotent: a task keeps the same number until a start succeeds.
         request: u64,
         /// Where it came from.
         source: TaskSource,
-        /// Since it came to this partition's memory.
+        /// How long the task has been in this partition's memory.
         waited: Duration,
     },
     /// A query.
@@ -245,75 +245,75 @@ pub enum Work {
     },
 }
 
-/// Why a task is not taken.
+/// Why a task is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddRefusal {
-    /// Nobody polls the sticky queue.
+    /// No worker polls the sticky queue.
     StickyWorkerUnavailable,
     /// Too many tasks are waiting to be written.
     Overloaded,
-    /// The backlog could not be written; it may hold the task all the same.
+    /// The backlog write failed. The task may still have been stored.
     NotStored,
-    /// No poller came in the time the child partition gave.
+    /// No poller arrived before the child partition's deadline.
     NoPoller,
-    /// The partition stops.
+    /// The partition is stopping.
     Stopping,
 }
 
 /// Why a query ends without an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QueryRefusal {
-    /// Nobody polls the sticky queue.
+    /// No worker polls the sticky queue.
     StickyWorkerUnavailable,
-    /// Nobody polled the queue of late.
+    /// No worker has polled the queue recently.
     NoPoller,
-    /// Its caller's time is over.
+    /// The caller's deadline passed.
     DeadlineExceeded,
-    /// Too many queries are under way.
+    /// Too many queries are in flight.
     Overloaded,
-    /// The partition stops.
+    /// The partition is stopping.
     Stopping,
 }
 
-/// What a partition wants done.
+/// An effect for the actor to carry out.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
     /// Ask history to record the start; answer with [`Input::Started`].
     Start {
-        /// Names the pair.
+        /// Identifies the match.
         start: StartId,
-        /// Who gets the work.
+        /// The poll that gets the work.
         poll: PollId,
         /// The work.
         work: Work,
     },
-    /// Tell a poller that there was nothing. Ends a forwarded poll too.
+    /// Send a poller an empty response. Also ends a forwarded poll.
     AnswerPollEmpty {
         /// Which poll.
         poll: PollId,
     },
-    /// Tell a poller that too many polls wait.
+    /// Reject a poll because too many are waiting.
     RefusePoll {
         /// Which poll.
         poll: PollId,
     },
     /// Acknowledge a task.
     AckAdd {
-        /// Whose.
+        /// The request that added the task.
         ask: AskId,
     },
-    /// Refuse a task.
+    /// Reject a task.
     RefuseAdd {
-        /// Whose.
+        /// The request that added the task.
         ask: AskId,
         /// Why.
         refusal: AddRefusal,
     },
-    /// Give a task that was started and has reached no worker back to its run.
+    /// Return a task that was started, but reached no worker, to its run.
     Return {
-        /// With the id of its start.
+        /// The task, with the request id of its start.
         task: Arc<QueuedTask>,
-        /// Who waits for its acknowledgement, if somebody does.
+        /// The request that waits for its acknowledgement, if any.
         ask: Option<AskId>,
     },
     /// End a query without an answer.
@@ -323,52 +323,52 @@ pub enum Output {
         /// Why.
         refusal: QueryRefusal,
     },
-    /// Take the lease; answer with [`Input::LeaseAcquired`] or [`Input::LeaseFailed`].
+    /// Acquire the lease; answer with [`Input::LeaseAcquired`] or [`Input::LeaseFailed`].
     AcquireLease,
     /// Write to the backlog; answer with [`Input::Appended`] or [`Input::AppendFailed`].
     Append {
-        /// Fence.
+        /// The fencing token.
         range_id: i64,
         /// Ascending by id.
         tasks: Vec<StoredTask>,
     },
-    /// Sum up the backlog; answer with [`Input::Surveyed`] or [`Input::ReadFailed`].
+    /// Summarize the backlog; answer with [`Input::Surveyed`] or [`Input::ReadFailed`].
     Survey,
     /// Read a level of the backlog; answer with [`Input::PageRead`] or [`Input::ReadFailed`].
     Read {
-        /// Tasks of this level behind this place.
+        /// Read this level's tasks after this position.
         after: Position,
-        /// Rows at most.
+        /// The maximum number of rows.
         limit: usize,
     },
     /// Delete finished tasks; answer with [`Input::Acked`] or [`Input::AckFailed`].
     Ack {
-        /// Fence.
+        /// The fencing token.
         range_id: i64,
-        /// Of the levels named: every task up to this place.
+        /// For each listed level, delete every task up to this position.
         through: Vec<Position>,
     },
-    /// Let a poll wait at the parent; answer with [`Input::PollForwarded`].
+    /// Forward a poll to the parent; answer with [`Input::PollForwarded`].
     ForwardPoll {
         /// Which poll.
         poll: PollId,
     },
     /// Offer a task to the parent; answer with [`Input::TaskForwarded`].
     ForwardTask {
-        /// Names it.
+        /// Identifies the forwarded task.
         forward: ForwardId,
         /// The task.
         task: Arc<QueuedTask>,
-        /// How long the parent keeps it.
+        /// The deadline for a match at the parent.
         until: Timestamp,
     },
-    /// Let a query wait at the parent; pass its answer on and tell [`Input::QueryAnswered`].
+    /// Forward a query to the parent; relay its answer and send [`Input::QueryAnswered`].
     ForwardQuery {
         /// Which query.
         query: QueryId,
     },
-    /// A task was dropped because its time was over.
+    /// A task expired and was dropped.
     TaskExpired,
-    /// Nothing happened for [`crate::Settings::idle_max`]: the partition may leave memory.
+    /// The partition was idle for [`crate::Settings::idle_max`] and may be unloaded.
     GoIdle,
 }

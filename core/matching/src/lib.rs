@@ -1,14 +1,14 @@
-//! The task-queue machine: pairs pollers with tasks.
+//! The task queue state machine, which matches pollers with tasks.
 //!
-//! [`QueueMachine`] holds one partition of one task queue. It takes [`Input`]s with the present time and
-//! answers with [`Output`]s; it reads no clock and does no IO. The rules it keeps:
+//! [`QueueMachine`] holds one partition of one task queue. It takes [`Input`]s with the current time and returns
+//! [`Output`]s; it reads no clock and does no IO. Its invariants:
 //!
-//! - A task goes to the poller that has waited longest. Better priority first; a fair share for
-//!   each fairness key within a priority (see [`fairness`]); first in, first out within a key, across memory and
-//!   backlog. Tasks that are stored and not in memory are waited for, unless the store fails.
-//! - A task is acknowledged once a poller has it or the backlog holds it. Whoever added it answers for it
-//!   until then, so a crash loses nothing.
-//! - A poll is answered once, and never after its client left.
+//! - A task goes to the poller that has waited longest. Higher priorities go first, fairness keys share a priority by
+//!   weight (see [`fairness`]), and each key is FIFO across memory and backlog. Dispatch waits for earlier stored tasks
+//!   to be read, unless the store is failing.
+//! - A task is acknowledged once a poller has it or the backlog holds it. Its sender is responsible for it until then,
+//!   so a crash loses nothing.
+//! - A poll is answered once, and never after its client disconnected.
 //! - Everything in memory is bounded: see [`settings`].
 
 pub mod fairness;

@@ -1,4 +1,4 @@
-//! The line of waiting polls.
+//! The poller queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use perdure_kernel::Timestamp;
 
 use crate::PollId;
 
-/// Waiting polls, oldest first. A poll that comes back takes its old place.
+/// Waiting polls, oldest first. A requeued poll keeps its original position.
 #[derive(Debug, Default)]
 pub(crate) struct Line {
     waiting: BTreeMap<PollId, Timestamp>,
@@ -32,7 +32,7 @@ impl Line {
         Some((poll, deadline))
     }
 
-    /// Takes a poll whose deadline has come.
+    /// Takes a poll whose deadline has passed.
     pub(crate) fn pop_due(&mut self, now: Timestamp) -> Option<PollId> {
         let (deadline, poll) = *self.deadlines.first()?;
         if deadline > now {

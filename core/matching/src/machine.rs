@@ -1,4 +1,4 @@
-//! The machine: one partition of one task queue.
+//! The state machine of one task queue partition.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -22,15 +22,15 @@ use crate::{
 /// What kind of partition this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// The only partition of a worker's own queue: nothing is stored, everything is short-lived.
+    /// The only partition of a worker's sticky queue. It stores nothing, and its tasks are short-lived.
     Sticky,
     /// The root of a normal queue.
     Root,
-    /// Another partition of a normal queue: hands on to its parent what finds no partner here.
+    /// Any other partition of a normal queue. It forwards unmatched polls and tasks to its parent.
     Child,
 }
 
-/// One partition of one task queue. See the crate's page for its rules.
+/// One partition of one task queue. The crate documentation lists its invariants.
 #[derive(Debug)]
 pub struct QueueMachine {
     pub(crate) role: Role,
@@ -38,28 +38,28 @@ pub struct QueueMachine {
     pub(crate) draining: bool,
     pub(crate) line: Line,
     pub(crate) tasks: Tasks,
-    /// Tasks whose start failed, by the end of their pause.
+    /// Tasks whose start failed, keyed by the end of their backoff.
     pub(crate) aside: BTreeMap<(Timestamp, u64), Entry>,
     pub(crate) backlog: Backlog,
     pub(crate) queries: Queries,
     pub(crate) starts: BTreeMap<StartId, Pair>,
-    /// Tasks on their way to their workers.
+    /// Tasks in flight to their workers.
     pub(crate) delivering: BTreeMap<StartId, Entry>,
-    /// How long a partition that is to stop waits for them.
+    /// The deadline until which a draining partition waits for those deliveries.
     deliver_until: Timestamp,
     pub(crate) forwards: Forwards,
     pub(crate) limiter: Limiter,
     pub(crate) rate: Option<f64>,
     pub(crate) key_limits: KeyLimits,
     pub(crate) fairness: [Fairness; LEVELS_MAX],
-    /// Weights of fairness keys that an operator has set.
+    /// The operator's weight overrides, by fairness key hash.
     pub(crate) weights: BTreeMap<u64, f32>,
-    /// How often more pollers are asked for.
+    /// Limits how often workers are advised to add pollers.
     pub(crate) scaling: Limiter,
     pub(crate) seen: Seen,
     pub(crate) added: [Meter; LEVELS_MAX],
     pub(crate) dispatched: [Meter; LEVELS_MAX],
-    /// Tasks in memory whose asker waits for the acknowledgement.
+    /// The number of tasks in memory whose sender waits for the acknowledgement.
     pub(crate) unacknowledged: usize,
     pub(crate) last_poll: Option<Timestamp>,
     last_use: Timestamp,
@@ -67,7 +67,7 @@ pub struct QueueMachine {
 }
 
 impl QueueMachine {
-    /// A partition that has just come to memory.
+    /// Creates a newly loaded partition.
     pub fn new(role: Role, settings: Settings, now: Timestamp) -> Self {
         Self {
             role,
@@ -98,22 +98,22 @@ impl QueueMachine {
         }
     }
 
-    /// Takes new settings; what already waits keeps the times it was given.
+    /// Applies new settings. Waiting polls and tasks keep their deadlines.
     pub fn set_settings(&mut self, settings: Settings) {
         self.settings = settings;
     }
 
-    /// Remembers who polled, for describe.
+    /// Records a poller in the poller history.
     pub fn note_poller(&mut self, now: Timestamp, note: PollerNote<'_>) {
         self.seen.note(now, note);
     }
 
-    /// Forgets a poller that shut down.
+    /// Removes a poller that shut down from the poller history.
     pub fn forget_poller(&mut self, identity: &str) {
         self.seen.forget(identity);
     }
 
-    /// Takes in what happened and appends what is to be done.
+    /// Handles an input, and appends the resulting effects to `out`.
     pub fn handle(&mut self, now: Timestamp, input: Input, out: &mut Vec<Output>) {
         let mut may_idle = false;
         match input {
@@ -203,7 +203,7 @@ impl QueueMachine {
         .min()
     }
 
-    /// When the next task may be dispatched, when that is not yet.
+    /// When rate limits next allow a dispatch, if that is in the future.
     fn limited_until(&self, now: Timestamp) -> Option<Timestamp> {
         let key_ready_at = if self.key_limits.any() {
             self.candidates().filter_map(|(_, key)| self.key_limits.ready_at(key)).min()?
@@ -214,31 +214,31 @@ impl QueueMachine {
         (at > now).then_some(at)
     }
 
-    /// Tasks that may go next where keys are limited, the best first, with their keys.
+    /// The tasks that may go next under per-key rate limits, in dispatch order, with their keys.
     pub(crate) fn candidates(&self) -> impl Iterator<Item = (Place, u64)> {
         let heads = self.tasks.heads(|level| self.backlog.gate(level), crate::settings::LIMITED_TASKS_PASSED_MAX);
         heads.into_iter().filter_map(|place| Some((place, self.tasks.get(place)?.key)))
     }
 
-    /// Where the next task is, whatever the limits say.
+    /// The position of the next task, ignoring rate limits.
     pub(crate) fn first_task(&self) -> Option<Place> {
         self.tasks.first(|level| self.backlog.gate(level))
     }
 
     /// The weight of a task of this key.
     pub(crate) fn weight(&self, key: u64, task: &QueuedTask) -> f32 {
-        // Hardly a queue has overrides.
+        // Few queues have overrides.
         let set = if self.weights.is_empty() { None } else { self.weights.get(&key) };
         set.map_or_else(|| weight_of(task.priority.as_ref()), |weight| clamp(*weight))
     }
 
-    /// The pass of a task that comes now.
+    /// Assigns the pass of a newly arrived task.
     pub(crate) fn pass_for(&mut self, level: usize, key: u64, task: &QueuedTask) -> i64 {
         let weight = self.weight(key, task);
         self.fairness[level].assign(key, weight)
     }
 
-    /// Nobody waits for anything, and nothing but the stored backlog would be lost.
+    /// True if nothing is waiting or in flight, so the partition can be unloaded without loss.
     fn is_quiet(&self) -> bool {
         self.line.is_empty()
             && self.queries.is_empty()
@@ -252,7 +252,7 @@ impl QueueMachine {
             && !self.has_garbage()
     }
 
-    /// Hands back everything that has not been paired.
+    /// Starts draining: ends all unmatched polls and queries, and returns unmatched tasks to their senders.
     fn drain(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         self.draining = true;
         self.deliver_until = now + DELIVERY_MAX;
@@ -272,8 +272,7 @@ impl QueueMachine {
         }
     }
 
-    /// Tasks that are still on their way to their workers when the partition has waited long enough for them go back
-    /// to whoever answers for them.
+    /// Once the drain deadline passes, returns tasks that are still in flight to workers to their senders.
     fn give_up_deliveries(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         if self.draining && self.deliver_until <= now {
             for entry in std::mem::take(&mut self.delivering).into_values() {
@@ -282,12 +281,12 @@ impl QueueMachine {
         }
     }
 
-    /// After [`Input::Drain`]: nothing is under way any more.
+    /// True after [`Input::Drain`], once nothing is in flight.
     pub fn is_drained(&self) -> bool {
         self.draining && self.starts.is_empty() && self.delivering.is_empty() && !self.backlog.is_writing()
     }
 
-    /// Whether the partition has its lease and knows what its backlog holds.
+    /// True once the partition has acquired its lease and surveyed its backlog.
     pub fn is_loaded(&self) -> bool {
         self.backlog.is_loaded()
     }
@@ -297,8 +296,8 @@ impl QueueMachine {
         self.line.len()
     }
 
-    /// Tasks that wait for a poller, stored ones included; those left by an earlier owner count once the
-    /// backlog is summed up.
+    /// The number of tasks that wait for a poller, including stored ones. Tasks left by a previous owner count once the
+    /// backlog is surveyed.
     pub fn backlog_count(&self) -> i64 {
         let away = self.aside.values().chain(self.forwards.tasks()).filter(|entry| !entry.is_guest()).count();
         let count = self.backlog.elsewhere() + (self.tasks.own() + away) as u64;

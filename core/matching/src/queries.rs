@@ -1,4 +1,4 @@
-//! Queries under way.
+//! Queries in flight.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +42,7 @@ impl Queries {
         self.waiting.pop_first()
     }
 
-    /// Puts a query whose poller left back in line.
+    /// Requeues a query whose poller disconnected.
     pub(crate) fn wait_again(&mut self, query: QueryId) {
         if self.all.contains_key(&query) {
             self.waiting.insert(query);
@@ -88,7 +88,7 @@ impl QueueMachine {
             return out.push(Output::FailQuery { query, refusal });
         }
         let wake = match self.role {
-            // Only where all of a queue's polls can be seen may their absence be stated.
+            // Only the root sees polls from all partitions, so only it can report that there are none.
             Role::Root => (deadline - QUERY_REFUSAL_MARGIN).max(now),
             Role::Child | Role::Sticky => deadline,
         };
@@ -97,7 +97,7 @@ impl QueueMachine {
         self.queries.waiting.insert(query);
     }
 
-    /// Ends queries whose time is over, or for which nobody is there.
+    /// Fails queries whose deadline has passed or whose queue has no poller.
     pub(crate) fn expire_queries(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         while let Some((wake, query)) = self.queries.wakes.first().copied().filter(|(wake, _)| *wake <= now) {
             self.queries.wakes.remove(&(wake, query));

@@ -1,20 +1,20 @@
-//! Dispatch limits and measured rates.
+//! Dispatch rate limiters and rate meters.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use perdure_kernel::Timestamp;
 
-/// Rates below this are none at all: their interval would overflow.
+/// Rates up to this count as zero, because their interval would overflow.
 const RATE_MIN: f64 = 1e-9;
 
-/// How much unused time a limit saves up.
+/// The burst: how much unused time a limiter accumulates.
 const BURST: Duration = Duration::from_secs(1);
 
-/// A dispatch limit: spaced tokens with a second of burst.
+/// A token bucket with one second of burst.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Limiter {
     limit: Limit,
-    /// A token is there from this instant on.
+    /// When the next token is available.
     ready_at: Timestamp,
 }
 
@@ -27,7 +27,7 @@ enum Limit {
 }
 
 impl Limiter {
-    /// Sets dispatches a second: `None` for no limit.
+    /// Sets the dispatches per second; `None` for no limit.
     pub(crate) fn set(&mut self, rate: Option<f64>, now: Timestamp) {
         let limit = match rate {
             None => Limit::None,
@@ -37,14 +37,14 @@ impl Limiter {
         if limit == self.limit {
             return;
         }
-        // A tighter limit must not inherit a long wait from a rate that no longer holds.
+        // Do not inherit a long wait from the previous rate.
         if let Limit::Every(interval) = limit {
             self.ready_at = self.ready_at.min(now + interval);
         }
         self.limit = limit;
     }
 
-    /// When the next token is there; `None` for never. Past instants mean now.
+    /// When the next token is available; `None` for never. A past instant means now.
     pub(crate) fn ready_at(&self) -> Option<Timestamp> {
         match self.limit {
             Limit::None => Some(Timestamp::EPOCH),
@@ -53,7 +53,7 @@ impl Limiter {
         }
     }
 
-    /// Whether a token is there.
+    /// True if a token is available.
     pub(crate) fn is_ready(&self, now: Timestamp) -> bool {
         self.ready_at().is_some_and(|at| at <= now)
     }
@@ -65,7 +65,7 @@ impl Limiter {
         }
     }
 
-    /// Takes a part of a token, when that much is there.
+    /// Takes `1 / parts` of a token, if available.
     pub(crate) fn try_take_part(&mut self, now: Timestamp, parts: u32) -> bool {
         match self.limit {
             Limit::None => true,
@@ -80,7 +80,7 @@ impl Limiter {
         }
     }
 
-    /// Returns a token that was taken in vain.
+    /// Returns an unused token.
     pub(crate) fn give_back(&mut self) {
         if let Limit::Every(interval) = self.limit {
             self.ready_at = self.ready_at - interval;
@@ -88,7 +88,7 @@ impl Limiter {
     }
 }
 
-/// Fairness keys whose limit is remembered; of more, the one that was ready first is forgotten.
+/// Maximum number of per-key limiters. Beyond it, the limiter that became ready first is evicted.
 pub(crate) const LIMITED_KEYS_MAX: usize = 2_000;
 
 /// Dispatch limits of fairness keys: one rate, times each key's weight.
@@ -99,7 +99,7 @@ pub(crate) struct KeyLimits {
 }
 
 impl KeyLimits {
-    /// Sets dispatches a second of a key of weight 1: `None` for no limit.
+    /// Sets the dispatches per second for a key of weight 1; `None` for no limit.
     pub(crate) fn set(&mut self, rate: Option<f64>) {
         if rate != self.rate {
             self.rate = rate;
@@ -112,7 +112,7 @@ impl KeyLimits {
         self.rate.is_some()
     }
 
-    /// When the key's next token is there; `None` for never.
+    /// When the key's next token is available; `None` for never.
     pub(crate) fn ready_at(&self, key: u64) -> Option<Timestamp> {
         match self.rate {
             Some(rate) if rate.is_nan() || rate <= RATE_MIN => None,
@@ -146,7 +146,7 @@ impl KeyLimits {
 const BUCKET: Duration = Duration::from_secs(5);
 const BUCKETS: usize = 6;
 
-/// Events a second over the last half minute.
+/// Measures events per second over a sliding window of 30 seconds.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Meter {
     counts: [u32; BUCKETS],
@@ -180,7 +180,7 @@ impl Meter {
         self.counts[slot(self.bucket)] = self.counts[slot(self.bucket)].saturating_add(1);
     }
 
-    /// Events a second.
+    /// Events per second.
     pub(crate) fn rate(&self, now: Timestamp) -> f32 {
         if self.bucket == 0 {
             return 0.0;

@@ -1,14 +1,14 @@
-//! Advice to workers on how many polls to keep waiting.
+//! Poller scaling decisions: advice to workers on how many polls to keep open.
 
 use perdure_kernel::Timestamp;
 
 use crate::{QueueMachine, Role, TaskSource, settings::LEVELS_MAX};
 
 impl QueueMachine {
-    /// How many polls more (or fewer) a worker should keep waiting whose poll came at `arrived` and got a task
-    /// now; `None` for no advice.
+    /// Returns the suggested change in poller count for a worker whose poll arrived at `arrived` and got a task now;
+    /// `None` for no advice.
     pub fn scaling(&mut self, now: Timestamp, arrived: Timestamp, source: TaskSource) -> Option<i32> {
-        // A poll that waited for what was in memory waited because there was nothing to do.
+        // A long wait for a sync match means that there was no work.
         if now.since(arrived) >= self.settings.scaling_wait && source == TaskSource::Memory {
             return Some(-1);
         }
@@ -25,7 +25,7 @@ impl QueueMachine {
             return Some(1);
         }
         match self.role {
-            // Only where all of a queue's tasks can be seen do their rates say something.
+            // Only the root and a sticky queue see enough of the traffic for the rates to be meaningful.
             Role::Child => None,
             Role::Root | Role::Sticky => {
                 let rate = |meters: &[crate::rate::Meter]| meters.iter().map(|meter| meter.rate(now)).sum::<f32>();

@@ -1,4 +1,4 @@
-//! Pollers seen of late, for describe.
+//! The poller history: recently seen pollers, for `DescribeTaskQueue`.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,12 +12,12 @@ use crate::settings::POLLERS_REMEMBERED_MAX;
 /// What Temporal shows as the rate of a poller that set none.
 pub(crate) const RATE_UNSET: f64 = 100_000.0;
 
-/// What a poll tells about its worker.
+/// The worker details that a poll carries.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PollerNote<'a> {
-    /// The worker's name for itself.
+    /// The worker's identity.
     pub identity: &'a str,
-    /// Dispatches a second that it asked for.
+    /// The dispatches per second that it requested.
     pub rate: Option<f64>,
     /// Its build id, as old SDKs send it.
     pub capabilities: Option<&'a WorkerVersionCapabilities>,

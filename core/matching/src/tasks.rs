@@ -17,33 +17,33 @@ pub(crate) struct Entry {
     pub(crate) source: Source,
     /// Index of its priority level; 0 is served first.
     pub(crate) level: usize,
-    /// Its place within the level: see [`crate::fairness`].
+    /// Its order within the level: see [`crate::fairness`].
     pub(crate) pass: i64,
-    /// Number of its fairness key.
+    /// Hash of its fairness key.
     pub(crate) key: u64,
-    /// Number that names its start in history; kept until a start succeeds, because a failed one may
-    /// have counted.
+    /// The request number of its start in history. It is kept until a start succeeds, because a failed attempt may have
+    /// been applied.
     pub(crate) request: Option<u64>,
-    /// Starts that failed.
+    /// The number of failed start attempts.
     pub(crate) failures: u32,
     pub(crate) since: Timestamp,
 }
 
-/// Who answers for a task, and what becomes of it without a poller.
+/// Where a task came from, which determines what happens to it if no poller arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
     /// Not acknowledged; goes to the backlog at `spill_at`.
     Added { ask: AskId, order: u64, spill_at: Timestamp },
     /// Not acknowledged; goes back to the child partition at `until`.
     FromChild { ask: AskId, order: u64, until: Timestamp },
-    /// Of a sticky queue: not acknowledged, never stored, and dropped at `expires_at`.
+    /// On a sticky queue: not acknowledged, never stored, and dropped at `expires_at`.
     Sticky { ask: AskId, order: u64, expires_at: Timestamp },
     /// In the backlog.
     Backlog { id: i64 },
 }
 
 impl Source {
-    /// Who waits for the acknowledgement, if somebody does.
+    /// The request that waits for the acknowledgement, if any.
     pub(crate) fn ask(self) -> Option<AskId> {
         match self {
             Self::Added { ask, .. } | Self::FromChild { ask, .. } | Self::Sticky { ask, .. } => Some(ask),
@@ -53,7 +53,7 @@ impl Source {
 }
 
 impl Entry {
-    /// Whether a child partition answers for it.
+    /// True if the task was forwarded by a child partition, which still owns it.
     pub(crate) fn is_guest(&self) -> bool {
         match self.source {
             Source::FromChild { .. } => true,
@@ -70,7 +70,7 @@ impl Entry {
     }
 }
 
-/// Index of a task's priority level among so many; 0 is served first. Without a priority it is the middle one.
+/// The index of a task's priority level among `levels`; 0 is served first. The default is the middle level.
 pub(crate) fn level_of(task: &QueuedTask, levels: usize) -> usize {
     let levels = levels.clamp(1, LEVELS_MAX);
     let key = task.priority.as_ref().map_or(0, |priority| priority.priority_key);
@@ -82,7 +82,7 @@ pub(crate) fn level_of(task: &QueuedTask, levels: usize) -> usize {
 struct Level {
     backlog: BTreeMap<(i64, i64), Entry>,
     fresh: BTreeMap<(i64, u64), Entry>,
-    /// `FromChild` tasks: their own partition counts them.
+    /// The number of `FromChild` tasks, which count towards their own partition's backlog.
     guests: usize,
 }
 
@@ -93,25 +93,25 @@ pub(crate) struct Tasks {
     loaded: usize,
     fresh: usize,
     guests: usize,
-    /// `Added` tasks by age: when each goes to the backlog, and where it is.
+    /// `Added` tasks by arrival number: spill time, level and pass.
     arrivals: BTreeMap<u64, (Timestamp, usize, i64)>,
-    /// When `FromChild` and `Sticky` tasks leave, and where they are.
+    /// `FromChild` and `Sticky` tasks by deadline, with arrival number, level and pass.
     ends: BTreeSet<(Timestamp, u64, usize, i64)>,
 }
 
-/// Where an offerable task is: level, pass, and id or age number.
+/// The position of a dispatchable task: level, pass, and task id or arrival number.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Place {
     Backlog(usize, i64, i64),
     Fresh(usize, i64, u64),
 }
 
-/// What may be offered of a level.
+/// Limits which of a level's tasks may be dispatched.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Gate {
     /// Tasks with a later pass must wait: earlier ones are not in memory.
     pub(crate) pass_max: i64,
-    /// Then worse levels must wait too.
+    /// Whether lower priorities must wait too.
     pub(crate) holds_others: bool,
 }
 
@@ -147,7 +147,7 @@ impl Tasks {
         self.fresh += 1;
     }
 
-    /// The next task to offer: best level first, then by pass.
+    /// The next task to dispatch: by priority, then by pass.
     pub(crate) fn first(&self, gate: impl Fn(usize) -> Gate) -> Option<Place> {
         if self.loaded + self.fresh == 0 {
             return None;
@@ -171,8 +171,8 @@ impl Tasks {
         None
     }
 
-    /// The first `depth` tasks of each level that may be offered, in their order: where to look when the very first is held
-    /// back by the rate limit of its key.
+    /// The first `depth` dispatchable tasks of each level, in order. These are the alternatives when the first task is
+    /// blocked by its key's rate limit.
     pub(crate) fn heads(&self, gate: impl Fn(usize) -> Gate, depth: usize) -> Vec<Place> {
         let mut heads = Vec::new();
         for (index, level) in self.levels.iter().enumerate() {
@@ -224,13 +224,13 @@ impl Tasks {
         }
     }
 
-    /// Takes a `FromChild` or `Sticky` task whose time is over.
+    /// Takes a `FromChild` or `Sticky` task whose deadline has passed.
     pub(crate) fn take_ended(&mut self, now: Timestamp) -> Option<Entry> {
         let (end, order, level, pass) = *self.ends.first()?;
         if end > now { None } else { self.take(Place::Fresh(level, pass, order)) }
     }
 
-    /// Age number and spill time of the oldest `Added` task.
+    /// Arrival number and spill time of the oldest `Added` task.
     pub(crate) fn oldest_arrival(&self) -> Option<(u64, Timestamp)> {
         self.arrivals.first_key_value().map(|(order, (spill_at, ..))| (*order, *spill_at))
     }
@@ -242,7 +242,7 @@ impl Tasks {
         self.take(place)
     }
 
-    /// Takes every task that is not of the backlog, oldest first.
+    /// Takes every task that is not from the backlog, oldest first.
     pub(crate) fn take_fresh(&mut self) -> Vec<Entry> {
         self.arrivals.clear();
         self.ends.clear();
@@ -255,7 +255,7 @@ impl Tasks {
         taken.into_values().collect()
     }
 
-    /// Whether a loaded task of the backlog asks for the same as this one.
+    /// True if a loaded backlog task is a duplicate of `entry`.
     pub(crate) fn has_same(&self, entry: &Entry) -> bool {
         let what = |task: &QueuedTask| (task.scheduled_event_id, task.attempt, task.stamp);
         self.levels[entry.level]
@@ -264,7 +264,7 @@ impl Tasks {
             .any(|loaded| what(&loaded.task) == what(&entry.task) && loaded.task.execution == entry.task.execution)
     }
 
-    /// Where the last loaded task of a level stands.
+    /// The position of a level's last loaded task.
     pub(crate) fn last_loaded(&self, level: usize) -> Option<Position> {
         self.levels[level].backlog.last_key_value().map(|((pass, id), _)| Position { level, pass: *pass, id: *id })
     }
@@ -289,18 +289,18 @@ impl Tasks {
         self.arrivals.len()
     }
 
-    /// Loaded and fresh tasks that are this partition's own.
+    /// The number of tasks in memory, excluding those forwarded by children.
     pub(crate) fn own(&self) -> usize {
         self.loaded + self.fresh - self.guests
     }
 
-    /// Loaded and fresh tasks of a level that are this partition's own.
+    /// The number of a level's tasks in memory, excluding those forwarded by children.
     pub(crate) fn own_of(&self, level: usize) -> usize {
         let level = &self.levels[level];
         level.backlog.len() + level.fresh.len() - level.guests
     }
 
-    /// Creation time of a level's oldest task of its own; `None` when there is none.
+    /// Creation time of a level's oldest task in memory, excluding those forwarded by children.
     pub(crate) fn oldest_of(&self, level: usize) -> Option<Timestamp> {
         let level = &self.levels[level];
         let fresh = level.fresh.values().filter(|entry| !entry.is_guest());

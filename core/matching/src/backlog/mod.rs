@@ -1,8 +1,8 @@
-//! The backlog: tasks that no poller was waiting for, kept by the store under a lease.
+//! The backlog: tasks that found no waiting poller, persisted under a lease.
 //!
-//! A level's tasks are stored in the order in which they are served (by pass, then id), so a page of them is
-//! read from wherever the last one ended. What is written behind that place stays in the store; what is
-//! written before it is kept in memory, and where that gets too much the last of it is left to the store again.
+//! A level's tasks are stored in dispatch order (by pass, then id), so each page is read from a cursor where the
+//! previous one ended. A task written after the cursor stays in the store only. A task written before it is also kept
+//! in memory; if too many are, the last ones are evicted and the cursor moves back.
 
 mod read;
 mod write;
@@ -26,17 +26,17 @@ pub(crate) struct Backlog {
     lease_failures: u32,
     survey: Survey,
     levels: [Level; LEVELS_MAX],
-    /// The level being read. Never together with `append`: a page either holds a written task or comes before
-    /// it.
+    /// The level being read. Reads never overlap with `append`, so a page is read either wholly before or wholly after
+    /// a write.
     reading: Option<usize>,
     read_after: Timestamp,
     read_failures: u32,
     append: Option<Vec<(Position, Entry)>>,
-    /// Tasks up to this age number go to the backlog as soon as a write can begin.
+    /// Tasks up to this arrival number are written to the backlog as soon as a write can begin.
     spill_through: u64,
     acking: Option<Vec<Position>>,
     finished: u64,
-    /// When the oldest finished task that is still stored finished, or the last delete failed.
+    /// When the oldest undeleted task finished, or when the last delete failed.
     finished_since: Option<Timestamp>,
 }
 
@@ -48,7 +48,7 @@ enum Lease {
     Held { range_id: i64, next_id: i64, end_id: i64 },
 }
 
-/// Whether it is known what earlier owners left.
+/// Progress of the survey, which summarizes the backlog left by previous owners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Survey {
     Needed,
@@ -56,24 +56,24 @@ enum Survey {
     Done,
 }
 
-/// One priority level: places are (pass, id).
+/// The backlog state of one priority level. Positions are (pass, id).
 #[derive(Debug)]
 struct Level {
-    /// Stored tasks up to this place are in memory or finished.
+    /// The read cursor: stored tasks up to this position are in memory or finished.
     cursor: (i64, i64),
-    /// Stored tasks behind `cursor`.
+    /// Stored tasks after `cursor`.
     unread: Ages,
-    /// More tasks than `unread` counts may be stored behind `cursor`.
+    /// True if the store may hold more tasks after `cursor` than `unread` counts.
     unknown: bool,
-    /// Tasks up to `cursor`, and those being written, that are not finished.
+    /// Unfinished tasks up to `cursor`, and tasks being written.
     outstanding: BTreeSet<(i64, i64)>,
-    /// The last place at which a task was finished.
+    /// The highest position of a finished task.
     finished_max: (i64, i64),
-    /// Stored tasks up to this place are deleted.
+    /// Stored tasks up to this position are deleted.
     acked: (i64, i64),
-    /// A delete up to this place was asked for: what is written from now on must be behind it.
+    /// A delete up to this position was requested, so new tasks must be written after it.
     ack_asked: (i64, i64),
-    /// The first pass being written.
+    /// The lowest pass in the write in flight.
     writing: Option<i64>,
 }
 
@@ -99,10 +99,10 @@ impl Level {
         self.unknown || self.unread.count() > 0
     }
 
-    /// Every task up to this place is finished, and none will be written there: `present` is the first pass that
-    /// a task can still get, `next_id` the first id.
+    /// The position up to which every task is finished and no task will be written. `present` and `next_id` are the
+    /// lowest pass and id that a new task can get.
     fn ack_level(&self, present: i64, next_id: i64) -> (i64, i64) {
-        // What is being written may stand behind what was not read.
+        // A task being written may lie after unread tasks, so cap at the cursor.
         let read = self.outstanding.first().map_or(self.cursor, |(pass, id)| self.cursor.min((*pass, id - 1)));
         read.min((present, next_id - 1))
     }
@@ -127,7 +127,7 @@ impl Backlog {
         }
     }
 
-    /// What may be offered of a level now.
+    /// Which of a level's tasks may be dispatched now.
     pub(crate) fn gate(&self, level: usize) -> Gate {
         if self.survey != Survey::Done {
             return Gate { pass_max: i64::MIN, holds_others: true };
@@ -136,58 +136,58 @@ impl Backlog {
         let unread = level.any_unread().then_some(level.cursor.0);
         match (unread, level.writing) {
             (None, None) => Gate::OPEN,
-            // A store that fails must not hold up what it has nothing to do with.
+            // While reads fail, do not block other levels.
             (Some(pass_max), None) => Gate { pass_max, holds_others: self.read_failures == 0 },
             (None, Some(pass_max)) => Gate { pass_max, holds_others: true },
             (Some(read), Some(written)) => Gate { pass_max: read.min(written), holds_others: true },
         }
     }
 
-    /// Whether a task of this pass waits for others to be read, so that it may as well be stored.
+    /// True if a task with this pass must wait for unread tasks, so it may as well be stored at once.
     pub(crate) fn is_behind(&self, level: usize, pass: i64) -> bool {
         let level = &self.levels[level];
         self.survey == Survey::Done && level.any_unread() && pass > level.cursor.0
     }
 
-    /// Stored tasks of a level that are not in memory.
+    /// The number of a level's stored tasks that are not in memory.
     pub(crate) fn unread_of(&self, level: usize) -> u64 {
         self.levels[level].unread.count()
     }
 
-    /// Creation time of the oldest of them.
+    /// Creation time of a level's oldest unread task.
     pub(crate) fn oldest_unread_of(&self, level: usize) -> Option<Timestamp> {
         self.levels[level].unread.oldest()
     }
 
-    /// Tasks that are neither in the store for certain nor offered: they are being written.
+    /// The tasks in the write in flight. They are neither dispatchable nor known to be stored.
     pub(crate) fn writing(&self) -> impl Iterator<Item = &Entry> {
         self.append.iter().flatten().map(|(_, entry)| entry)
     }
 
-    /// Stored tasks that are not in memory, and those being written.
+    /// The number of unread tasks plus those being written.
     pub(crate) fn elsewhere(&self) -> u64 {
         let unread: u64 = self.levels.iter().map(|level| level.unread.count()).sum();
         unread + self.append.as_ref().map_or(0, |append| append.len() as u64)
     }
 
-    /// Whether the lease is held and it is known what the backlog holds.
+    /// True once the lease was acquired and the backlog surveyed.
     pub(crate) fn is_loaded(&self) -> bool {
         self.survey == Survey::Done
     }
 
-    /// Whether a write is under way.
+    /// True if an append or a delete is in flight.
     pub(crate) fn is_writing(&self) -> bool {
         self.append.is_some() || self.acking.is_some()
     }
 
-    /// The id up to which a level was read, and that up to which it is finished.
+    /// A level's read level and ack level, as task ids.
     pub(crate) fn read_and_ack_ids(&self, level: usize) -> (i64, i64) {
         let level = &self.levels[level];
         let ack = level.outstanding.first().map_or(level.cursor.1, |(_, id)| id - 1);
         (level.cursor.1.max(0), ack.max(0))
     }
 
-    /// First and last id that the lease allows.
+    /// The first and last task id still available under the lease.
     pub(crate) fn id_block(&self) -> (i64, i64) {
         match self.lease {
             Lease::Held { next_id, end_id, .. } => (next_id, end_id - 1),
@@ -195,7 +195,7 @@ impl Backlog {
         }
     }
 
-    /// A task of the backlog needs no poller any more.
+    /// Marks a backlog task as finished, so that it can be deleted.
     pub(crate) fn finish(&mut self, place: Position, now: Timestamp) {
         let level = &mut self.levels[place.level];
         let place = (place.pass, place.id);
@@ -206,7 +206,7 @@ impl Backlog {
         }
     }
 
-    /// Sends tasks up to this age number to the backlog without further waiting.
+    /// Spills tasks up to this arrival number to the backlog without waiting for a sync match.
     pub(crate) fn spill_through(&mut self, order: u64) {
         self.spill_through = self.spill_through.max(order);
     }
@@ -218,7 +218,7 @@ impl QueueMachine {
         self.backlog.finished > 0 && self.deletable().next().is_some()
     }
 
-    /// Up to where tasks are finished, by level, where that is further than what is deleted.
+    /// The ack level of each priority level that has finished tasks left to delete.
     fn deletable(&self) -> impl Iterator<Item = Position> {
         let next_id = match self.backlog.lease {
             Lease::Held { next_id, .. } => next_id,
@@ -230,7 +230,7 @@ impl QueueMachine {
         })
     }
 
-    /// Starts whatever the backlog needs next.
+    /// Starts the backlog's next store operations.
     pub(crate) fn maintain_backlog(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         if !self.backlog.stored {
             return;
@@ -240,7 +240,7 @@ impl QueueMachine {
             Lease::Retry(at) if at <= now => self.acquire(out),
             Lease::Retry(_) | Lease::Acquiring => {}
             Lease::Held { range_id, .. } => {
-                // Reads first: writes follow one another without a gap while tasks pour in.
+                // Read first: under load, back-to-back writes would starve reads.
                 self.read(now, out);
                 self.spill(now, out);
                 self.delete_finished(now, range_id, out);
@@ -261,7 +261,7 @@ impl QueueMachine {
         self.backlog.lease_failures = 0;
     }
 
-    /// Without a lease nothing can be stored: whoever added tasks must keep them.
+    /// Nothing can be stored without a lease, so waiting tasks are rejected and their senders keep them.
     pub(crate) fn lease_failed(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         self.backlog.lease_failures += 1;
         let pause = doubling(STORE_RETRY_FIRST, STORE_RETRY_MAX, self.backlog.lease_failures);
@@ -271,9 +271,9 @@ impl QueueMachine {
         }
     }
 
-    /// When the backlog next needs attention without an input.
+    /// The time of the backlog's next timer.
     pub(crate) fn backlog_wake(&self) -> Option<Timestamp> {
-        // A partition that is to stop takes no lease, reads and writes no task, and deletes without waiting.
+        // A draining partition takes no lease, reads and writes no tasks, and deletes without delay.
         if !self.backlog.stored || self.draining {
             return None;
         }
@@ -286,7 +286,7 @@ impl QueueMachine {
                 [
                     spill.map(|(_, at)| at),
                     self.wants_to_read().then_some(self.backlog.read_after),
-                    // The interval may be zero, while an older task that is still out keeps these from being deleted.
+                    // Avoid spinning when the interval is zero and an older unfinished task blocks the delete.
                     delete.map(|since| since + self.settings.delete_interval.max(STORE_RETRY_FIRST)),
                 ]
                 .into_iter()
@@ -296,7 +296,7 @@ impl QueueMachine {
         }
     }
 
-    /// Finishes loaded tasks that no worker is to get any more. One that a poller has by now is left to it.
+    /// Finishes loaded tasks that no longer need a worker. Tasks already matched with a poller are skipped.
     pub(crate) fn found_done(&mut self, now: Timestamp, places: Vec<Position>, out: &mut Vec<Output>) {
         for Position { level, pass, id } in places {
             if let Some(entry) = self.tasks.take(Place::Backlog(level, pass, id)) {
@@ -306,7 +306,7 @@ impl QueueMachine {
         }
     }
 
-    /// Puts a stored task where it can be offered.
+    /// Makes a stored task dispatchable.
     fn load(&mut self, place: Position, entry: Entry) {
         let source = Source::Backlog { id: place.id };
         self.tasks.insert(Entry { source, level: place.level, pass: place.pass, ..entry });

@@ -1,4 +1,4 @@
-//! What earlier owners left, and pages of it.
+//! Surveys the backlog left by previous owners, and reads it in pages.
 
 use perdure_kernel::Timestamp;
 
@@ -10,7 +10,7 @@ use crate::{
 };
 
 impl QueueMachine {
-    /// The best level that lacks a page, with room for it.
+    /// The highest-priority level that needs another page and has memory for it.
     fn level_to_read(&self) -> Option<usize> {
         let backlog = &self.backlog;
         if backlog.reading.is_some() || backlog.append.is_some() || self.draining {
@@ -45,16 +45,16 @@ impl QueueMachine {
         out.push(Output::Read { after: Position { level: index, pass, id }, limit: self.settings.page_size.max(1) });
     }
 
-    /// Learns what earlier owners left. Tasks that came meanwhile line up behind it.
+    /// Applies the survey result. Tasks that arrived in the meantime are queued after the stored ones.
     pub(crate) fn surveyed(&mut self, survey: BacklogSurvey) {
         self.backlog.survey = Survey::Done;
         self.backlog.read_failures = 0;
-        // Nothing was served yet, and what came meanwhile gets its passes now.
+        // Nothing has been dispatched yet, so reset fairness and reassign the passes of new tasks.
         self.fairness = Default::default();
         for found in survey.levels {
             let index = found.level.min(LEVELS_MAX - 1);
             self.fairness[index].recover(found.first_pass, found.last_passes);
-            // The counts may be estimates: only a page that is not full shows the end.
+            // The counts may be estimates: only a partial page proves that the end was reached.
             self.backlog.levels[index].unknown = !found.ages.is_empty();
             for (oldest, count) in found.ages {
                 self.backlog.levels[index].unread.add(oldest, count);
@@ -71,7 +71,7 @@ impl QueueMachine {
         self.backlog.read_failures = 0;
         for StoredTask { place, key, task } in tasks {
             let level = &mut self.backlog.levels[index];
-            // A task that is in memory anyhow: it was written, and the store was not sure.
+            // Skip a task that is already in memory, after a write with an unknown outcome.
             if !level.outstanding.insert((place.pass, place.id)) {
                 continue;
             }

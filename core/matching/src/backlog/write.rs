@@ -1,4 +1,4 @@
-//! Writing tasks down, and deleting those that are finished.
+//! Writes tasks to the backlog, and deletes finished ones.
 
 use perdure_kernel::Timestamp;
 
@@ -19,7 +19,7 @@ impl QueueMachine {
     pub(super) fn may_append(&self) -> bool {
         let backlog = &self.backlog;
         let needs_lease = matches!(backlog.lease, Lease::Held { next_id, end_id, .. } if next_id >= end_id);
-        // A delete in flight names the old range id: it must not meet the new lease.
+        // A delete in flight carries the old range id, so it must finish before the lease is renewed.
         let waits_for_delete = needs_lease && backlog.acking.is_some();
         backlog.append.is_none() && backlog.reading.is_none() && backlog.survey == Survey::Done && !waits_for_delete
     }
@@ -63,8 +63,8 @@ impl QueueMachine {
         self.backlog.append = Some(batch);
     }
 
-    /// Where a task is written: at its pass, or at the level's present when that has gone past it. Before that it
-    /// could be deleted unread.
+    /// Assigns a task's backlog position: its pass, or the level's virtual time if that is later. At an earlier
+    /// position it could be deleted before it is read.
     fn place_in_backlog(&mut self, entry: &Entry, id: i64) -> Position {
         let level = &mut self.backlog.levels[entry.level];
         let pass = entry.pass.max(level.ack_asked.0).max(self.fairness[entry.level].present());
@@ -101,14 +101,14 @@ impl QueueMachine {
         }
     }
 
-    /// Leaves the last of too many loaded tasks to the store again.
+    /// Evicts the last loaded tasks when too many are in memory. They are read again later.
     fn trim(&mut self, index: usize) {
         let keep = self.settings.page_size.max(1) * 2;
         while self.tasks.loaded_of(index) > keep {
             let Some(last) = self.tasks.last_loaded(index) else { return };
             let level = &mut self.backlog.levels[index];
             let at = (last.pass, last.id);
-            // What was taken from behind it must not be read again.
+            // The cursor must not move back over a task that was already dispatched.
             if level.outstanding.last() != Some(&at) || level.finished_max > at {
                 return;
             }
@@ -120,9 +120,9 @@ impl QueueMachine {
         }
     }
 
-    /// The write may have been applied all the same. Its tasks are refused, so what it left is at worst a
-    /// second copy, which history will not start. Behind the cursor it will be read; up to the cursor it is only
-    /// deleted, because going back for it would hold up the tasks that are loaded from behind it.
+    /// Handles a failed write, which may still have been applied. Its tasks are rejected, so any rows it left are
+    /// duplicates that history will not start twice. Rows after the cursor will be read. Rows up to the cursor are only
+    /// deleted, because moving the cursor back would block the tasks already loaded after them.
     pub(crate) fn append_failed(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         for (place, entry) in self.end_append() {
             let level = &mut self.backlog.levels[place.level];
@@ -152,7 +152,7 @@ impl QueueMachine {
         let through: Vec<Position> = self.deletable().collect();
         let backlog = &mut self.backlog;
         if through.is_empty() {
-            // An older task is still out; look again later.
+            // An older task is still unfinished; check again later.
             if since + interval <= now {
                 backlog.finished_since = Some(now);
             }

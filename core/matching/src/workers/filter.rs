@@ -1,4 +1,4 @@
-//! Which workers a filter lets through.
+//! Evaluates `ListWorkers` filters.
 
 use perdure_kernel::Timestamp;
 use perdure_proto::api::{
@@ -8,20 +8,20 @@ use perdure_proto::api::{
 
 use super::query::{Comparison, Expr, Operand, QueryError, parse};
 
-/// Conditions on what workers told about themselves.
+/// A filter over worker heartbeats.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Filter(Option<Expr>);
 
-/// A condition that cannot be answered; as on Temporal it lets nobody through.
+/// A condition that cannot be evaluated. As in Temporal, it matches no worker.
 struct Unanswerable;
 
 impl Filter {
-    /// Reads a filter; the empty one lets everybody through.
+    /// Parses a filter. The empty filter matches every worker.
     pub fn parse(query: &str) -> Result<Self, QueryError> {
         if query.is_empty() { Ok(Self(None)) } else { parse(query).map(|expr| Self(Some(expr))) }
     }
 
-    /// Whether the worker is let through.
+    /// True if the worker matches.
     pub fn matches(&self, worker: &WorkerHeartbeat) -> bool {
         self.0.as_ref().is_none_or(|expr| answer(expr, worker).unwrap_or(false))
     }

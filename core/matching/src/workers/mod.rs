@@ -1,8 +1,8 @@
-//! The worker registry: what workers told about themselves of late, in memory only.
+//! The worker registry: each worker's latest heartbeat, in memory only.
 //!
-//! A worker that is not heard of for [`RegistrySettings::ttl`] is forgotten. Over
-//! [`RegistrySettings::entries_max`] those not heard of for longest go first, but never within
-//! [`RegistrySettings::evict_age_min`]; at [`OVERSHOOT_MAX`] times that number new ones are not taken in.
+//! A worker expires after [`RegistrySettings::ttl`] without a heartbeat. Above [`RegistrySettings::entries_max`],
+//! workers are evicted in LRU order, but never within [`RegistrySettings::evict_age_min`] of a heartbeat. At
+//! [`OVERSHOOT_MAX`] times the capacity, new workers are ignored.
 
 mod filter;
 mod query;
@@ -16,16 +16,16 @@ pub use filter::Filter;
 pub use perdure_kernel::settings::RegistrySettings;
 pub use query::QueryError;
 
-/// Workers of the server itself poll queues whose names begin like this.
+/// Task queue name prefixes of the server's system workers.
 const SYSTEM_QUEUE_PREFIXES: [&str; 2] = ["temporal-sys-", "temporal-archival-tq"];
 
-/// Times [`RegistrySettings::entries_max`] at which new workers are no longer taken in.
+/// The multiple of [`RegistrySettings::entries_max`] at which new workers are ignored.
 pub const OVERSHOOT_MAX: usize = 2;
 
 #[derive(Debug)]
 struct Worker {
     heartbeat: Arc<WorkerHeartbeat>,
-    /// Its place in [`WorkerRegistry::by_age`].
+    /// Its key in [`WorkerRegistry::by_age`].
     heard: (Timestamp, u64),
     system: bool,
 }
@@ -34,22 +34,22 @@ struct Worker {
 #[derive(Debug, Default)]
 pub struct WorkerRegistry {
     workers: BTreeMap<(NamespaceId, String), Worker>,
-    /// Those not heard of for longest first. The number tells heartbeats of one instant apart.
+    /// Workers in LRU order. The sequence number breaks ties between simultaneous heartbeats.
     by_age: BTreeMap<(Timestamp, u64), (NamespaceId, String)>,
     numbers: u64,
 }
 
-/// A page of a list.
+/// A page of workers.
 #[derive(Debug, PartialEq)]
 pub struct Page {
     /// Ascending by instance key.
     pub workers: Vec<Arc<WorkerHeartbeat>>,
-    /// Instance key of the last one when there are more.
+    /// The last worker's instance key, if more workers follow.
     pub more_after: Option<String>,
 }
 
 impl WorkerRegistry {
-    /// Takes in heartbeats. A worker that shuts down is forgotten at once.
+    /// Records heartbeats. A worker that has shut down is removed at once.
     pub fn record(
         &mut self,
         now: Timestamp,
@@ -79,7 +79,7 @@ impl WorkerRegistry {
         }
     }
 
-    /// Forgets those not heard of for too long, and the oldest of too many.
+    /// Evicts expired workers, then the oldest ones above the capacity.
     pub fn evict(&mut self, now: Timestamp, settings: &RegistrySettings) {
         while self.forget_oldest(now, settings.ttl) {}
         self.evict_surplus(now, settings, 0);
@@ -89,7 +89,7 @@ impl WorkerRegistry {
         while self.workers.len() + room > settings.entries_max && self.forget_oldest(now, settings.evict_age_min) {}
     }
 
-    /// Forgets the worker not heard of for longest, when that is longer than `age`.
+    /// Evicts the least recently seen worker if its last heartbeat is older than `age`.
     fn forget_oldest(&mut self, now: Timestamp, age: Duration) -> bool {
         let Some(oldest) = self.by_age.first_entry().filter(|oldest| now.since(oldest.key().0) > age) else {
             return false;
@@ -99,7 +99,7 @@ impl WorkerRegistry {
         true
     }
 
-    /// Workers known, of all namespaces.
+    /// The number of workers across all namespaces.
     pub fn len(&self) -> usize {
         self.workers.len()
     }
@@ -109,13 +109,13 @@ impl WorkerRegistry {
         self.workers.is_empty()
     }
 
-    /// What a worker told last.
+    /// A worker's latest heartbeat.
     pub fn get(&self, namespace: &NamespaceId, instance_key: &str) -> Option<Arc<WorkerHeartbeat>> {
         let key = (namespace.clone(), instance_key.to_owned());
         self.workers.get(&key).map(|worker| Arc::clone(&worker.heartbeat))
     }
 
-    /// Workers that the filter lets through, after instance key `after`, at most `limit`.
+    /// Lists up to `limit` workers that match the filter, after instance key `after`.
     pub fn list(
         &self,
         namespace: &NamespaceId,
@@ -131,7 +131,7 @@ impl WorkerRegistry {
         Page { workers, more_after }
     }
 
-    /// How many workers the filter lets through.
+    /// Counts the workers that match the filter.
     pub fn count(&self, namespace: &NamespaceId, filter: &Filter, with_system: bool) -> usize {
         self.matching(namespace, filter, with_system, None).count()
     }

@@ -1,17 +1,17 @@
-//! Reads the filters of worker lists: the conditions of an SQL `where` clause.
+//! Parses `ListWorkers` filters: the conditions of an SQL `where` clause.
 //!
-//! What the grammar allows and the filter cannot answer (`in`, `like`, functions, arithmetic on columns) is
-//! read as [`Expr::Unsupported`]: as on Temporal, such a condition matches no worker.
+//! Valid syntax that the filter cannot evaluate (`in`, `like`, functions, arithmetic on columns) is parsed as
+//! [`Expr::Unsupported`]. As in Temporal, such a condition matches no worker.
 
 use std::fmt;
 
-/// Nesting that a filter may have; deeper ones are refused.
+/// Maximum nesting depth of a filter.
 const DEPTH_MAX: usize = 100;
 
-/// Positions in texts of errors count from the start of the statement that Temporal makes of a filter.
+/// The prefix that Temporal adds to a filter. Positions in error messages include it.
 const STATEMENT: &str = "select * from table1 where ";
 
-/// Words that begin or join clauses, so that they name no column.
+/// Reserved words, which cannot be column names.
 const RESERVED: &[&str] = &[
     "and",
     "as",
@@ -58,19 +58,19 @@ const RESERVED: &[&str] = &[
     "xor",
 ];
 
-/// Why a filter is refused.
+/// Why a filter is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QueryError {
-    /// It is no list of conditions.
+    /// A syntax error.
     Malformed {
-        /// Where reading ended, counted in bytes from 1.
+        /// The byte position where parsing stopped, counted from 1.
         position: usize,
-        /// The word at which it ended.
+        /// The token at which it stopped.
         near: Option<String>,
     },
-    /// It begins like a whole statement.
+    /// The filter starts with `where` or `select`.
     Statement(String),
-    /// It limits the number of rows.
+    /// The filter has a `limit` clause.
     Limit,
 }
 
@@ -117,7 +117,7 @@ pub(super) enum Expr {
     Unsupported,
 }
 
-/// Reads a filter that is not empty.
+/// Parses a non-empty filter.
 pub(super) fn parse(query: &str) -> Result<Expr, QueryError> {
     let query = query.trim();
     let lower = query.to_lowercase();
@@ -136,12 +136,12 @@ pub(super) fn parse(query: &str) -> Result<Expr, QueryError> {
 
 #[derive(Clone, Debug, PartialEq)]
 enum Token {
-    /// As written, and whether it stood in backticks.
+    /// The word as written, and whether it was in backticks.
     Word(String, bool),
     Text(String),
     Number(String),
     Symbol(&'static str),
-    /// A character that begins nothing.
+    /// An invalid character or an unterminated quote.
     Bad,
     End,
 }
@@ -193,7 +193,7 @@ impl Parser<'_> {
         }
     }
 
-    /// A doubled quote stands for itself, a backslash for the character after it.
+    /// Scans a quoted token. A doubled quote is a literal quote, and a backslash escapes the next character.
     fn quoted(&mut self, rest: &str, quote: char) -> Token {
         let mut text = String::new();
         let mut chars = rest.char_indices().skip(1).peekable();
@@ -337,7 +337,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Operands joined by arithmetic are read and not answered.
+    /// Parses an operand. Arithmetic is accepted but cannot be evaluated.
     fn operand(&mut self, depth: usize) -> Result<Operand, QueryError> {
         let first = self.factor(depth)?;
         let mut joined = false;
@@ -393,7 +393,7 @@ impl Parser<'_> {
             self.need_symbol(")")?;
             return Ok(Operand::Other);
         }
-        // `status` is a word of SQL's own, which Temporal's parser makes lower case.
+        // `status` is an SQL keyword, which Temporal's parser converts to lower case.
         let mut name = if !quoted && word.eq_ignore_ascii_case("status") { "status".into() } else { word.to_owned() };
         while self.take_symbol(".") {
             let Token::Word(part, _) = self.advance() else { return Err(self.malformed()) };
@@ -402,7 +402,7 @@ impl Parser<'_> {
         Ok(Operand::Column(name))
     }
 
-    /// What may follow the conditions. Orders and groups change nothing.
+    /// Parses the clauses after the conditions. `order by` and `group by` are ignored.
     fn tail(&mut self) -> Result<(), QueryError> {
         if self.take_word("group") {
             self.sorting()?;
@@ -440,7 +440,7 @@ impl Parser<'_> {
     }
 }
 
-/// `None` when the symbol compares nothing; `Some(None)` when it compares in a way that is not answered.
+/// Returns `None` if the symbol is not a comparison, and `Some(None)` for an unsupported comparison.
 fn comparison(symbol: &str) -> Option<Option<Comparison>> {
     match symbol {
         "=" => Some(Some(Comparison::Equal)),

@@ -136,7 +136,7 @@ fn workers_of_the_server_are_listed_on_request() {
 }
 
 #[test]
-fn a_worker_is_forgotten_when_it_shuts_down_or_falls_silent() {
+fn a_worker_is_removed_on_shutdown_or_expiry() {
     let settings = RegistrySettings::default();
     let mut registry = filled(3);
     let gone = WorkerHeartbeat { status: WorkerStatus::Shutdown.into(), ..heartbeat(1) };
@@ -152,7 +152,7 @@ fn a_worker_is_forgotten_when_it_shuts_down_or_falls_silent() {
 }
 
 #[test]
-fn the_oldest_of_too_many_go_unless_they_are_young() {
+fn lru_eviction_spares_recent_workers() {
     let settings = RegistrySettings { entries_max: 3, ..RegistrySettings::default() };
     let mut registry = WorkerRegistry::default();
     for number in 0..6 {

@@ -1,4 +1,4 @@
-//! Shares of fairness keys and stats, against a model.
+//! Checks fairness shares and statistics against a model.
 
 use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 
@@ -16,7 +16,7 @@ const WEIGHTS: [f32; 5] = [1.0, 2.0, 0.5, 7.0, 1.0];
 /// A task: priority, key and number.
 type Task = (i32, usize, u64);
 
-/// A partition on a store that answers at once, and whose workers come when they are called.
+/// A partition with a synchronous store, and workers that poll on demand.
 struct Bench {
     machine: QueueMachine,
     now: Timestamp,
@@ -86,7 +86,7 @@ impl Bench {
                 }
                 Output::Start { start, work: Work::Task { task, .. }, .. } => {
                     let number = task.scheduled_event_id.unsigned_abs();
-                    // History drops what it has started before.
+                    // History drops a task that it has already started.
                     let known = self.waiting.iter().position(|(_, _, waiting)| *waiting == number);
                     let outcome = known.map_or(StartOutcome::Dropped, |at| {
                         let task = self.waiting.remove(at);
@@ -130,7 +130,7 @@ impl Bench {
         self.input(Input::Opened);
     }
 
-    /// Counts and ages must be those of what waits.
+    /// Checks that counts and ages match the waiting tasks.
     fn check_stats(&self) {
         let stats = self.machine.describe(self.now).stats;
         for priority in 1..=5 {
@@ -157,8 +157,8 @@ fn survey(rows: &BTreeMap<Position, (u64, Arc<QueuedTask>)>) -> BacklogSurvey {
     BacklogSurvey { levels: levels.into_values().collect() }
 }
 
-/// While both of two keys have tasks waiting, what they got for their weight differs by one task of each at
-/// most; `slack` tasks more where the partition changed hands.
+/// While two keys both have tasks waiting, their weighted shares differ by at most one task of each. `slack` allows
+/// more tasks after a change of owner.
 fn check_shares(served: &[Task], left: &[Task], slack: f32) {
     let all: Vec<Task> = served.iter().chain(left).copied().collect();
     for priority in 1..=5 {
@@ -180,8 +180,8 @@ fn check_shares(served: &[Task], left: &[Task], slack: f32) {
 }
 
 proptest! {
-    /// Any backlog is served by priority, in shares by weight, each key in its own order; in memory, from the
-    /// store, and across a change of hands.
+    /// Any backlog is served by priority, shared by weight and FIFO within a key: from memory, from the store, and
+    /// across a change of owner.
     #[test]
     fn a_backlog_is_shared_out(
         tasks in prop::collection::vec((1..=3_i32, 0..WEIGHTS.len()), 1..200),
@@ -214,9 +214,9 @@ proptest! {
         check_shares(&bench.served, &bench.waiting, 0.0);
     }
 
-    /// Tasks that come while others are served, with restarts between: nothing is lost, stats stay exact.
+    /// With concurrent arrivals, dispatches and restarts, no task is lost and statistics stay exact.
     #[test]
-    fn stats_are_those_of_what_waits(
+    fn stats_match_the_waiting_tasks(
         steps in prop::collection::vec((0..8_u8, 1..=3_i32, 0..WEIGHTS.len()), 1..250),
     ) {
         let mut bench = Bench::new();
@@ -228,7 +228,7 @@ proptest! {
                 7 if key == 0 => bench.restart(),
                 _ => {}
             }
-            // What is finished and not deleted comes back at a restart, until history has dropped it.
+            // Finished but undeleted tasks reappear after a restart, until history drops them.
             if bench.rows.values().all(|(_, task)| {
                 bench.waiting.iter().any(|waiting| waiting.2 == task.scheduled_event_id.unsigned_abs())
             }) {
@@ -238,7 +238,7 @@ proptest! {
     }
 }
 
-/// A newcomer does not wait for those who filled the queue before it.
+/// A new key does not wait for the keys that filled the backlog.
 #[test]
 fn a_newcomer_is_served_next_from_a_long_backlog() {
     let mut bench = Bench::new();

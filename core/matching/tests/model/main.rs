@@ -1,4 +1,4 @@
-//! The machine against a model of everything around it, under random interleavings.
+//! Tests the machine against a model of its environment, under random interleavings.
 
 #![allow(clippy::unwrap_used)]
 
@@ -49,21 +49,21 @@ proptest! {
         run(Role::Root, Faults::NONE, steps).check_all_delivered();
     }
 
-    /// With failing starts, leaving pollers, failing stores and restarts: nothing acknowledged is lost,
-    /// nothing is started twice.
+    /// With failing starts, disconnecting pollers, store failures and restarts, no acknowledged task is lost and none
+    /// is started twice.
     #[test]
     fn stormy(steps in prop::collection::vec(step(), 1..250)) {
         run(Role::Root, Faults::ALL, steps).check_all_delivered();
     }
 
-    /// A child partition hands polls and tasks on and gets them back.
+    /// A child partition forwards polls and tasks, and gets them back.
     #[test]
     fn child(steps in prop::collection::vec(step(), 1..250), faulty in any::<bool>()) {
         let faults = if faulty { Faults::ALL } else { Faults { parent: true, ..Faults::NONE } };
         run(Role::Child, faults, steps).check_all_delivered();
     }
 
-    /// Whatever a partition is at when it is told to stop, it sleeps while it waits.
+    /// A draining partition never spins, whatever state it was in.
     #[test]
     fn stopping(steps in prop::collection::vec(step(), 1..100), child in any::<bool>()) {
         let mut world = World::new(if child { Role::Child } else { Role::Root }, Faults::ALL);
@@ -71,7 +71,7 @@ proptest! {
         world.drain_unanswered();
     }
 
-    /// With `matching.taskDeleteInterval` at zero it sleeps too.
+    /// A partition does not spin when `matching.taskDeleteInterval` is zero.
     #[test]
     fn deleting_at_once(steps in prop::collection::vec(step(), 1..250)) {
         let mut world = World::new(Role::Root, Faults::NONE);
@@ -92,14 +92,14 @@ fn a_partition_that_stops_without_a_lease_does_not_spin() {
     let mut world = World::new(Role::Root, Faults::ALL);
     let (lease, fails) = (0, 0);
     world.complete_nth(lease, fails);
-    // A query needs no lease, and its start holds the partition up.
+    // A query needs no lease, and its pending start keeps the drain from finishing.
     world.step(Step::Poll);
     world.step(Step::Query(3000));
     world.drain_unanswered();
 }
 
-/// A write before loaded tasks, of which the store does not say what became of it, leaves those tasks where they
-/// are: they are served, and what was written is deleted.
+/// A write with an unknown outcome, positioned before loaded tasks, does not block them. They are served, and the
+/// written rows are deleted.
 #[test]
 fn a_write_of_unknown_outcome_holds_nothing_up() {
     let (done, unsure) = (40, 0);
@@ -116,7 +116,7 @@ fn a_write_of_unknown_outcome_holds_nothing_up() {
     world.complete_nth(0, done);
     world.step(Step::Poll);
     world.complete_nth(0, done);
-    // One of another key, with an earlier pass than those that are left.
+    // A task of another key, with an earlier pass than the remaining ones.
     world.step(Step::Add(4, 1));
     world.step(Step::Wait(200));
     world.complete_nth(0, unsure);
@@ -124,9 +124,9 @@ fn a_write_of_unknown_outcome_holds_nothing_up() {
     world.check_all_delivered();
 }
 
-/// After a restart shards offer again what the backlog may have: it is kept, and counted, once.
+/// After a restart, shards resend tasks that the backlog may already have. Each is stored and counted once.
 #[test]
-fn what_the_backlog_has_is_not_written_again() {
+fn duplicates_of_backlog_tasks_are_not_written() {
     let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
     let task = |event, offered_before| {
         Arc::new(QueuedTask {
@@ -165,10 +165,10 @@ fn what_the_backlog_has_is_not_written_again() {
     assert!(added.abs() < f32::EPSILON, "they were added before");
 }
 
-/// A partition moves to another node while a task is on its way to a worker, who does not get it. Whoever added the task
-/// may have moved too, so its run is told.
+/// A partition moves to another node while a task is in flight to a worker that never receives it. The sender may have
+/// moved too, so the task is returned to its run.
 #[test]
-fn a_task_that_reached_nobody_goes_back_to_its_run() {
+fn an_undelivered_task_is_returned_to_its_run() {
     let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
     let mut machine = QueueMachine::new(Role::Root, Settings::default(), now);
     let mut handle = |input| {

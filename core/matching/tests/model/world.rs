@@ -1,4 +1,4 @@
-//! Store, history, workers and parent partition, as a partition meets them.
+//! A model of a partition's environment: store, history, workers and parent partition.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +16,7 @@ use perdure_task_queue::{
 };
 use proptest::sample::Index;
 
-/// What happens next.
+/// A step of the simulation.
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     /// Priority and fairness key.
@@ -26,15 +26,15 @@ pub(crate) enum Step {
     PollGone(Index),
     Query(u64),
     AnswerQuery(Index),
-    /// Completes one pending IO, in the way the number says.
+    /// Completes one pending IO. The number selects the outcome.
     Io(Index, u8),
     Wait(u64),
     Rate(u8),
-    /// The partition is lost and comes back on the same store.
+    /// The partition crashes and is reloaded from the same store.
     Restart,
 }
 
-/// What may go wrong.
+/// The faults that may be injected.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Faults {
     pub(crate) starts: bool,
@@ -49,12 +49,12 @@ impl Faults {
     pub(crate) const ALL: Self = Self { starts: true, pollers: true, store: true, restarts: true, parent: true };
 }
 
-/// Which task: its execution's run id is its number.
+/// Identifies a task. The number is also its execution's run id.
 type Number = u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
-    /// Whoever added it waits.
+    /// The sender waits for the acknowledgement.
     Pending,
     Acked,
     Refused,
@@ -69,7 +69,7 @@ pub(crate) struct World {
     io: Vec<Output>,
     rows: BTreeMap<Position, (u64, Arc<QueuedTask>)>,
     range_id: i64,
-    /// Fate of every task ever added.
+    /// The outcome of every task ever added.
     fates: BTreeMap<Number, Fate>,
     asks: BTreeMap<AskId, Number>,
     expiring: BTreeSet<Number>,
@@ -81,14 +81,14 @@ pub(crate) struct World {
     polls: BTreeMap<PollId, bool>,
     queries: BTreeSet<QueryId>,
     queries_at_workers: BTreeSet<QueryId>,
-    /// Something happened after which history may be asked twice about one task.
+    /// True after a fault that may cause a duplicate start request for a task.
     disturbed: bool,
     /// Built without any faults.
     calm: bool,
 }
 
 fn settings() -> Settings {
-    // Small pages and batches, so that short runs cross their borders.
+    // Small pages and batches, so that short runs cross their boundaries.
     Settings { append_batch_max: 3, page_size: 4, reload_at: 2, delete_batch: 2, ..Settings::default() }
 }
 
@@ -188,8 +188,8 @@ impl World {
         assert!(!gone, "{poll:?} answered after it left");
     }
 
-    /// No task of a better priority is in the store, on its way there, or (without a parent, where some may be)
-    /// waiting in memory.
+    /// Checks that no higher-priority task is stored, being written, or waiting in memory. The last applies only
+    /// without a parent, to which tasks may have been forwarded.
     fn check_priority(&self, number: Number) {
         if self.disturbed || !self.calm || self.role != Role::Root {
             return;
@@ -247,7 +247,7 @@ impl World {
             Step::PollGone(index) => {
                 if self.faults.pollers && !self.polls.is_empty() {
                     let poll = *index.get(&self.polls.keys().copied().collect::<Vec<_>>());
-                    // While a start is under way the leaver is noticed only when its answer cannot be given.
+                    // During a start, a disconnect is only noticed when the response cannot be sent.
                     let starting = self.io.iter().any(|io| matches!(io, Output::Start { poll: p, .. } if *p == poll));
                     if starting {
                         self.polls.insert(poll, true);
@@ -297,7 +297,7 @@ impl World {
         self.input(Input::Tick);
     }
 
-    /// Completes the pending IO of this number.
+    /// Completes the pending IO at `position`.
     pub(crate) fn complete_nth(&mut self, position: usize, luck: u8) {
         let io = self.io.remove(position);
         self.complete(io, luck);
@@ -413,7 +413,7 @@ impl World {
     fn start(&mut self, work: Work, luck: u8) -> StartOutcome {
         match work {
             Work::Query { query } => {
-                // A query whose time was over meanwhile has nobody to tell.
+                // A query that has timed out has no caller left to notify.
                 if self.faults.starts && luck < 30 {
                     self.queries.remove(&query);
                     return StartOutcome::Later;
@@ -432,8 +432,8 @@ impl World {
         }
     }
 
-    /// History starts a task once; false when it was started before. One that did not reach its worker names the
-    /// start that there is.
+    /// Records a task's start, or returns false for a duplicate. A task that did not reach its worker carries the id of
+    /// the existing start.
     fn record(&mut self, task: &QueuedTask) -> bool {
         let number = number_of(task);
         let first = self.started.insert(number) || !task.start_request_id.is_empty();
@@ -441,7 +441,7 @@ impl World {
         first
     }
 
-    /// The partition and all that was under way with it is lost.
+    /// Crashes the partition, losing everything in flight.
     fn restart(&mut self) {
         self.disturbed = true;
         self.io.clear();
@@ -455,7 +455,7 @@ impl World {
         self.input(Input::Opened);
     }
 
-    /// Tells the partition to stop, and ends nothing of what is under way: each wake has to be later than the last.
+    /// Drains the partition without completing any IO, and checks that each wake time is later than the last.
     pub(crate) fn drain_unanswered(mut self) {
         let mut out = Vec::new();
         self.machine.handle(self.now, Input::Drain, &mut out);
@@ -466,7 +466,7 @@ impl World {
         }
     }
 
-    /// Lets everything come to rest, with willing workers and no more faults.
+    /// Runs until quiescent, with available workers and no further faults.
     pub(crate) fn settle(&mut self) {
         self.faults = Faults { pollers: self.faults.pollers, ..Faults::NONE };
         self.input(Input::RateSet(None));
@@ -490,7 +490,7 @@ impl World {
         }
     }
 
-    /// What must hold once everything has come to rest.
+    /// Checks the invariants that must hold once quiescent.
     pub(crate) fn check_all_delivered(&self) {
         for (number, fate) in &self.fates {
             match fate {
