@@ -1,4 +1,4 @@
-//! Values of search attributes as records hold them: JSON in payloads that name their type.
+//! Search attribute values as visibility records store them: JSON payloads with the type in their metadata.
 
 use perdure_api::common::Payload;
 
@@ -9,20 +9,20 @@ use crate::Kind;
 pub enum Value {
     /// A keyword.
     Keyword(String),
-    /// A whole number; for instants, nanoseconds.
+    /// An integer, or a datetime in nanoseconds.
     Int(i64),
     /// A floating-point number.
     Double(f64),
     /// True or false.
     Bool(bool),
-    /// Keywords.
+    /// A keyword list.
     Keywords(Vec<String>),
-    /// A text.
+    /// Full-text content.
     Text(String),
 }
 
-/// The value that a payload holds and its type; `None` when it holds none, or none that can be searched:
-/// what came in was checked against its type, and a list stands for a single value only if it has one.
+/// Decodes a payload's type and value. Returns `None` if it has no searchable value. Values were validated against
+/// their type on input; a list counts as a scalar only if it has exactly one element.
 pub fn decode(payload: &Payload) -> Option<(Kind, Value)> {
     let kind = Kind::from_name(payload.metadata.get("type")?)?;
     let json: serde_json::Value = serde_json::from_slice(&payload.data).ok()?;

@@ -1,4 +1,4 @@
-//! Queries of archives: comparisons, all of which must hold. Each archive has names of its own for what is compared.
+//! Archive queries: a conjunction of comparisons. Each archive provider defines its own field names.
 
 use sqlparser::ast::{BinaryOperator, Expr, Value};
 
@@ -7,33 +7,33 @@ use crate::{Comparison, dialect, syntax};
 /// A comparison as it was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {
-    /// What is compared.
+    /// The field name.
     pub name: String,
-    /// How.
+    /// The operator.
     pub comparison: Comparison,
-    /// With what.
+    /// The value to compare with.
     pub value: Written,
 }
 
 /// A value as it was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Written {
-    /// In quotes.
+    /// A quoted string.
     Text(String),
-    /// Digits.
+    /// A number.
     Number(String),
 }
 
-/// The comparisons of a query, in order.
+/// Parses a query into its comparisons, in order.
 ///
 /// # Errors
 ///
-/// It is none, or has something else in it.
+/// The query is malformed, or contains anything other than comparisons joined by `AND`.
 pub fn conditions(query: &str) -> Result<Vec<Condition>, String> {
     let parsed = syntax::parse(query.trim()).map_err(|error| error.to_string())?;
     let has_more = !parsed.group_by.is_empty() || !parsed.order_by.is_empty() || parsed.has_limit;
     let Some(mut rest) = parsed.condition.as_ref().filter(|_| !has_more) else { return Err(only_comparisons()) };
-    // The parser nests a chain to the left, however long it is.
+    // The parser nests chains to the left. They can be long, so walk them without recursion.
     let mut waiting = Vec::new();
     let mut found = Vec::new();
     loop {
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn comparisons_are_taken_apart() {
+    fn comparisons_are_parsed() {
         let found = conditions("WorkflowId = 'a b' and (CloseTime >= 5 AND (RunId != \"r\"))").unwrap();
         let shown: Vec<_> = found.iter().map(|one| (one.name.as_str(), one.comparison.symbol(), &one.value)).collect();
         let text = |text: &str| Written::Text(text.to_owned());
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_else_is_taken() {
+    fn other_syntax_is_rejected() {
         for (query, expected) in [
             ("a = 'b' or c = 'd'", "only comparison"),
             ("a is null", "only comparison"),

@@ -1,4 +1,4 @@
-//! From syntax to the tree: every name, value and operator is checked here.
+//! Converts the syntax tree to a typed filter, checking every name, value and operator.
 
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
@@ -9,7 +9,7 @@ use crate::{
     syntax, text,
 };
 
-/// A query as a tree, and its `ORDER BY`.
+/// Parses a query and its `ORDER BY`.
 pub(crate) fn query(text: &str, names: &Names<'_>) -> Result<(Query, Vec<OrderBy>), QueryError> {
     let parsed = syntax::parse(text.trim())?;
     if parsed.has_limit {
@@ -23,7 +23,7 @@ pub(crate) fn query(text: &str, names: &Names<'_>) -> Result<(Query, Vec<OrderBy
         .iter()
         .map(|(by, descending)| Ok(OrderBy { field: converter.column(by)?.field, descending: *descending }));
     let order_by = order_by.collect::<Result<_, QueryError>>()?;
-    // A query that does not say which division it is about means the one of its kind of execution.
+    // A query that does not mention the namespace division is restricted to its archetype's division.
     let division = (!converter.saw_division).then(|| match names.archetype {
         None => Filter::IsNull { field: Field::division(), negated: false },
         Some(archetype) => Filter::Compare {
@@ -48,7 +48,7 @@ struct Converter<'a> {
     saw_division: bool,
 }
 
-/// What an operator is applied to: the name as the query has it, and what it means.
+/// An operator's left operand: the name in the query, and the field that it resolves to.
 struct Column {
     alias: String,
     field: Field,
@@ -85,7 +85,7 @@ impl Converter<'_> {
         }
     }
 
-    /// A chain of one connective, however long, as one node: the parser nests it to the left.
+    /// Flattens a left-nested chain of `AND` or of `OR` into one node.
     fn chain(&mut self, expr: &Expr, connective: &BinaryOperator) -> Result<Filter, QueryError> {
         let mut parts = Vec::new();
         let mut rest = expr;
@@ -113,7 +113,7 @@ impl Converter<'_> {
             BinaryOperator::Spaceship => return self.refused(left, "<=>", right),
             BinaryOperator::Custom(name) if name == STARTS_WITH => return self.starts_with(left, false, right),
             BinaryOperator::Custom(name) if name == NOT_STARTS_WITH => return self.starts_with(left, true, right),
-            // The others are arithmetic, which gives no truth.
+            // The remaining operators are arithmetic, not conditions.
             op => dialect::comparison(op)
                 .ok_or_else(|| QueryError::unsupported("expression of type *sqlparser.BinaryExpr"))?,
         };
@@ -163,7 +163,7 @@ impl Converter<'_> {
         }
         match value {
             Scalar::Keyword(prefix) => Ok(Filter::StartsWith { field, negated, prefix }),
-            // A status, which is a number by now: its name is shown.
+            // A status has already been converted to its number, but the error shows its name.
             Scalar::Int(_) | Scalar::Double(_) | Scalar::Bool(_) => {
                 let shown = match (literal(right)?, value) {
                     (Literal::Text(name), _) => name,
@@ -194,7 +194,7 @@ impl Converter<'_> {
         Ok(Filter::Between { field, negated, low, high })
     }
 
-    /// An operator that no type has.
+    /// Returns the error for an operator that no type supports.
     fn refused(&mut self, left: &Expr, operator: &str, right: &Expr) -> Result<Filter, QueryError> {
         let Column { alias, field } = self.column(left)?;
         value(&alias, &field, right)?;
@@ -243,7 +243,7 @@ fn no_operator(alias: &str, field: &Field, operator: &str) -> QueryError {
     ))
 }
 
-/// The keyword of a value that was checked to be one.
+/// Extracts the string of a value that is known to be a keyword.
 fn keyword(value: Scalar) -> String {
     match value {
         Scalar::Keyword(keyword) => keyword,
@@ -251,7 +251,7 @@ fn keyword(value: Scalar) -> String {
     }
 }
 
-/// A value for a field, of the field's type.
+/// Converts a literal to the field's type.
 fn value(alias: &str, field: &Field, expr: &Expr) -> Result<Scalar, QueryError> {
     let literal = literal(expr)?;
     let mismatch = || {
@@ -305,7 +305,7 @@ fn literal(expr: &Expr) -> Result<Literal, QueryError> {
             Value::Number(number, _) => Literal::number(number).ok_or_else(|| unparsable(number)),
             Value::Boolean(bool) => Ok(Literal::Bool(*bool)),
             Value::Null => Err(QueryError::invalid("unexpected value type *sqlparser.NullVal")),
-            // A nameless parameter, which Temporal's parser gives a name.
+            // Temporal's parser names an anonymous parameter `:v1`.
             Value::Placeholder(name) if name == "?" => Err(unparsable(":v1")),
             other => Err(unparsable(&other.to_string())),
         },
@@ -315,7 +315,7 @@ fn literal(expr: &Expr) -> Result<Literal, QueryError> {
             }
             match (&**operand, op) {
                 (Expr::Value(value), _) if is_opaque(&value.value) => literal(operand),
-                // Not the sign of a zero.
+                // Subtract from zero to avoid producing -0.0.
                 (Expr::Value(value), UnaryOperator::Minus) if is_number(&value.value) => match literal(operand)? {
                     Literal::Double(double) => Ok(Literal::Double(0.0 - double)),
                     other => Ok(other),
@@ -346,7 +346,7 @@ fn column_as_value(name: &str) -> QueryError {
     ))
 }
 
-/// What Temporal's errors call a part of the syntax.
+/// The Go type name that Temporal's errors use for a syntax node.
 fn go_type(expr: &Expr) -> &'static str {
     match expr {
         Expr::Value(value) => match value.value {
@@ -381,7 +381,7 @@ fn go_type(expr: &Expr) -> &'static str {
     }
 }
 
-/// A whole number with the signs before it, of which two cancel each other.
+/// Folds an integer and its leading signs into one literal. Two minus signs cancel.
 fn whole(expr: &Expr) -> Option<String> {
     match expr {
         Expr::Value(value) => match &value.value {
@@ -397,7 +397,7 @@ fn whole(expr: &Expr) -> Option<String> {
     }
 }
 
-/// What follows a sign, as Temporal's errors write it.
+/// Formats the operand of a sign as Temporal's errors do.
 fn operand_shown(operand: &Expr) -> String {
     match operand {
         Expr::Value(value) if matches!(value.value, Value::Null | Value::Boolean(_)) => {
@@ -412,7 +412,7 @@ fn is_number(value: &Value) -> bool {
     matches!(value, Value::Number(..))
 }
 
-/// Whether a value is of a kind that filters do not have.
+/// True for a kind of literal that filters do not support.
 fn is_opaque(value: &Value) -> bool {
     !matches!(
         value,

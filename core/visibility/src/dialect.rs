@@ -1,7 +1,7 @@
-//! How the parser for all of SQL is kept to the conditions that filters are made of.
+//! The `sqlparser` dialect that restricts SQL to the filter language.
 //!
-//! It takes more than Temporal does: words of the language as names, chains of comparisons, signs of other
-//! databases. The dialect refuses those where they stand, so that errors name the token that Temporal's name.
+//! `sqlparser` accepts more than Temporal does: keywords as names, chained comparisons, and other databases' operators.
+//! The dialect rejects these at the offending token, so that errors name the same token as Temporal's.
 
 use std::any::TypeId;
 
@@ -15,9 +15,9 @@ use sqlparser::{
 
 use crate::Comparison;
 
-/// The operator that SQL does not have.
+/// Temporal's extension to SQL.
 pub(crate) const STARTS_WITH: &str = "STARTS_WITH";
-/// Its opposite.
+/// Its negation.
 pub(crate) const NOT_STARTS_WITH: &str = "NOT STARTS_WITH";
 
 /// Keywords of the language; every other word is a name.
@@ -78,13 +78,13 @@ const ENDS: [Keyword; 12] = [
     Keyword::XOR,
 ];
 
-/// Makes a name of a word that is no keyword here, and a number of one that is written as `0x1F`.
+/// Turns words that are not filter keywords into identifiers, and `0x1F` literals into numbers.
 pub(crate) fn adapt(token: &mut TokenWithSpan) {
     match &mut token.token {
         Token::Word(word) if !KEYWORDS.contains(&word.keyword) => word.keyword = Keyword::NoKeyword,
         Token::HexStringLiteral(digits) => {
             let letters = token.span.end.column.saturating_sub(token.span.start.column);
-            // The other way is longer: `x'1F'`.
+            // The length distinguishes it from the longer form `x'1F'`.
             if usize::try_from(letters).is_ok_and(|letters| letters == "0x".len() + digits.len()) {
                 token.token = Token::Number(format!("0x{digits}"), false);
             }
@@ -93,22 +93,22 @@ pub(crate) fn adapt(token: &mut TokenWithSpan) {
     }
 }
 
-/// Whether a word is one of the language and no name.
+/// True if a word is a keyword of the filter language.
 pub(crate) fn is_keyword(word: &Word) -> bool {
     word.keyword != Keyword::NoKeyword || is_starts_with(word)
 }
 
-/// Whether what comes next is the name of a collation.
+/// True if the next token is a collation name.
 pub(crate) fn is_collate(before: Option<&Token>) -> bool {
     matches!(before, Some(Token::Word(word)) if word.keyword == Keyword::COLLATE)
 }
 
-/// MySQL's way of writing literals and names; the operators of filters.
+/// MySQL's syntax for literals and identifiers, with the filter language's operators.
 #[derive(Debug)]
 pub(crate) struct FilterDialect;
 
 impl Dialect for FilterDialect {
-    /// The parser asks for dialects by their type where a trait method is missing.
+    /// The parser checks the dialect's type for behaviour that has no trait method.
     fn dialect(&self) -> TypeId {
         TypeId::of::<MySqlDialect>()
     }
@@ -117,7 +117,7 @@ impl Dialect for FilterDialect {
         letter == '`'
     }
 
-    /// Beyond ASCII, names stand between back quotes.
+    /// Non-ASCII names must be in backticks.
     fn is_identifier_start(&self, letter: char) -> bool {
         letter.is_ascii_alphabetic() || letter == '_' || letter == '@'
     }
@@ -144,18 +144,18 @@ impl Dialect for FilterDialect {
 
     fn prec_value(&self, precedence: Precedence) -> u8 {
         match precedence {
-            // One comparison is no operand of another.
+            // A comparison cannot be an operand of another.
             Precedence::Like => MySqlDialect {}.prec_value(Precedence::Eq),
             other => MySqlDialect {}.prec_value(other),
         }
     }
 
-    /// Without this, a keyword that begins no expression is a name.
+    /// By default, the parser treats a keyword that cannot begin an expression as an identifier.
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
         let is_operand = wants_operand(&parser.get_current_token().token);
         match &parser.peek_token_ref().token {
             Token::ExclamationMark => Some(unary(parser, UnaryOperator::BangNot, Precedence::MulDivModOp)),
-            // A letter of names, and so a name of its own.
+            // `@` is an identifier character, so it is a name by itself.
             Token::AtSign => {
                 parser.next_token();
                 Some(Ok(Expr::Identifier(Ident::new("@"))))
@@ -165,7 +165,7 @@ impl Dialect for FilterDialect {
                 Keyword::EXISTS if !is_operand => None,
                 Keyword::INTERVAL => Some(interval(parser)),
                 Keyword::NoKeyword if is_starts_with(word) => Some(misplaced(parser)),
-                // A name, and not the character set of a text.
+                // This is an identifier, not a string's character set introducer.
                 Keyword::NoKeyword
                     if word.quote_style.is_none() && word.value.starts_with('_') && is_text(parser, 1) =>
                 {
@@ -232,7 +232,7 @@ impl Dialect for FilterDialect {
                 _ => return Some(misplaced(parser)),
             },
             token if is_comparison(token) || is_arithmetic(token) => return None,
-            // Signs of other databases.
+            // Other databases' operators.
             _ => return Some(misplaced(parser)),
         };
         parser.next_token();
@@ -241,14 +241,14 @@ impl Dialect for FilterDialect {
     }
 }
 
-/// Takes a sign and its operand.
+/// Parses a unary operator and its operand.
 fn unary(parser: &mut Parser<'_>, op: UnaryOperator, precedence: Precedence) -> Result<Expr, ParserError> {
     parser.next_token();
     let operand = parser.parse_subexpr(FilterDialect.prec_value(precedence))?;
     Ok(Expr::UnaryOp { op, expr: Box::new(operand) })
 }
 
-/// Takes an interval, whose unit is a name like any other.
+/// Parses an interval, whose unit is an ordinary identifier.
 fn interval(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
     parser.next_token();
     let value = Box::new(parser.parse_subexpr(FilterDialect.prec_value(Precedence::Eq))?);
@@ -257,7 +257,7 @@ fn interval(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
     Ok(Expr::Interval(Interval { value, leading_field, leading_precision, last_field, fractional_seconds_precision }))
 }
 
-/// The error for a token that does not belong where it is.
+/// The error for an unexpected token.
 fn misplaced(parser: &Parser<'_>) -> Result<Expr, ParserError> {
     parser.expected_ref("something else", parser.peek_token_ref())
 }
@@ -270,7 +270,7 @@ fn is_text(parser: &Parser<'_>, nth: usize) -> bool {
     matches!(&parser.peek_nth_token_ref(nth).token, Token::SingleQuotedString(_) | Token::DoubleQuotedString(_))
 }
 
-/// Whether a value has to come after this, and no condition.
+/// True if a value, not a condition, must follow the token.
 fn wants_operand(before: &Token) -> bool {
     match before {
         Token::Word(word) => {
@@ -309,7 +309,7 @@ fn is_arithmetic(token: &Token) -> bool {
     )
 }
 
-/// Whether an expression is a truth rather than a value. One in parentheses is a value.
+/// True if an expression is a condition. A parenthesized expression counts as a value.
 fn is_condition(expr: &Expr) -> bool {
     match expr {
         Expr::UnaryOp { op, .. } => *op == UnaryOperator::Not,
@@ -330,7 +330,7 @@ fn is_condition(expr: &Expr) -> bool {
     }
 }
 
-/// The comparison that an operator is, if it is one.
+/// Converts an operator to a comparison, if it is one.
 pub(crate) fn comparison(op: &BinaryOperator) -> Option<Comparison> {
     Some(match op {
         BinaryOperator::Eq => Comparison::Equal,

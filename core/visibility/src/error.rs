@@ -1,28 +1,28 @@
-//! Why a query is refused, in Temporal's words.
+//! Query errors, with Temporal's messages.
 
 use std::fmt;
 
-/// A query that cannot be answered. Shows as clients see it: `invalid query: ...`.
+/// An invalid query. Displays as clients see it: `invalid query: ...`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueryError(String);
 
 impl QueryError {
-    /// Not SQL. `position` counts as Temporal does, in the statement that it makes of the query.
+    /// A syntax error. As in Temporal, positions refer to the SQL statement built around the query.
     pub(crate) fn malformed(detail: impl fmt::Display) -> Self {
         Self(format!("malformed SQL query: {detail}"))
     }
 
-    /// SQL, but nothing that filters can do.
+    /// Valid SQL that filters do not support.
     pub(crate) fn unsupported(detail: impl fmt::Display) -> Self {
         Self(format!("operation is not supported: {detail}"))
     }
 
-    /// A part that makes no sense where it stands.
+    /// An expression that is invalid in its context.
     pub(crate) fn invalid(detail: impl fmt::Display) -> Self {
         Self(format!("invalid expression: {detail}"))
     }
 
-    /// A name that no attribute has.
+    /// An unknown search attribute.
     pub(crate) fn unknown(name: &str) -> Self {
         Self(format!("invalid search attribute: {name}"))
     }

@@ -1,4 +1,4 @@
-//! Whether a record passes a filter.
+//! Evaluates a filter against a visibility record.
 
 use std::{borrow::Cow, cmp::Ordering};
 
@@ -12,12 +12,12 @@ use crate::{
 
 pub use literal::status_name;
 
-/// Whether the filter is true of the record.
+/// True if the record matches the filter.
 pub fn matches(filter: &Filter, record: &VisibilityRecord) -> bool {
     truth(filter, record) == Some(true)
 }
 
-/// The group that a record counts to; empty for records without the attribute.
+/// The record's `GROUP BY` value; empty if it lacks the attribute.
 pub fn group<'a>(by: &GroupBy, record: &'a VisibilityRecord) -> Cow<'a, str> {
     match by {
         GroupBy::ExecutionStatus => Cow::Borrowed(status_name(record.status)),
@@ -28,7 +28,7 @@ pub fn group<'a>(by: &GroupBy, record: &'a VisibilityRecord) -> Cow<'a, str> {
     }
 }
 
-/// `None`: neither true nor false.
+/// Evaluates with SQL's three-valued logic. `None` is unknown.
 fn truth(filter: &Filter, record: &VisibilityRecord) -> Option<bool> {
     match filter {
         Filter::All(all) => fold(all, record, false),
@@ -79,7 +79,7 @@ fn truth(filter: &Filter, record: &VisibilityRecord) -> Option<bool> {
     }
 }
 
-/// The truth of several filters: `decisive` as soon as one has that, undecided if one is.
+/// Combines several filters: `decisive` if any evaluates to that, otherwise unknown if any is unknown.
 fn fold(filters: &[Filter], record: &VisibilityRecord, decisive: bool) -> Option<bool> {
     let mut result = Some(!decisive);
     for filter in filters {
@@ -92,7 +92,7 @@ fn fold(filters: &[Filter], record: &VisibilityRecord, decisive: bool) -> Option
     result
 }
 
-/// How a held value stands to another; `None` when they are not of one type.
+/// Compares a stored value with a literal. Returns `None` if their types are incompatible.
 fn compare(held: &Value, value: &Scalar) -> Option<Ordering> {
     match (held, value) {
         (Value::Keyword(held), Scalar::Keyword(value)) => Some(held.as_str().cmp(value)),
@@ -108,7 +108,7 @@ fn compare(held: &Value, value: &Scalar) -> Option<Ordering> {
     }
 }
 
-/// Exactly, also where a whole number has no floating-point form. `double` is finite.
+/// Compares exactly, even if the integer is not representable as a float. `double` must be finite.
 fn int_to_double(int: i64, double: f64) -> Ordering {
     const BEYOND: f64 = 9_223_372_036_854_775_808.0;
     if double >= BEYOND {
@@ -125,7 +125,7 @@ fn attribute(record: &VisibilityRecord, name: &str) -> Option<Value> {
     record.search_attributes.indexed_fields.get(name).and_then(attributes::decode).map(|(_, value)| value)
 }
 
-/// The value of a field; an attribute that was stored with another type than the one asked for has none.
+/// A field's value. An attribute that was stored with a different type counts as absent.
 fn of(field: &Field, record: &VisibilityRecord) -> Option<Value> {
     let keyword = |text: &str| Some(Value::Keyword(text.to_owned()));
     let closed = record.closed.as_ref();

@@ -1,4 +1,4 @@
-//! What can be asked about: fields that every record has, and search attributes.
+//! The fields that a query can name: system fields and search attributes.
 
 use std::collections::BTreeMap;
 
@@ -18,16 +18,16 @@ pub enum Kind {
     Double,
     /// A whole number.
     Int,
-    /// A text compared as a whole.
+    /// A string that is matched as a whole.
     Keyword,
     /// A set of keywords.
     KeywordList,
-    /// A text of words.
+    /// A string that is matched by its words.
     Text,
 }
 
 impl Kind {
-    /// The type as the API numbers it; `None` for "unspecified".
+    /// Converts the API's type; `None` for "unspecified".
     pub fn of(value_type: IndexedValueType) -> Option<Self> {
         match value_type {
             IndexedValueType::Bool => Some(Self::Bool),
@@ -41,7 +41,7 @@ impl Kind {
         }
     }
 
-    /// As error texts and payload metadata show it.
+    /// The name in error messages and payload metadata.
     pub fn name(self) -> &'static str {
         match self {
             Self::Bool => "Bool",
@@ -54,7 +54,7 @@ impl Kind {
         }
     }
 
-    /// The type that [`Kind::name`] names.
+    /// The inverse of [`Kind::name`].
     pub fn from_name(name: &[u8]) -> Option<Self> {
         use Kind::{Bool, Datetime, Double, Int, Keyword, KeywordList, Text};
         [Bool, Datetime, Double, Int, Keyword, KeywordList, Text]
@@ -63,7 +63,7 @@ impl Kind {
     }
 }
 
-/// Something that a record has or may have.
+/// A field of a visibility record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Field {
     /// The business id.
@@ -92,11 +92,11 @@ pub enum Field {
     CloseTime,
     /// Nanoseconds from execution time to close; none while it is open.
     ExecutionDuration,
-    /// Events; none while it is open.
+    /// The number of history events; none while it is open.
     HistoryLength,
-    /// Bytes; none while it is open.
+    /// The history size in bytes; none while it is open.
     HistorySizeBytes,
-    /// Transitions; none while it is open.
+    /// The number of state transitions; none while it is open.
     StateTransitionCount,
     /// A search attribute, predefined or custom.
     Attribute(Attribute),
@@ -111,7 +111,7 @@ pub struct Attribute {
     pub kind: Kind,
 }
 
-/// Every field that is no attribute, by name.
+/// The system fields, by name.
 const FIELDS: [(&str, Field); 16] = [
     ("WorkflowId", Field::WorkflowId),
     ("RunId", Field::RunId),
@@ -132,7 +132,7 @@ const FIELDS: [(&str, Field); 16] = [
 ];
 
 impl Field {
-    /// The division of the namespace.
+    /// The `TemporalNamespaceDivision` attribute.
     pub fn division() -> Self {
         Self::Attribute(Attribute { name: NAMESPACE_DIVISION.to_owned(), kind: Kind::Keyword })
     }
@@ -157,7 +157,7 @@ impl Field {
         }
     }
 
-    /// The name under which queries find it.
+    /// The field's name in queries.
     pub fn name(&self) -> &str {
         if let Self::Attribute(attribute) = self {
             return &attribute.name;
@@ -166,19 +166,19 @@ impl Field {
     }
 }
 
-/// How one kind of execution names what all kinds store alike.
+/// An archetype's aliases for the fields that all archetypes share.
 #[derive(Clone, Copy, Debug)]
 pub struct ArchetypeNames {
-    /// Value of `TemporalNamespaceDivision` in its records; what a query is about that does not name it.
+    /// The value of `TemporalNamespaceDivision` in its records, and the default for its queries.
     pub division: &'static str,
-    /// Its names for the attributes that are reserved for all kinds.
+    /// Its aliases for the shared reserved attributes: alias, stored name and type.
     pub attributes: &'static [(&'static str, &'static str, Kind)],
     /// Its name for the business id.
     pub business_id: &'static str,
 }
 
 impl ArchetypeNames {
-    /// Activities that stand alone.
+    /// Standalone activities.
     pub const ACTIVITY: Self = Self {
         division: "3332429922",
         attributes: &[
@@ -200,7 +200,7 @@ impl ArchetypeNames {
         business_id: "ScheduleId",
     };
 
-    /// Nexus operations that stand alone.
+    /// Standalone Nexus operations.
     pub const NEXUS_OPERATION: Self = Self {
         division: "131748067",
         attributes: &[
@@ -219,15 +219,15 @@ impl ArchetypeNames {
 pub struct Names<'a> {
     /// Custom attributes of the namespace.
     pub custom: &'a BTreeMap<String, IndexedValueType>,
-    /// The kind of execution that is asked about; `None` for workflows.
+    /// The archetype being queried; `None` for workflows.
     pub archetype: Option<&'a ArchetypeNames>,
 }
 
-/// What the names of reserved things begin with. It may be left away, or be there in vain.
+/// The prefix of reserved names. A query may omit it, or add it to a name that lacks it.
 const PREFIX: &str = "Temporal";
 
-/// The fields that custom attributes are names for: name without number, how many, type. Nothing is stored
-/// under them here.
+/// The fields that Temporal aliases custom attributes to: name prefix, count and type. This server stores nothing under
+/// them.
 const RESERVED: [(&str, u8, Kind); 7] = [
     ("Bool", 3, Kind::Bool),
     ("Datetime", 3, Kind::Datetime),
@@ -239,8 +239,8 @@ const RESERVED: [(&str, u8, Kind); 7] = [
 ];
 
 impl Names<'_> {
-    /// What `name` means: a custom attribute, else one of the archetype's, else a field or predefined
-    /// attribute, with or without the prefix of reserved names.
+    /// Resolves `name` to a custom attribute, else an archetype alias, else a system field or predefined attribute,
+    /// with or without the `Temporal` prefix.
     pub(crate) fn resolve(&self, name: &str) -> Result<Field, QueryError> {
         let attribute = |name: &str, kind| Field::Attribute(Attribute { name: name.to_owned(), kind });
         if let Some(kind) = self.custom.get(name).copied().and_then(Kind::of) {
@@ -289,7 +289,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_mean_what_they_do_for_temporal() {
+    fn names_resolve_as_in_temporal() {
         let custom = BTreeMap::from([
             ("Amount".to_owned(), IndexedValueType::Int),
             ("ScheduleId".to_owned(), IndexedValueType::Keyword),

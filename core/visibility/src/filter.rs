@@ -1,21 +1,20 @@
-//! The tree.
+//! The typed query tree.
 
 use crate::{Field, Kind, Names, QueryError, convert};
 
 /// A parsed query.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Query {
-    /// What a record must pass; `None` lets all pass. The division that a query without one means is part
-    /// of it.
+    /// The condition that records must match; `None` matches all. It includes the default namespace division.
     pub filter: Option<Filter>,
-    /// By what a count is grouped. Lists take no notice of it.
+    /// The grouping of a count. List queries ignore it.
     pub group_by: Option<GroupBy>,
 }
 
 /// One field of an `ORDER BY`. Records without a value come last in both directions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderBy {
-    /// The field: any but a text.
+    /// The field, of any type except `Text`.
     pub field: Field,
     /// Whether the greatest value comes first.
     pub descending: bool,
@@ -28,89 +27,90 @@ impl OrderBy {
     }
 }
 
-/// A condition. Comparisons with an absent value are neither true nor false, as in SQL; a record passes
-/// when its filter is true.
+/// A condition. As in SQL, a comparison with an absent value is unknown, and a record matches only if the filter is
+/// true.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Filter {
-    /// All of them. Never empty.
+    /// A conjunction. Never empty.
     All(Vec<Self>),
-    /// Any of them. Never empty.
+    /// A disjunction. Never empty.
     Any(Vec<Self>),
-    /// The opposite.
+    /// A negation.
     Not(Box<Self>),
     /// A comparison with a value of the field's type.
     Compare {
-        /// The field: any but keyword lists and texts.
+        /// The field, of any type except `KeywordList` and `Text`.
         field: Field,
-        /// How.
+        /// The operator.
         comparison: Comparison,
-        /// With what.
+        /// The value to compare with.
         value: Scalar,
     },
     /// Whether the value is one of several.
     OneOf {
-        /// The field: any but keyword lists and texts.
+        /// The field, of any type except `KeywordList` and `Text`.
         field: Field,
-        /// Whether it must be none of them instead.
+        /// True for `NOT IN`.
         negated: bool,
         /// Values of the field's type. Never empty.
         values: Vec<Scalar>,
     },
-    /// Whether the value lies between two, which belong to the range.
+    /// Whether the value lies in an inclusive range.
     Between {
-        /// The field: a keyword, number or instant.
+        /// The field: a keyword, number or datetime.
         field: Field,
-        /// Whether it must lie outside instead.
+        /// True for `NOT BETWEEN`.
         negated: bool,
-        /// Least value of the range.
+        /// The lower bound.
         low: Scalar,
-        /// Greatest value of the range.
+        /// The upper bound.
         high: Scalar,
     },
-    /// Whether a keyword starts with a text.
+    /// Whether a keyword starts with a prefix.
     StartsWith {
         /// The field: a keyword.
         field: Field,
-        /// Whether it must not instead.
+        /// True for `NOT STARTS_WITH`.
         negated: bool,
-        /// The text.
+        /// The prefix.
         prefix: String,
     },
-    /// Whether a keyword list has any of several. An absent list has none: this is never undecided.
+    /// Whether a keyword list contains any of several keywords. An absent list counts as empty, so the result is never
+    /// unknown.
     Holds {
         /// The field: a keyword list.
         field: Field,
-        /// Whether it must have none of them instead.
+        /// True if it must contain none of them.
         negated: bool,
         /// The keywords. Never empty.
         keywords: Vec<String>,
     },
-    /// Whether a text has any of several phrases: words that follow each other. An absent text has none:
-    /// this is never undecided.
+    /// Whether a text contains any of several phrases (consecutive words). An absent text counts as empty, so the
+    /// result is never unknown.
     Mentions {
         /// The field: a text.
         field: Field,
-        /// Whether it must have none of them instead.
+        /// True if it must contain none of them.
         negated: bool,
-        /// The phrases, as [`crate::text::words`] makes them. Never empty; a phrase may be, and is found nowhere.
+        /// The phrases, tokenized by [`crate::text::words`]. Never empty. An empty phrase matches nothing.
         phrases: Vec<Vec<String>>,
     },
     /// Whether there is no value.
     IsNull {
         /// Any field.
         field: Field,
-        /// Whether there must be one instead.
+        /// True for `IS NOT NULL`.
         negated: bool,
     },
 }
 
 impl Filter {
-    /// The conditions that it demands all of: itself, unless it is several.
+    /// The top-level conjuncts: the parts of an `AND`, or else the filter itself.
     pub fn demands(&self) -> &[Self] {
         if let Self::All(all) = self { all } else { std::slice::from_ref(self) }
     }
 
-    /// The fields that it is about, as often as they stand there.
+    /// The fields that the filter refers to, once per occurrence.
     pub fn fields(&self) -> Vec<&Field> {
         match self {
             Self::All(filters) | Self::Any(filters) => filters.iter().flat_map(Self::fields).collect(),
@@ -144,7 +144,7 @@ pub enum Comparison {
 }
 
 impl Comparison {
-    /// As SQL writes it.
+    /// The SQL operator.
     pub const fn symbol(self) -> &'static str {
         match self {
             Self::Equal => "=",
@@ -157,7 +157,7 @@ impl Comparison {
     }
 }
 
-/// A value to compare with. Instants are nanoseconds, durations too, a status is its number in the API.
+/// A value to compare with. Datetimes and durations are in nanoseconds; a status is its number in the API.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Scalar {
     /// A keyword.
@@ -170,17 +170,17 @@ pub enum Scalar {
     Bool(bool),
 }
 
-/// By what a count can be grouped.
+/// A field that a count can be grouped by.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupBy {
     /// The status.
     ExecutionStatus,
-    /// A keyword that has few values: the division, or an attribute reserved for such.
+    /// A low-cardinality keyword: the namespace division, or an attribute reserved for this purpose.
     Keyword(String),
 }
 
 impl Query {
-    /// Parses a query, with its leading and trailing blanks.
+    /// Parses a query. Leading and trailing whitespace is ignored.
     pub fn parse(text: &str, names: &Names<'_>) -> Result<Self, QueryError> {
         let (query, order_by) = convert::query(text, names)?;
         if order_by.is_empty() { Ok(query) } else { Err(OrderBy::unsupported()) }
@@ -190,7 +190,7 @@ impl Query {
     ///
     /// # Errors
     ///
-    /// As there; or it orders by a text.
+    /// The errors of [`Self::parse`], or an `ORDER BY` on a `Text` attribute.
     pub fn parse_ordered(text: &str, names: &Names<'_>) -> Result<(Self, Vec<OrderBy>), QueryError> {
         let (query, order_by) = convert::query(text, names)?;
         if order_by.iter().any(|by| by.field.kind() == Kind::Text) {
@@ -199,8 +199,8 @@ impl Query {
         Ok((query, order_by))
     }
 
-    /// The one division that records must be of, when the filter demands one at its top: `Some(None)` for
-    /// records without a division.
+    /// The namespace division that a top-level conjunct requires, if any. `Some(None)` means records without a
+    /// division.
     pub fn division(&self) -> Option<Option<&str>> {
         let division = Field::division();
         let demand =

@@ -1,13 +1,13 @@
-//! The language of list filters, as Temporal's SQL visibility speaks it.
+//! The list filter language of Temporal's SQL visibility.
 //!
-//! - [`Query::parse`] turns a text into a typed tree of closed enums: whoever holds one knows that every
-//!   name exists, every value has its attribute's type and every operator is one that the type has.
-//! - [`evaluate::matches`] says whether a record passes a filter. It is what the memory store runs and what
-//!   the other stores are held against.
-//! - [`order::SortKey`] is the one order of lists.
-//! - [`conditions`] is the smaller language that archives are asked in.
+//! - [`Query::parse`] produces a typed tree of closed enums. In a parsed query every name exists, every value has its
+//!   attribute's type, and every operator is valid for that type.
+//! - [`evaluate::matches`] evaluates a filter against a record. The memory store uses it, and the other stores are
+//!   tested against it.
+//! - [`order::SortKey`] is the default order of list results.
+//! - [`conditions`] is the smaller language of archive queries.
 //!
-//! The syntax is parsed by the crate `sqlparser`, of which nothing shows outside this crate.
+//! The `sqlparser` crate parses the syntax. None of its types appear in this crate's API.
 
 pub mod attributes;
 pub mod conditions;

@@ -3,7 +3,7 @@
 use perdure_api::enums::WorkflowExecutionStatus;
 use perdure_kernel::{Timestamp, go_duration, go_float};
 
-/// What stands on the right of an operator, before it is known of which type it has to be.
+/// An operator's right operand, before it is converted to the field's type.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Literal {
     Text(String),
@@ -13,7 +13,7 @@ pub(crate) enum Literal {
 }
 
 impl Literal {
-    /// A number as SQL writes it; `None` when it is none or too great.
+    /// Parses an SQL number. Returns `None` if it is invalid or too large.
     pub(crate) fn number(text: &str) -> Option<Self> {
         if let Ok(int) = text.parse() {
             return Some(Self::Int(int));
@@ -32,7 +32,7 @@ impl Literal {
     }
 }
 
-/// A text in double quotes as Go writes it.
+/// Quotes a string as Go does.
 pub(crate) fn go_quoted(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
@@ -51,7 +51,7 @@ pub(crate) fn go_quoted(text: &str) -> String {
     quoted
 }
 
-/// The number of the status that a name or number names.
+/// Resolves a status name or number to its number.
 pub(crate) fn status(literal: &Literal) -> Option<i64> {
     let status = match literal {
         Literal::Int(number) => WorkflowExecutionStatus::try_from(i32::try_from(*number).ok()?).ok(),
@@ -77,7 +77,7 @@ fn named(name: &str) -> Option<WorkflowExecutionStatus> {
     STATUSES.into_iter().find(|(_, known)| *known == name).map(|(status, _)| status)
 }
 
-/// The name of the status that has a number.
+/// The name of the status with this number.
 pub(crate) fn status_of(number: i64) -> Option<&'static str> {
     let status = WorkflowExecutionStatus::try_from(i32::try_from(number).ok()?).ok()?;
     Some(status_name(status))
@@ -88,13 +88,13 @@ pub fn status_name(status: WorkflowExecutionStatus) -> &'static str {
     STATUSES.into_iter().find(|(known, _)| *known == status).map_or("", |(_, name)| name)
 }
 
-/// Nanoseconds of a duration: a number, Go's notation with days, or `hh:mm:ss`.
+/// Parses a duration into nanoseconds: a number, Go's notation with days, or `hh:mm:ss`.
 pub(crate) fn duration(text: &str) -> Option<i64> {
     text.parse().ok().or_else(|| go_duration::parse_with_days(text)).or_else(|| clock(text))
 }
 
-/// Nanoseconds of `hh:mm:ss`. As for Temporal, each number may have blanks and a sign before it, what
-/// follows is not looked at, and too many hours run over.
+/// Parses `hh:mm:ss` into nanoseconds. As in Temporal, each number may have leading whitespace and a sign, trailing
+/// text is ignored, and the hours wrap on overflow.
 fn clock(text: &str) -> Option<i64> {
     let number = |text| -> Option<(i64, &str)> {
         let text = str::trim_start_matches(text, |letter: char| letter.is_whitespace() && letter != '\n');
@@ -110,7 +110,7 @@ fn clock(text: &str) -> Option<i64> {
     Some(hours.wrapping_mul(3600).wrapping_add(minutes * 60 + seconds).wrapping_mul(1_000_000_000))
 }
 
-/// Nanoseconds since 1970 of an instant in RFC 3339; what lies beyond what fits counts as the end of it.
+/// Parses an RFC 3339 timestamp into nanoseconds since 1970. Out-of-range values saturate.
 pub(crate) fn instant(text: &str) -> Option<i64> {
     Timestamp::from_rfc3339(text).map(Timestamp::as_nanos)
 }

@@ -1,11 +1,11 @@
-//! The order of lists: open executions first, then by close time, then by start time, latest first; runs of
-//! one instant by their ids.
+//! The default order of list results: open executions first, then by close time and by start time, both descending,
+//! then by run id.
 
 use std::cmp::Reverse;
 
 use perdure_kernel::{Timestamp, VisibilityRecord};
 
-/// A record's place in lists. Sorts as lists do.
+/// A record's sort key in list results.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SortKey {
     /// When it closed; [`Timestamp::MAX`] while it is open.
@@ -17,7 +17,7 @@ pub struct SortKey {
 }
 
 impl SortKey {
-    /// The record's place.
+    /// Returns the record's sort key.
     pub fn of(record: &VisibilityRecord) -> Self {
         Self {
             close_time: Reverse(record.close_time().unwrap_or(Timestamp::MAX)),
@@ -26,7 +26,7 @@ impl SortKey {
         }
     }
 
-    /// Whether it is among what is open.
+    /// True if the execution is open.
     pub fn is_open(&self) -> bool {
         self.close_time == Reverse(Timestamp::MAX)
     }

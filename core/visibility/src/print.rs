@@ -1,4 +1,4 @@
-//! The tree as text: what parses to it again.
+//! Prints a query as text that parses back to the same tree.
 
 use std::fmt::{self, Display, Formatter, Write as _};
 
@@ -87,7 +87,7 @@ impl Display for Scalar {
     }
 }
 
-/// A name between back quotes.
+/// An identifier in backticks.
 struct Name<'a>(&'a str);
 
 impl Display for Name<'_> {
@@ -96,7 +96,7 @@ impl Display for Name<'_> {
     }
 }
 
-/// A text between quotes.
+/// A quoted string.
 struct Quoted<'a>(&'a str);
 
 impl Display for Quoted<'_> {

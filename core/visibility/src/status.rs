@@ -1,5 +1,5 @@
-//! What a filter says of a run by its status alone. Stores keep open runs apart from closed ones, and need not look where
-//! none can pass.
+//! Partial evaluation of a filter by execution status. Stores keep open and closed runs apart, and skip a set in which
+//! no run can match.
 
 use perdure_api::enums::WorkflowExecutionStatus::{
     self, Canceled, Completed, ContinuedAsNew, Failed, Paused, Running, Terminated, TimedOut,
@@ -11,7 +11,7 @@ use crate::{Comparison, Field, Filter, Scalar};
 pub const OPEN: [WorkflowExecutionStatus; 2] = [Running, Paused];
 const CLOSED: [WorkflowExecutionStatus; 6] = [Completed, Failed, Canceled, Terminated, ContinuedAsNew, TimedOut];
 
-/// What only closed runs have.
+/// The fields that only closed runs have.
 const OF_CLOSED: [Field; 5] = [
     Field::CloseTime,
     Field::ExecutionDuration,
@@ -21,22 +21,22 @@ const OF_CLOSED: [Field; 5] = [
 ];
 
 impl Filter {
-    /// Whether a run of this status may pass. False only where none does.
+    /// Whether a run with this status can match. False only if no such run matches.
     pub fn admits(&self, status: WorkflowExecutionStatus) -> bool {
         self.may_be(true, status)
     }
 
-    /// The same of any open run.
+    /// Whether any open run can match.
     pub fn admits_open(&self) -> bool {
         OPEN.into_iter().any(|status| self.admits(status))
     }
 
-    /// The same of any closed run.
+    /// Whether any closed run can match.
     pub fn admits_closed(&self) -> bool {
         CLOSED.into_iter().any(|status| self.admits(status))
     }
 
-    /// A filter that passes a run of any status if this one would have passed it while it was running.
+    /// Returns a filter that matches a run of any status if this filter would have matched it while it was running.
     #[must_use]
     pub fn while_running(&self) -> Self {
         self.running_is(true)
@@ -82,7 +82,7 @@ impl Filter {
                 (values.contains(&number) != *negated) == truth
             }
             Self::IsNull { field, negated } if OF_CLOSED.contains(field) => (is_open != *negated) == truth,
-            // A comparison with nothing is neither true nor false.
+            // A comparison with an absent value is unknown.
             Self::Compare { field, .. } | Self::OneOf { field, .. } | Self::Between { field, .. } => {
                 !(is_open && OF_CLOSED.contains(field))
             }

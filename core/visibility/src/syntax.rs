@@ -1,7 +1,7 @@
 //! The syntax: conditions as MySQL writes them, plus `STARTS_WITH`.
 //!
-//! A parser for all of SQL does the work, kept on a short lead: words that are no keywords of this language
-//! are names to it.
+//! The general SQL parser of `sqlparser` does the work, restricted so that every word that is not a keyword of this
+//! language is an identifier.
 
 use sqlparser::{
     ast::Expr,
@@ -15,19 +15,19 @@ use crate::{
     dialect::{self, FilterDialect},
 };
 
-/// Most bytes of a query: each may become a token, which takes a hundred times as much.
+/// Maximum query length in bytes. Each byte may become a token, which takes about a hundred bytes.
 const LENGTH_MAX: usize = 1024 * 1024;
 
-/// Most words, signs and blanks of a query.
+/// Maximum number of tokens in a query, including whitespace.
 const TOKENS_MAX: usize = 40_000;
 
-/// Most operators of a query: the parsed tree is as deep as a chain of them is long.
+/// Maximum number of operators in a query. It bounds the tree's depth, which grows with the length of a chain.
 const OPERATORS_MAX: usize = 1_000;
 
-/// Deepest nesting of parentheses and the like.
+/// Maximum nesting depth of parentheses and similar constructs.
 const NESTING_MAX: usize = 50;
 
-/// What Temporal puts before a query to make a statement of it: positions in its errors count from there.
+/// The length of the prefix that Temporal adds to a query. Positions in its errors include it.
 const STATEMENT: usize = "select * from table1 ".len();
 const WHERE: usize = "where ".len();
 
@@ -41,7 +41,7 @@ pub(crate) struct Parsed {
     pub(crate) has_limit: bool,
 }
 
-/// Splits a query, which has no blanks around it, into its parts.
+/// Splits a trimmed query into its clauses.
 pub(crate) fn parse(text: &str) -> Result<Parsed, QueryError> {
     if text.len() > LENGTH_MAX {
         return Err(QueryError::malformed(format!("a query has at most {LENGTH_MAX} bytes")));
@@ -82,7 +82,7 @@ fn parts(parser: &mut Parser<'_>, is_tail: bool) -> Result<Parsed, ParserError> 
         parsed.group_by = parser.parse_comma_separated(|parser| parser.parse_expr())?;
     }
     if parser.parse_keyword(Keyword::HAVING) {
-        // Accepted and without effect, as ever.
+        // Accepted and ignored.
         parser.parse_expr()?;
     }
     if parser.parse_keyword(Keyword::ORDER) {
@@ -122,7 +122,7 @@ fn is_operator(token: &Token) -> bool {
     }
 }
 
-/// Where tokens are, as Temporal counts.
+/// Maps tokens to the positions that Temporal reports.
 struct Source<'a> {
     text: &'a str,
     before: usize,
@@ -130,14 +130,14 @@ struct Source<'a> {
 
 /// What comes after the last token.
 struct End {
-    /// Nothing does. Otherwise something that is no token of the language.
+    /// True if the input ended. False if an invalid token follows.
     is_whole: bool,
-    /// The error if more should have come.
+    /// The error to report if the parser expects more input.
     error: String,
 }
 
 impl Source<'_> {
-    /// The tokens up to the end or the first mistake.
+    /// Tokenizes up to the end or the first invalid token.
     fn tokens(&self, dialect: &FilterDialect) -> (Vec<TokenWithSpan>, End) {
         let mut tokens = Vec::new();
         let tokenized = Tokenizer::new(dialect, self.text).tokenize_with_location_into_buf(&mut tokens);
@@ -157,11 +157,11 @@ impl Source<'_> {
         (tokens, end)
     }
 
-    /// The error for what is a token of other databases only, or written otherwise there.
+    /// The error for a token that is only valid, or only written this way, in other SQL dialects.
     fn mistake(&self, tokens: &[TokenWithSpan], at: usize) -> Option<String> {
         let token = tokens.get(at)?;
         let next = tokens.get(at + 1).map(|next| &next.token);
-        // Looked for only where it matters: before a blank there may be a million others.
+        // Computed lazily: a whitespace token may follow a million others.
         let before = || {
             let mut earlier = tokens.iter().take(at).rev().map(|token| &token.token);
             earlier.find(|token| !matches!(token, Token::Whitespace(_)))
@@ -179,7 +179,7 @@ impl Source<'_> {
             {
                 return Some(self.error_at(token));
             }
-            // The parser takes any word for the name of a collation, and fields of any value.
+            // The parser accepts any word as a collation name, and field access on any value.
             Token::Word(word) if dialect::is_keyword(word) && dialect::is_collate(before()) => {
                 return Some(self.error_at(token));
             }
@@ -196,27 +196,27 @@ impl Source<'_> {
             Token::Char(letter) => *letter,
             _ => return None,
         };
-        // Temporal reads bytes.
+        // Temporal's lexer works on bytes.
         let shown = if letter.is_ascii() { letter } else { char::REPLACEMENT_CHARACTER };
         let end = self.offset(token.span.start) + 1;
         Some(self.error_after(end, Some(shown.encode_utf8(&mut [0; 4]))))
     }
 
-    /// Temporal's text for a token that does not belong where it is.
+    /// Temporal's message for an unexpected token.
     fn error_at(&self, token: &TokenWithSpan) -> String {
         self.error_after(self.offset(token.span.end), near(&token.token).as_deref())
     }
 
-    /// Temporal's text for a literal or comment that begins here and does not end.
+    /// Temporal's message for an unterminated literal or comment that starts at `begin`.
     fn error_within(&self, begin: usize) -> String {
         let literal = self.text.get(begin..).unwrap_or("");
-        // Bits have a letter before their quote.
+        // Hex and bit literals have a letter before the quote.
         let bits = literal.strip_prefix(['x', 'X', 'b', 'B']).filter(|rest| rest.starts_with('\''));
         let read = unquoted(bits.unwrap_or(literal));
         self.error_after(self.text.len(), Some(&*read).filter(|read| !read.is_empty()))
     }
 
-    /// Temporal's text for what stands before a place.
+    /// Temporal's message for a syntax error that ends at byte `end`.
     fn error_after(&self, end: usize, near: Option<&str>) -> String {
         let position = self.before + end + 1;
         match near {
@@ -225,7 +225,7 @@ impl Source<'_> {
         }
     }
 
-    /// Bytes before a place: lines and columns count letters from 1.
+    /// Converts a location to a byte offset. Lines and columns count characters from 1.
     fn offset(&self, place: Location) -> usize {
         let mut lines = self.text.split_inclusive('\n');
         let skipped: usize =
@@ -236,7 +236,7 @@ impl Source<'_> {
     }
 }
 
-/// What a literal that does not end has in its quotes, as far as it goes; a comment as it is.
+/// The content of an unterminated literal. A comment is returned unchanged.
 fn unquoted(literal: &str) -> String {
     let mut letters = literal.chars().peekable();
     let Some(quote) = letters.next_if(|letter| matches!(letter, '\'' | '"' | '`')) else { return literal.to_owned() };
@@ -246,7 +246,7 @@ fn unquoted(literal: &str) -> String {
             read.extend(letters.next());
             continue;
         }
-        // Of two quotes in a row, one is meant.
+        // A doubled quote is one literal quote.
         if letter == quote {
             let _ = letters.next();
         }
@@ -278,8 +278,8 @@ fn near(token: &Token) -> Option<String> {
     Some(near).filter(|near| !near.is_empty())
 }
 
-/// The token that the parser's error is about: it names its place at the end of its text. `None` for the end
-/// of the query.
+/// Finds the token that a parser error refers to, from the location at the end of its message. Returns `None` for the
+/// end of the query.
 fn found<'a>(parser: &'a Parser<'_>, error: &str) -> Option<&'a TokenWithSpan> {
     let (_, place) = error.rsplit_once(" at Line: ")?;
     let (line, column) = place.split_once(", Column: ")?;

@@ -1,7 +1,7 @@
-//! Words of texts.
+//! Tokenizes `Text` attributes into words.
 //!
-//! A word is a run of letters and digits, in lower case and without diacritics (of Latin letters), as the
-//! full-text index of Temporal's SQLite store takes them.
+//! A word is a run of letters and digits, in lower case and with diacritics removed from Latin letters. This matches
+//! the full-text index of Temporal's SQLite store.
 
 /// The words of a text, in order.
 pub fn words(text: &str) -> Vec<String> {
@@ -23,7 +23,7 @@ pub fn words(text: &str) -> Vec<String> {
     words
 }
 
-/// Phrases of a text to look for: what blanks separate.
+/// Splits a search string at spaces into phrases.
 pub(crate) fn phrases(text: &str) -> Vec<Vec<String>> {
     text.split(' ').filter(|phrase| !phrase.is_empty()).map(words).collect()
 }
@@ -32,7 +32,7 @@ fn is_combining(letter: char) -> bool {
     ('\u{300}'..='\u{36f}').contains(&letter)
 }
 
-/// Lower-case Latin letters with diacritics, and the letters without them in the same place.
+/// Lower-case Latin letters with diacritics. `PLAIN` has their base letters at the same positions.
 const MARKED: &str = "àáâãäåçèéêëìíîïñòóôõöùúûüýÿāăąćĉċčďēĕėęěĝğġģĥĩīĭįĵķĺļľńņňōŏőŕŗřśŝşšţťũūŭůűųŵŷźżž";
 const PLAIN: &str = "aaaaaaceeeeiiiinooooouuuuyyaaaccccdeeeeegggghiiiijklllnnnooorrrssssttuuuuuuwyzzz";
 

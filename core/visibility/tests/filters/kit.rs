@@ -67,7 +67,7 @@ pub(crate) fn closed(record: VisibilityRecord, status: WorkflowExecutionStatus) 
     VisibilityRecord { status, closed: Some(closed), ..record }
 }
 
-/// Workflow ids of the records that pass.
+/// Workflow ids of the records that match.
 pub(crate) fn passing<'a>(text: &str, records: &'a [VisibilityRecord]) -> Vec<&'a str> {
     let query = parse(text).unwrap_or_else(|error| panic!("{text}: {error}"));
     let passes =

@@ -1,4 +1,4 @@
-//! The filter language from the outside.
+//! Black-box tests of the filter language.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 

@@ -1,4 +1,4 @@
-//! What queries mean: the answers of Temporal 1.32's development server about five workflows.
+//! Query semantics, compared with the results of Temporal 1.32's development server for five workflows.
 
 use perdure_api::enums::WorkflowExecutionStatus;
 use perdure_kernel::VisibilityRecord;
@@ -42,7 +42,7 @@ fn records() -> Vec<VisibilityRecord> {
     for (number, record) in (0..).zip(&mut records) {
         record.type_name = format!("T{}", number % 2);
         record.task_queue = format!("q{}", number % 3);
-        // A list shows the latest first.
+        // List results are ordered newest first.
         record.start_time = record.start_time + std::time::Duration::from_secs(number);
     }
     records.sort_by_key(SortKey::of);
@@ -62,8 +62,8 @@ fn answers_are_temporals() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Where the development server compares without regard to case, keeps milliseconds of instants or loses
-/// what it escaped, the answers are those of Temporal's other stores.
+/// The development server ignores case, truncates timestamps to milliseconds and loses escapes. In those cases the
+/// expected results are those of Temporal's other stores.
 #[test]
 fn comparisons_are_exact() {
     let records = records();
@@ -110,7 +110,7 @@ fn groups() {
     assert_eq!(evaluate::group(&GroupBy::Keyword("KW".into()), &records[2]), "alpha");
 }
 
-/// What a query is about that does not say so.
+/// The namespace division that a query defaults to.
 #[test]
 fn divisions() {
     let system = record("s", &[("TemporalNamespaceDivision", "Keyword", "\"TemporalScheduler\"")]);

@@ -1,4 +1,4 @@
-//! Generated filters.
+//! Property tests with generated filters.
 
 use perdure_api::enums::WorkflowExecutionStatus;
 use perdure_kernel::VisibilityRecord;
@@ -37,7 +37,7 @@ impl Row {
     }
 }
 
-/// Letters that need quoting are among them.
+/// Includes characters that need quoting.
 fn word() -> impl Strategy<Value = String> {
     prop::sample::select(vec!["", "a", "ab", "b", "B", "it's", "%_", "back\\\\slash"]).prop_map(str::to_owned)
 }
@@ -203,7 +203,7 @@ fn rank(field: &Field, row: &Row, value: &Scalar) -> Option<(String, String)> {
     held.map(|held| (held, value))
 }
 
-/// Parts that queries are made of, in any order.
+/// Query fragments in random order.
 fn scrap() -> impl Strategy<Value = String> {
     let parts = vec![
         "KW",
@@ -299,7 +299,7 @@ proptest! {
     }
 }
 
-/// A chain as long as one may be, nesting as deep, and both one further.
+/// Chains and nesting at their limits, and one beyond.
 #[test]
 fn long_and_deep_queries_are_bounded() {
     let chain = |count: usize| vec!["KW = 'a'"; count].join(" AND ");
@@ -308,7 +308,7 @@ fn long_and_deep_queries_are_bounded() {
     let list = |count: usize| format!("KW IN ({})", vec!["'a'"; count].join(","));
     assert!(parse(&list(10_000)).is_ok());
     assert!(parse(&list(40_000)).is_err());
-    // Each blank is a token, and none may look at all before it.
+    // Each space is a token, so scanning all earlier tokens for each would be quadratic.
     let blanks = |count: usize| format!("KW = 'a'{}AND KW = 'a'", " ".repeat(count));
     assert!(parse(&blanks(30_000)).is_ok());
     assert!(parse(&blanks(1_000_000)).is_err());

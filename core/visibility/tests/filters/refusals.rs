@@ -1,9 +1,9 @@
-//! What is refused, in the words of Temporal 1.32's development server.
+//! Rejected queries, with the messages of Temporal 1.32's development server.
 
 use crate::kit::parse;
 
 #[test]
-fn refusals_are_temporals() {
+fn errors_match_temporals() {
     let wrong: Vec<String> = REFUSED
         .iter()
         .filter_map(|(query, expected)| match parse(query) {
@@ -15,9 +15,9 @@ fn refusals_are_temporals() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// What Temporal takes or refuses with the internals of a database, and is refused here.
+/// Queries that are rejected here, and that Temporal accepts or fails with a database's internal error.
 #[test]
-fn more_is_refused() {
+fn additional_queries_are_rejected() {
     for (query, expected) in [
         ("KW = ('alpha','b')", "invalid query: invalid expression: unexpected value type sqlparser.ValTuple"),
         (

@@ -1,9 +1,9 @@
-//! Broken and unusual syntax, as Temporal 1.32's development server refuses it: what the text names, and where.
+//! Invalid and unusual syntax. Errors name the same token and position as Temporal 1.32's development server.
 
 use crate::kit::parse;
 
 #[test]
-fn refusals_name_the_place() {
+fn errors_name_the_position() {
     let wrong: Vec<String> = REFUSED
         .iter()
         .filter_map(|(query, expected)| match parse(query) {
@@ -15,10 +15,10 @@ fn refusals_name_the_place() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// What Temporal refuses for another reason or at another place: words that MySQL reserves, and forms that the
-/// parser below does not know (docs/compatibility.md, "Lists").
+/// Queries that Temporal rejects with another reason or position: words that MySQL reserves, and syntax that
+/// `sqlparser` does not know (see docs/compatibility.md).
 #[test]
-fn others_are_refused_in_other_words() {
+fn some_errors_differ_from_temporals() {
     for query in [
         "IntA = 1e",
         "KW = BINARY 'red'",
@@ -48,7 +48,7 @@ fn others_are_refused_in_other_words() {
     }
 }
 
-/// Where a query that is refused goes wrong: its first mistake counts, whatever comes after it.
+/// An error reports the first mistake in a query, whatever follows it.
 #[test]
 fn the_first_mistake_is_named() {
     for (query, expected) in [
