@@ -1,6 +1,6 @@
 # enable-template
-# One file for every node of a cluster: `make cluster` starts three nodes from it, each on an address of its own.
-# The keys are those of Temporal's static configuration. `perdure config check config/cluster.yaml` reads it.
+# One file for every node of a cluster: `make cluster` starts three nodes from it, each on its own address.
+# The keys are those of Temporal's static configuration. `perdure config check config/cluster.yaml` validates it.
 log:
   stdout: true
   level: {{ default "info" (env "LOG_LEVEL") }}
@@ -9,12 +9,12 @@ log:
 persistence:
   defaultStore: main
   visibilityStore: main
-  numHistoryShards: {{ default "128" (env "NUM_HISTORY_SHARDS") }} # for good: a database keeps the number that it was made with
+  numHistoryShards: {{ default "128" (env "NUM_HISTORY_SHARDS") }} # cannot be changed after the database is created
   datastores:
     main:
       sql:
         pluginName: postgres12
-        databaseName: {{ default "perdure" (env "DBNAME") }} # made at the first start
+        databaseName: {{ default "perdure" (env "DBNAME") }} # created at the first start
         connectAddr: {{ default "127.0.0.1" (env "POSTGRES_SEEDS") }}:{{ default "5432" (env "DB_PORT") }}
         connectProtocol: tcp
         user: {{ default "perdure" (env "POSTGRES_USER") }}
@@ -22,12 +22,12 @@ persistence:
         maxConns: 20
 
 {{ if env "TLS_DIR" -}}
-# As `perdure tls init` makes them; docs/configuration.md says what each key does.
+# The files that `perdure tls init` generates; docs/configuration.md describes each key.
 global:
   tls:
     refreshInterval: {{ default "1m" (env "TLS_REFRESH_INTERVAL") }}
     internode:
-      allowPlaintext: {{ default "false" (env "TLS_ALLOW_PLAINTEXT") }} # true while a cluster changes over to TLS
+      allowPlaintext: {{ default "false" (env "TLS_ALLOW_PLAINTEXT") }} # true while a cluster migrates to TLS
       server:
         certFile: {{ env "TLS_DIR" }}/{{ env "BIND_ON_IP" }}.pem
         keyFile: {{ env "TLS_DIR" }}/{{ env "BIND_ON_IP" }}.key
@@ -58,7 +58,7 @@ services:
   history:
     rpc:
       bindOnIP: {{ default "127.0.0.1" (env "BIND_ON_IP") }}
-      grpcPort: 7234 # answers health checks, as do the next
+      grpcPort: 7234 # answers health checks, as do the ports below
       membershipPort: 6934
   matching:
     rpc:

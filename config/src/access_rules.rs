@@ -1,4 +1,4 @@
-//! The file that `authorizer: rules` decides by: who may call what in which namespace.
+//! The rules file of `authorizer: rules`: which callers may call which APIs in which namespaces.
 
 use perdure_api::RPCS;
 
@@ -13,7 +13,7 @@ use crate::{
 };
 
 section! {
-    /// Rules that each allow something. What none allows is refused.
+    /// A list of allow rules. A call that no rule allows is denied.
     pub struct AccessRules {
         /// The rules.
         "rules" rules: Vec<AccessRule>,
@@ -21,11 +21,11 @@ section! {
 }
 
 section! {
-    /// Allows callers something. Of each kind of who is given, the caller must have one.
+    /// An allow rule. The caller must match one entry in each of the caller lists that are set.
     pub struct AccessRule {
-        /// What it is called in explanations.
+        /// The rule's name in explanations of decisions.
         "name" name: Item<String>,
-        /// Who calls, as tokens or certificates name them; patterns with `*`, as below.
+        /// Caller identities from tokens or certificates. Here and below, `*` is a wildcard.
         "subjects" subjects: Vec<Item<String>>,
         /// Groups that a token lists.
         "groups" groups: Vec<Item<String>>,
@@ -33,23 +33,23 @@ section! {
         "roles" roles: Vec<Item<String>>,
         /// Names in the client's certificate.
         "certificates" certificates: Vec<Item<String>>,
-        /// Everybody, also without a token or a certificate.
+        /// Matches every caller, even one without a token or certificate.
         "anybody" anybody: Item<bool>,
-        /// Calls by name, such as `StartWorkflowExecution` or `Describe*`, or all that `read`, `write` or `admin`.
+        /// API names such as `StartWorkflowExecution` or `Describe*`, or the access levels `read`, `write` and `admin`.
         "apis" apis: Vec<Item<String>>,
-        /// Namespaces. `*` is all of them, and what belongs to none.
+        /// Namespaces. `*` matches all of them, and calls that have no namespace.
         "namespaces" namespaces: Vec<Item<String>>,
     }
 }
 
-/// Kinds of calls that a rule may name in place of calls. `write` has `read` in it, `admin` everything.
+/// Access levels that a rule may list instead of API names. `write` includes `read`, and `admin` includes everything.
 pub const ACCESS: [&str; 3] = ["read", "write", "admin"];
 
 /// Roles that a caller may have.
 const ROLES: [&str; 4] = ["reader", "writer", "worker", "admin"];
 
 impl AccessRules {
-    /// Reads a file, and tells everything that is wrong with it.
+    /// Parses a rules file and reports all its problems.
     pub fn read(text: &str) -> (Self, Vec<Problem>) {
         let (mut rules, mut reader) = (Self::default(), Reader::default());
         if let Some(node) = Node::parse(text, 0, &mut reader.problems) {
@@ -61,15 +61,15 @@ impl AccessRules {
 
     fn check(&self, problems: &mut Problems) {
         if self.rules.is_empty() && !self.origin.refused {
-            problems.missing(Position::default(), "rules", "a list of rules; without one nobody may do anything");
+            problems.missing(Position::default(), "rules", "a list of rules; without one every call is denied");
         }
         self.rules.iter().for_each(|rule| rule.check(problems));
     }
 }
 
 impl AccessRule {
-    /// Whether a list of callers is written and empty, as after its last entry was removed. Nobody is in it, so the rule
-    /// allows nothing.
+    /// True if a caller list is present but empty, for example after its last entry was removed. Such a rule allows
+    /// nothing.
     pub fn names_nobody(&self) -> bool {
         ["subjects", "groups", "roles", "certificates"].into_iter().any(|key| self.is_emptied(key))
     }
@@ -83,8 +83,8 @@ impl AccessRule {
         let who = [&self.subjects, &self.groups, &self.roles, &self.certificates];
         let named = who.iter().any(|names| !names.is_empty()) || self.names_nobody();
         if !named && !*self.anybody {
-            let write = "subjects, groups, roles or certificates; anybody: true lets everybody in";
-            problems.missing(self.origin.at, format!("{path}: who is meant"), write);
+            let write = "subjects, groups, roles or certificates; anybody: true allows every caller";
+            problems.missing(self.origin.at, format!("{path}: the list of callers"), write);
         }
         if named && *self.anybody {
             problems.contradiction(
@@ -96,7 +96,7 @@ impl AccessRule {
             (&self.apis, "apis", "a list such as [read, StartWorkflowExecution]"),
             (&self.namespaces, "namespaces", "a list such as [billing, 'orders-*'], or ['*'] for all"),
         ] {
-            // Refusing a file whose last entry was removed would leave the former, wider one in force.
+            // Rejecting a file whose last entry was removed would leave the previous, more permissive one in effect.
             if names.is_empty() && !self.is_emptied(key) {
                 problems.missing(self.origin.at, self.origin.key(key), write);
             }
@@ -118,7 +118,12 @@ impl AccessRule {
         let meant = nearest(api, &names).map(|name| format!("; did you mean {name}?"));
         problems.contradiction(
             api.place(&self.origin),
-            format!("{} names {:?}, which is no call{}", self.origin.key("apis"), api.value, meant.unwrap_or_default()),
+            format!(
+                "{} names {:?}, which is not an API method{}",
+                self.origin.key("apis"),
+                api.value,
+                meant.unwrap_or_default()
+            ),
         );
     }
 }

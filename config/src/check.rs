@@ -1,4 +1,4 @@
-//! Tells what is wrong with a configuration file of either kind.
+//! Validates static and dynamic configuration files.
 
 use crate::{
     keys::{known_key, nearest, retired_key},
@@ -13,27 +13,27 @@ use crate::{
 /// Kinds of configuration files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
-    /// What a server is started with: stores, services, security.
+    /// Startup configuration: stores, services, security.
     Static,
-    /// Limits and switches that may change while it runs.
+    /// Limits and switches that may change at run time.
     Dynamic,
-    /// Kubernetes' own, with files of either kind in it.
+    /// A Kubernetes ConfigMap that contains static or dynamic files.
     ConfigMap,
-    /// What Temporal's Helm chart makes both of.
+    /// Values of Temporal's Helm chart, from which it generates both kinds.
     HelmValues,
 }
 
 /// What a check found.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Checked {
-    /// What the file was taken for, if that could be told.
+    /// The kind of file, if it could be determined.
     pub kind: Option<FileKind>,
-    /// Everything found, in the order of the files.
+    /// All problems, in file order.
     pub problems: Vec<Problem>,
 }
 
-/// Checks a file as people have it: rendered if it is a template, and found in a ConfigMap of Kubernetes or in the values
-/// of Temporal's Helm chart. Without a kind its keys tell which it is.
+/// Checks a file, which may be a template, a Kubernetes ConfigMap, or values of Temporal's Helm chart. If `kind` is
+/// `None`, it is inferred from the keys.
 pub fn check_file(text: &str, kind: Option<FileKind>, environment: Environment<'_>) -> Checked {
     if kind.is_none()
         && let Some(checked) = wrapped::check(text, environment)
@@ -49,14 +49,14 @@ pub fn check_file(text: &str, kind: Option<FileKind>, environment: Environment<'
     }
 }
 
-/// Checks the text of a file. Without a kind its top-level keys tell which it is.
+/// Checks the text of a file. If `kind` is `None`, it is inferred from the top-level keys.
 pub fn check(text: &str, kind: Option<FileKind>) -> Checked {
     let kind = match kind {
         Some(kind) => kind,
         None => match kind_of(text) {
             Ok(kind) if is_empty(text) => {
                 let text =
-                    "the file is empty; if it is meant as dynamic configuration without entries, say --kind dynamic";
+                    "the file is empty; if it is meant as dynamic configuration without entries, pass --kind dynamic";
                 let problem = Problem { at: Position::start(0), cause: Cause::Contradiction(text.to_owned()) };
                 return Checked { kind: Some(kind), problems: vec![problem] };
             }
@@ -65,13 +65,13 @@ pub fn check(text: &str, kind: Option<FileKind>) -> Checked {
         },
     };
     match kind {
-        // Whoever says so means what is to be read.
+        // A caller that passes a wrapper kind here is checking the static configuration itself.
         FileKind::Static | FileKind::ConfigMap | FileKind::HelmValues => check_merged(&[text]),
         FileKind::Dynamic => Checked { kind: Some(kind), problems: load::check(text) },
     }
 }
 
-/// Checks static files as the one configuration that they merge to, later ones over earlier ones.
+/// Merges static files, with later ones overriding earlier ones, and checks the result.
 pub fn check_merged(texts: &[&str]) -> Checked {
     let (config, mut problems) = StaticConfig::read(texts);
     problems.extend(config.unserved(&[]));
@@ -79,7 +79,7 @@ pub fn check_merged(texts: &[&str]) -> Checked {
     Checked { kind: Some(FileKind::Static), problems }
 }
 
-/// What the top-level keys of a text say it is.
+/// Infers the kind of file from its top-level keys.
 fn kind_of(text: &str) -> Result<FileKind, Vec<Problem>> {
     if template_line(text).is_some() {
         return Ok(FileKind::Static);
@@ -87,7 +87,7 @@ fn kind_of(text: &str) -> Result<FileKind, Vec<Problem>> {
     let mut problems = Problems::default();
     let Some(root) = Node::parse(text, 0, &mut problems) else { return Err(problems.into_sorted()) };
     let keys = match &root.data {
-        // Temporal's image brings an empty file of dynamic configuration along.
+        // Temporal's image ships an empty dynamic configuration file.
         Data::Null => return Ok(FileKind::Dynamic),
         Data::Map(entries) if entries.is_empty() => return Ok(FileKind::Dynamic),
         Data::Map(entries) => entries,
@@ -100,7 +100,7 @@ fn kind_of(text: &str) -> Result<FileKind, Vec<Problem>> {
     if keys.iter().any(|entry| is_dynamic(&entry.key)) {
         return Ok(FileKind::Dynamic);
     }
-    // Nothing is known. A slip in the only key is told as such.
+    // No key is known. Guess the kind, so that a misspelled key is reported as such.
     if keys.iter().any(|entry| nearest(&entry.key, StaticConfig::SECTIONS).is_some()) {
         return Ok(FileKind::Static);
     }
@@ -110,7 +110,7 @@ fn kind_of(text: &str) -> Result<FileKind, Vec<Problem>> {
     Err(unrecognised(root.at))
 }
 
-/// As a file is whose template did not render, or whose download failed.
+/// An empty file usually means a failed template or download.
 fn is_empty(text: &str) -> bool {
     text.trim().is_empty()
 }

@@ -1,10 +1,10 @@
-//! For whom an entry holds, and in which order entries are tried.
+//! Constraints of dynamic configuration entries, and their precedence.
 
 use std::fmt;
 
 use perdure_api::enums::TaskQueueType;
 
-/// For whom an entry holds. An entry is found only by a look-up for exactly these.
+/// The constraints of an entry. It matches only a lookup for exactly these values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Constraints {
     /// Namespace name.
@@ -15,7 +15,7 @@ pub struct Constraints {
     pub task_type: Option<TaskQueueType>,
 }
 
-/// What a value is wanted for.
+/// The scope of a lookup.
 #[derive(Clone, Copy, Debug)]
 pub enum At<'a> {
     /// The whole server.
@@ -37,7 +37,7 @@ pub enum At<'a> {
 type Pattern<'a> = (Option<&'a str>, Option<&'a str>, Option<TaskQueueType>);
 
 impl Constraints {
-    /// True when the entry holds for everybody.
+    /// True if the entry is unconstrained.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
@@ -50,8 +50,7 @@ impl Constraints {
 }
 
 impl At<'_> {
-    /// The first entry that holds here: the most specific constraints win, and among equal ones the entry
-    /// given first.
+    /// Finds the entry that applies. The most specific constraints win; among equal ones, the first entry wins.
     pub(crate) fn find<'e, E>(&self, entries: &'e [E], constraints: impl Fn(&E) -> &Constraints) -> Option<&'e E> {
         if entries.is_empty() {
             return None;
@@ -75,9 +74,9 @@ impl At<'_> {
 }
 
 impl fmt::Display for Constraints {
-    /// In the form a file takes: `{namespace: "a", taskQueueName: "b", taskType: Workflow}`.
+    /// Formats in file syntax: `{namespace: "a", taskQueueName: "b", taskType: Workflow}`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // JSON text is YAML text, whatever the name holds.
+        // A JSON string is valid YAML for any name.
         let quoted = |text: &str| serde_json::Value::from(text).to_string();
         let parts = [
             self.namespace.as_ref().map(|name| format!("namespace: {}", quoted(name))),

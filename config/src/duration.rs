@@ -2,7 +2,7 @@
 
 use std::{fmt::Write, time::Duration};
 
-/// Units and their length in nanoseconds. Longer names stand before the shorter ones they start with.
+/// Units and their length in nanoseconds. A name comes before any shorter name that is its prefix.
 const UNITS: [(&str, u128); 9] = [
     ("ns", 1),
     ("us", 1_000),
@@ -18,9 +18,8 @@ const UNITS: [(&str, u128); 9] = [
 /// The longest duration that Temporal can hold (a signed 64-bit count of nanoseconds, about 292 years).
 const NANOS_MAX: u128 = i64::MAX as u128;
 
-/// Reads a duration: numbers with units one after the other (`1h30m`; units `ns us µs ms s m h d`, a day
-/// being 24 hours), or one number without a unit, which counts seconds. Negative ones are refused: no
-/// setting has a use for them.
+/// Parses a duration: a sequence of numbers with units (`1h30m`; units `ns us µs ms s m h d`, where a day is 24 hours),
+/// or a bare number of seconds. Negative durations are rejected, because no setting uses them.
 pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
     const FORM: &str = "a duration such as 10s, 1m30s, 250ms or 14d, or a number of seconds";
     if !text.is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.') {
@@ -75,7 +74,7 @@ fn digits(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
 }
 
-/// `whole.fraction` times `unit`, cut to whole nanoseconds.
+/// `whole.fraction` times `unit`, truncated to whole nanoseconds.
 fn scaled(whole: &str, fraction: &str, unit: u128) -> Option<u128> {
     // Digits past the fifteenth are below a nanosecond for every unit.
     let fraction = &fraction[..fraction.len().min(15)];
@@ -122,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_the_rest() {
+    fn rejects_invalid_durations() {
         for text in
             ["", " ", "s", ".", ".s", "10 s", "10x", "-5s", "1h-5m", "ten", "1e3s", "999999999999h", "107000d", "+"]
         {

@@ -1,16 +1,16 @@
-//! The text of a file as people save it: UTF-8, or UTF-16 as editors and shells of Windows write it.
+//! Decodes configuration files: UTF-8, or UTF-16 as Windows editors and shells write it.
 
-/// The characters of a file, without the mark that some editors put before them. What has NULs in it and no mark is
-/// UTF-16 too.
+/// Decodes a file and strips its byte order mark (BOM). A file without a BOM is UTF-16 if one of its first two bytes is
+/// NUL.
 ///
 /// # Errors
 ///
-/// It is neither; the text says what to do.
+/// The file is neither UTF-8 nor UTF-16. The message gives the remedy.
 pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let (pairs, rest) = bytes.as_chunks::<2>();
         let text = String::from_utf16(&pairs.iter().copied().map(unit).collect::<Vec<_>>());
-        text.ok().filter(|_| rest.is_empty()).ok_or_else(|| "it is damaged UTF-16; save it as UTF-8".to_owned())
+        text.ok().filter(|_| rest.is_empty()).ok_or_else(|| "it is invalid UTF-16; save it as UTF-8".to_owned())
     };
     match bytes.as_slice() {
         [0xff, 0xfe, text @ ..] => utf16(text, u16::from_le_bytes),
@@ -60,6 +60,6 @@ mod tests {
             decode(b"a: 1\nb: \xfc\n".to_vec()).unwrap_err(),
             "line 2 has a character in another encoding; save it as UTF-8"
         );
-        assert!(decode(b"\xff\xfea\0b".to_vec()).unwrap_err().contains("damaged UTF-16"));
+        assert!(decode(b"\xff\xfea\0b".to_vec()).unwrap_err().contains("invalid UTF-16"));
     }
 }

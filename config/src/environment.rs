@@ -1,24 +1,24 @@
-//! The static configuration that a server has when no file is named: what variables of the environment say, as
-//! in Temporal's container image.
+//! The static configuration of a server that is started without a file. It comes from environment variables, as in
+//! Temporal's container image.
 
 use crate::{
     problem::{Position, Problem},
     template::{Environment, Rendered, render},
 };
 
-/// The template that is rendered then.
+/// The template that maps the variables to a configuration.
 const TEMPLATE: &str = include_str!("environment.yaml");
 
-/// What the environment says, as the text of a static configuration.
+/// Renders the static configuration from the environment.
 ///
 /// # Errors
 ///
-/// None in practice: the template asks for nothing that is not served.
+/// None in practice: the template uses only supported features.
 pub fn from_environment(environment: Environment<'_>) -> Result<Rendered, Problem> {
     render(TEMPLATE, environment)
 }
 
-/// The variables that something in that configuration rests on, by its place there.
+/// The environment variables that determine the value at a position in that configuration.
 pub fn variables_at(at: Position) -> Vec<&'static str> {
     let line = usize::try_from(at.line).ok().and_then(|line| TEMPLATE.lines().nth(line.checked_sub(1)?));
     let names = line.unwrap_or_default().split("env \"").skip(1).filter_map(|rest| rest.split('"').next());
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn http_and_archives_are_there_as_in_the_image() {
+    fn http_and_archival_default_as_in_the_image() {
         let http_port = |variables: &[(&str, &str)]| *read(variables).0.services["frontend"].rpc.http_port;
         assert_eq!(http_port(&[]), 7243);
         assert_eq!(http_port(&[("FRONTEND_GRPC_PORT", "8233")]), 0);
@@ -137,7 +137,7 @@ mod tests {
             ("TEMPORAL_JWT_KEY_SOURCE1", "https://keys.example.com"),
         ]);
         let expected = [
-            "TEMPORAL_TLS_SERVER_CA_CERT: warning: the authorities of global.tls.internode.server have no effect without requireClientAuth: true",
+            "TEMPORAL_TLS_SERVER_CA_CERT: warning: the client CAs of global.tls.internode.server have no effect without requireClientAuth: true",
         ];
         assert_eq!(problems, expected);
         assert_eq!(config.global.tls.frontend.server.key_file.as_str(), "/k");

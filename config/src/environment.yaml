@@ -1,6 +1,6 @@
 # enable-template
-# The variables of Temporal's container image as a static configuration. What is wrong in a line is told with the
-# variables that the line names, so a line names all that it rests on.
+# The variables of Temporal's container image as a static configuration. A problem is reported with the variables
+# that its line names, so each line must name every variable that it depends on.
 {{- $db := env "DB" | default "cassandra" | lower }}
 {{- $es := eq (env "ENABLE_ES" | lower) "true" }}
 {{- $ip := env "BIND_ON_IP" | default "127.0.0.1" }}

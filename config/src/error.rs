@@ -1,16 +1,16 @@
-//! What is wrong with a dynamic configuration, in words for the operator.
+//! Errors and warnings of dynamic configuration, worded for operators.
 
 use std::fmt;
 
 use crate::problem::Position;
 
-/// Why a dynamic configuration is refused. Each displays as one line that names the place and the remedy.
+/// Why a dynamic configuration is rejected. Each error displays as one line with the location and the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DynamicConfigError {
     /// The text is not YAML, or not of the form `key: [{value, constraints}]`.
     #[error("dynamic config: {at}{problem}")]
     Form {
-        /// Where it stands.
+        /// The location.
         at: Place,
         /// What is wrong.
         problem: String,
@@ -18,19 +18,19 @@ pub enum DynamicConfigError {
     /// No release of Temporal has such a key.
     #[error("{at}unknown dynamic config key \"{key}\"{}", suggest(.suggestion))]
     UnknownKey {
-        /// Where it stands.
+        /// The location.
         at: Place,
-        /// As given.
+        /// The key as written.
         key: String,
         /// The key that was probably meant.
         suggestion: Option<&'static str>,
     },
-    /// The value is not what the key takes.
+    /// The value has the wrong type or is out of range.
     #[error("{at}dynamic config key {key} takes {wanted}, not {given}")]
     Value {
-        /// Where it stands.
+        /// The location.
         at: Place,
-        /// As Temporal spells it.
+        /// The key, in Temporal's spelling.
         key: &'static str,
         /// What the key takes.
         wanted: &'static str,
@@ -40,9 +40,9 @@ pub enum DynamicConfigError {
     /// A constraint has an unknown name or a wrong value.
     #[error("{at}dynamic config key {key}: {problem}")]
     Constraint {
-        /// Where it stands.
+        /// The location.
         at: Place,
-        /// As Temporal spells it.
+        /// The key, in Temporal's spelling.
         key: &'static str,
         /// What is wrong.
         problem: String,
@@ -50,9 +50,9 @@ pub enum DynamicConfigError {
     /// The same key was given twice in different spellings.
     #[error("{at}dynamic config key {key} is given twice; put its entries into one list")]
     Twice {
-        /// Where the second stands.
+        /// The location of the second occurrence.
         at: Place,
-        /// As Temporal spells it.
+        /// The key, in Temporal's spelling.
         key: &'static str,
     },
     /// `--dynamic-config-value` was given something other than `KEY=VALUE` with a JSON value.
@@ -61,7 +61,7 @@ pub enum DynamicConfigError {
 }
 
 impl DynamicConfigError {
-    /// Where in the file the problem stands, if it is one of a file.
+    /// The error's position, if it comes from a file.
     pub fn place(&self) -> Option<Position> {
         match self {
             Self::Form { at, .. }
@@ -73,14 +73,14 @@ impl DynamicConfigError {
         }
     }
 
-    /// The text without the place, for those who tell it in another way.
+    /// The message without the location, for callers that report it separately.
     pub fn without_place(&self) -> String {
         without(self, self.place())
     }
 }
 
 impl Warning {
-    /// Where in the file its cause stands, if it stands in a file.
+    /// The warning's position, if it comes from a file.
     pub fn place(&self) -> Option<Position> {
         match self {
             Self::NotServed { at, .. }
@@ -91,7 +91,7 @@ impl Warning {
         }
     }
 
-    /// The text without the place, for those who tell it in another way.
+    /// The message without the location, for callers that report it separately.
     pub fn without_place(&self) -> String {
         without(self, self.place())
     }
@@ -101,52 +101,52 @@ fn without(text: &impl fmt::Display, place: Option<Position>) -> String {
     text.to_string().replacen(&Place(place).to_string(), "", 1)
 }
 
-/// Where in a file something stands. Displays as `line 7: `, or as nothing for a value from elsewhere.
+/// A location in a file. Displays as `line 7: `, or as nothing for a value that is not from a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place(pub Option<Position>);
 
-/// Something an operator should know about a configuration that is otherwise taken.
+/// A warning about a configuration that is still accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Warning {
-    /// Temporal has the key; this server does not act on it.
+    /// Temporal has the key, but this server ignores it.
     NotServed {
-        /// As Temporal spells it.
+        /// The key, in Temporal's spelling.
         key: &'static str,
-        /// Where it stands.
+        /// The location.
         at: Place,
     },
     /// No release of Temporal has such a key.
     UnknownKey {
-        /// Where it stands.
+        /// The location.
         at: Place,
-        /// As given.
+        /// The key as written.
         key: String,
         /// The key that was probably meant.
         suggestion: Option<&'static str>,
     },
-    /// Temporal had the key.
+    /// Temporal has removed the key.
     Retired {
-        /// As Temporal spelled it.
+        /// The key, in Temporal's spelling.
         key: &'static str,
-        /// Where it stands.
+        /// The location.
         at: Place,
         /// Last release that had it.
         last_release: &'static str,
     },
-    /// This server always behaves as with one value of the key, and another was given.
+    /// The key has a fixed value in this server, and a different one was given.
     Fixed {
-        /// As Temporal spells it.
+        /// The key, in Temporal's spelling.
         key: &'static str,
-        /// Where it stands.
+        /// The location.
         at: Place,
-        /// The value it behaves as with.
+        /// The fixed value.
         fixed: String,
     },
-    /// No look-up ever asks for such constraints.
+    /// No lookup can match the entry's constraints.
     NeverApplies {
-        /// As Temporal spells it.
+        /// The key, in Temporal's spelling.
         key: &'static str,
-        /// Where it stands.
+        /// The location.
         at: Place,
         /// Why.
         problem: String,
@@ -178,7 +178,7 @@ impl fmt::Display for Warning {
                 )
             }
             Self::Fixed { key, fixed, .. } => {
-                write!(f, "dynamic config key {key} has no effect: this server always behaves as with {fixed}")
+                write!(f, "dynamic config key {key} has no effect: this server always behaves as if it were {fixed}")
             }
             Self::NeverApplies { key, at, problem } => {
                 write!(f, "{at}an entry of dynamic config key {key} never applies: {problem}")
@@ -190,6 +190,6 @@ impl fmt::Display for Warning {
 fn suggest(suggestion: &Option<&'static str>) -> String {
     match suggestion {
         Some(key) => format!("; did you mean {key}?"),
-        None => "; see Temporal's dynamic configuration reference for the keys there are".to_owned(),
+        None => "; see Temporal's dynamic configuration reference for the valid keys".to_owned(),
     }
 }

@@ -1,4 +1,4 @@
-//! The handle that services hold.
+//! The shared handle to the current dynamic configuration.
 
 use std::{
     fmt,
@@ -9,9 +9,8 @@ use arc_swap::{ArcSwap, Guard};
 
 use crate::Settings;
 
-/// The dynamic configuration in force. Clones share it; reading is a pointer load, so a caller may read on
-/// every request, or keep what it computed together with [`Settings::version`] and compute again when that
-/// has changed. Whoever keeps it elsewhere is told by [`DynamicConfig::on_change`].
+/// The dynamic configuration in effect, shared by all clones. A read is a pointer load, so a caller may read on every
+/// request. It may also cache derived values by [`Settings::version`], or subscribe with [`DynamicConfig::on_change`].
 #[derive(Clone, Default)]
 pub struct DynamicConfig(Arc<Inner>);
 
@@ -35,12 +34,12 @@ impl DynamicConfig {
         Self(Arc::new(Inner { now: ArcSwap::from_pointee(settings), told: Mutex::default() }))
     }
 
-    /// The settings now in force. Hold it for one decision, not across waits.
+    /// The current settings. Hold the guard for one decision, not across an await.
     pub fn settings(&self) -> Guard<Arc<Settings>> {
         self.0.now.load()
     }
 
-    /// Puts new settings in force, with a version one above the former. Returns when all who want to know were told.
+    /// Installs new settings and increments the version. Returns after all listeners were notified.
     pub fn replace(&self, settings: Settings) {
         self.0.now.rcu(|now| settings.clone().with_version(now.version() + 1));
         let mut told = self.0.told.lock().unwrap_or_else(PoisonError::into_inner);
@@ -48,8 +47,8 @@ impl DynamicConfig {
         told.retain(|tell| tell(&now));
     }
 
-    /// Has `tell` called with the settings in force after each replacement, until it says that nobody wants to know any
-    /// more. It must not wait, nor replace settings itself.
+    /// Calls `tell` with the new settings after each replacement, until it returns false. It must not block or replace
+    /// the settings itself.
     pub fn on_change(&self, tell: impl Fn(&Settings) -> bool + Send + 'static) {
         self.0.told.lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(tell));
     }
@@ -71,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn who_wants_to_know_is_told_of_the_new_settings() {
+    fn listeners_are_notified_of_new_settings() {
         let (config, (sender, versions)) = (DynamicConfig::default(), mpsc::channel());
         config.on_change(move |settings| {
             let version = settings.version();

@@ -1,14 +1,14 @@
-//! The names of dynamic configuration: which keys Temporal has, and which it had.
+//! The current and retired keys of Temporal's dynamic configuration.
 
 use std::iter;
 
 pub use perdure_kernel::settings::Scope;
 
-/// Every key of Temporal 1.32, one a line: name, value type, scope.
+/// Every key of Temporal 1.32, one per line: name, value type, scope.
 pub const KNOWN_KEYS: &str = include_str!("known_keys.txt");
 
-/// Keys that earlier releases of Temporal had, one a line: name, last release that had it. Old files and
-/// test harnesses still set them.
+/// Keys of earlier Temporal releases, one per line: name, last release that had it. Old files and test harnesses still
+/// set them.
 pub const RETIRED_KEYS: &str = include_str!("retired_keys.txt");
 
 /// A key of Temporal 1.32.
@@ -22,7 +22,7 @@ pub struct KnownKey {
     pub scope: Scope,
 }
 
-/// A key that Temporal has given up.
+/// A key that Temporal has removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetiredKey {
     /// Name as Temporal spelled it.
@@ -44,18 +44,17 @@ pub fn retired_key(name: &str) -> Option<RetiredKey> {
     })
 }
 
-/// The known key that an unknown name most likely means, if one is near: the name without or with another
-/// prefix, or a few letters away.
+/// Suggests a known key for an unknown name: one within a small edit distance, or one that differs only in its prefix.
 pub fn nearest_key(name: &str) -> Option<&'static str> {
     let wanted = name.to_ascii_lowercase();
     let last = wanted.rsplit('.').next().unwrap_or(&wanted);
-    // A short last part ("error", "rps") ends many keys; it says nothing.
+    // A short last segment ("error", "rps") ends too many keys to be a useful match.
     let same_last = |key: &KnownKey| {
         last.len() > 6 && key.name.rsplit('.').next().is_some_and(|part| part.eq_ignore_ascii_case(last))
     };
     let far = (wanted.len() / 5).clamp(1, 4);
     let near = known_keys()
-        // A file may have thousands of unknown keys. One of another length is no fewer letters away.
+        // A file may have thousands of unknown keys. The length difference is a cheap lower bound on the distance.
         .filter(|key| key.name.len().abs_diff(wanted.len()) <= far)
         .map(|key| (distance(&wanted, &key.name.to_ascii_lowercase()), key.name))
         .min()
@@ -63,12 +62,12 @@ pub fn nearest_key(name: &str) -> Option<&'static str> {
     near.map(|(_, key)| key).or_else(|| known_keys().find(same_last).map(|key| key.name))
 }
 
-/// The word out of `words` that `name` most likely means, if one is near.
+/// Suggests the entry of `words` that is closest to `name`, if any is close.
 pub(crate) fn nearest<'a>(name: &str, words: &[&'a str]) -> Option<&'a str> {
     let wanted = name.to_ascii_lowercase();
     let far = (wanted.len() / 3).clamp(1, 4);
     let near = words.iter().map(|word| (distance(&wanted, &word.to_ascii_lowercase()), *word)).min()?;
-    // A word that shares nothing but its length is not near.
+    // Do not suggest a word in which every character differs.
     (near.0 <= far && near.0 < near.1.len()).then_some(near.1)
 }
 
@@ -91,8 +90,8 @@ pub(crate) fn known_keys() -> impl Iterator<Item = KnownKey> {
     })
 }
 
-/// Levenshtein distance in bytes. Quadratic, and only used to word an error; names are cut so that a
-/// hostile one stays cheap.
+/// Levenshtein distance in bytes, used only for suggestions. It is quadratic, so names are truncated to bound the cost
+/// of hostile input.
 fn distance(left: &str, right: &str) -> usize {
     const LENGTH_MAX: usize = 128;
     let left = &left.as_bytes()[..left.len().min(LENGTH_MAX)];

@@ -1,20 +1,19 @@
-//! Configuration as typed values, in Temporal's files.
+//! Parses Temporal's configuration files into typed values.
 //!
 //! Dynamic configuration, with Temporal's keys, file format and precedence:
 //!
-//! - [`served`] is the table of keys that this server acts on: name, type, default, what each feeds. They are declared
-//!   where their values are used.
-//! - [`load`] turns a file's text and command-line values into [`Settings`], an immutable snapshot, with
-//!   [`Warning`]s for keys that nobody knows or that this server does not act on. Values of a wrong type
-//!   are refused.
-//! - [`DynamicConfig`] is the handle that services hold: reads are a pointer load, and a new snapshot
-//!   takes effect at once.
+//! - [`served`] is the table of supported keys: name, type, default and description. Each is declared where its value
+//!   is used.
+//! - [`load`] turns a file's text and command-line values into [`Settings`], an immutable snapshot, with [`Warning`]s
+//!   for unknown and unsupported keys. Values of the wrong type are rejected.
+//! - [`DynamicConfig`] is the handle that services hold: a read is a pointer load, and a new snapshot takes effect at
+//!   once.
 //!
-//! Static configuration, the file that a server is started with: [`static_config`]. Such a file may be a
-//! template ([`render`]), and without one the environment says it all ([`from_environment`]).
+//! Static configuration, which a server reads at startup, is in [`static_config`]. The file may be a template
+//! ([`render`]). Without a file, it comes from environment variables ([`from_environment`]).
 //!
-//! [`check_file`] tells everything that is wrong with a file of either kind, also inside of a ConfigMap of Kubernetes or
-//! of a Helm chart's values.
+//! [`check_file`] reports every problem in a file of either kind, including one inside a Kubernetes ConfigMap or Helm
+//! chart values.
 //!
 //! Nothing here reads files, clocks or the environment.
 

@@ -1,4 +1,4 @@
-//! From text and flags to [`Settings`].
+//! Loads [`Settings`] from a file's text and from flags.
 
 use std::collections::BTreeSet;
 
@@ -18,35 +18,34 @@ use crate::{
 /// A value for a key, without constraints.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assignment {
-    /// Key in any case.
+    /// The key, which is case-insensitive.
     pub key: String,
     /// Its value.
     pub value: Value,
 }
 
-/// Where a configuration comes from, weakest first.
+/// The sources of a configuration, in ascending precedence.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sources<'a> {
-    /// Stand in for the built-in defaults.
+    /// Values that replace the built-in defaults.
     pub defaults: &'a [Assignment],
     /// Text of a file in Temporal's format.
     pub file: Option<&'a str>,
-    /// Replace whatever the file says of their keys.
+    /// Values that replace all of the file's entries for their keys.
     pub overrides: &'a [Assignment],
 }
 
-/// A configuration that was taken.
+/// An accepted configuration.
 #[derive(Clone, Debug, Default)]
 pub struct Loaded {
-    /// What is in force.
+    /// The resulting settings.
     pub settings: Settings,
-    /// What the operator should know, in the order of the sources, each once.
+    /// Warnings in source order, without duplicates.
     pub warnings: Vec<Warning>,
 }
 
-/// Reads a configuration. Anything that would be taken in another sense than the operator meant is an
-/// error; what has no effect is a warning, unknown keys among it, since files outlive the releases that they were
-/// written for.
+/// Loads a configuration. Anything that could be misinterpreted is an error. Anything without effect is a warning,
+/// including unknown keys, because files outlive the releases that they were written for.
 pub fn load(sources: Sources<'_>) -> Result<Loaded, DynamicConfigError> {
     let mut loader = Loader::new();
     if let Some(text) = sources.file {
@@ -56,7 +55,7 @@ pub fn load(sources: Sources<'_>) -> Result<Loaded, DynamicConfigError> {
         }
     }
     for Assignment { key, value } in sources.defaults {
-        // Behind the file's entries: among entries of equal constraints the first wins.
+        // Append after the file's entries: among entries with equal constraints, the first wins.
         loader.assign(key, value, |entries, entry| entries.push(entry))?;
     }
     for Assignment { key, value } in sources.overrides {
@@ -66,14 +65,14 @@ pub fn load(sources: Sources<'_>) -> Result<Loaded, DynamicConfigError> {
     Ok(Loaded { settings: Settings::new(loader.entries), warnings: loader.warnings })
 }
 
-/// Everything that [`load`] would refuse or warn of in a file, in its order.
+/// Returns every error and warning that [`load`] would find in a file, in file order.
 pub(crate) fn check(text: &str) -> Vec<Problem> {
     let mut loader = Loader::new();
     loader.file(text);
     loader.told()
 }
 
-/// The same of a part of a file.
+/// Like [`check`], for a subtree of a file.
 pub(crate) fn check_node(node: Node) -> Vec<Problem> {
     let mut loader = Loader::new();
     loader.root(node);
@@ -94,7 +93,7 @@ impl Assignment {
     }
 }
 
-/// What the list of a key is made of.
+/// The shape of an entry, for error messages.
 const ENTRY: &str = "{value, constraints}";
 
 /// An element of a key's list.
@@ -133,11 +132,11 @@ fn malformed(at: Position, problem: String) -> DynamicConfigError {
     DynamicConfigError::Form { at: Place(Some(at)), problem }
 }
 
-/// What a key's name turned out to be.
+/// The result of resolving a key's name.
 enum Target {
     Served(usize, KnownKey),
     Fixed(KnownKey, &'static Value),
-    /// Known to Temporal, now or once; without effect here.
+    /// A current or retired Temporal key that has no effect here.
     NoEffect,
 }
 
@@ -145,7 +144,7 @@ struct Loader {
     entries: Vec<Vec<Entry>>,
     errors: Vec<DynamicConfigError>,
     warnings: Vec<Warning>,
-    /// The texts of the warnings.
+    /// The messages of `warnings`, for deduplication.
     warned: BTreeSet<String>,
 }
 
@@ -159,7 +158,7 @@ impl Loader {
         }
     }
 
-    /// Reads a file to its end, whatever is wrong with it.
+    /// Reads a whole file, collecting errors instead of stopping at the first.
     fn file(&mut self, text: &str) {
         let mut problems = Problems::default();
         let root = Node::parse(text, 0, &mut problems);
@@ -235,7 +234,7 @@ impl Loader {
         Ok(())
     }
 
-    /// All that was found, in its order.
+    /// All errors and warnings, in file order.
     fn told(self) -> Vec<Problem> {
         let mut problems = Problems::default();
         for error in self.errors {
@@ -269,7 +268,7 @@ impl Loader {
         Ok(())
     }
 
-    /// What a key is, with the warning that belongs to its name alone.
+    /// Resolves a key's name, and warns if it is retired or unsupported.
     fn target(&mut self, key: &str, at: Place) -> Result<Target, DynamicConfigError> {
         let Some(known) = known_key(key) else {
             let Some(retired) = retired_key(key) else {
@@ -306,7 +305,7 @@ impl Loader {
         Ok(())
     }
 
-    /// Makes a warning of what can be lived with.
+    /// Downgrades an unknown-key error to a warning.
     fn tolerate(&mut self, error: DynamicConfigError) -> Result<(), DynamicConfigError> {
         match error {
             DynamicConfigError::UnknownKey { at, key, suggestion } => {
@@ -318,7 +317,7 @@ impl Loader {
     }
 
     fn warn(&mut self, warning: Warning) {
-        // Once, wherever it comes from.
+        // Report each warning once, whatever its source.
         if self.warned.insert(warning.to_string()) {
             self.warnings.push(warning);
         }
@@ -334,7 +333,7 @@ fn wrong(key: &'static str, wanted: &'static str, value: &Value, at: Place) -> D
     DynamicConfigError::Value { at, key, wanted, given: value.to_string() }
 }
 
-/// The constraints of an entry; the inner error says why no look-up can ever match them.
+/// Reads an entry's constraints. The inner error explains why no lookup can match them.
 fn read_constraints(key: KnownKey, given: &[node::Entry]) -> Result<Result<Constraints, String>, DynamicConfigError> {
     let mut constraints = Constraints::default();
     let mut never = None;
@@ -347,7 +346,7 @@ fn read_constraints(key: KnownKey, given: &[node::Entry]) -> Result<Result<Const
                 Err(refuse(format!("constraint {name} takes text, not {value}")))
             }
         };
-        // A look-up only ever names what the key's scope has.
+        // A lookup only uses the constraints in the key's scope.
         let fits = match name.to_ascii_lowercase().as_str() {
             "namespace" => {
                 constraints.namespace = text()?;

@@ -1,4 +1,4 @@
-//! A YAML text as a tree that knows where everything stands.
+//! A YAML tree with source positions.
 
 use std::{collections::HashMap, fmt};
 
@@ -10,10 +10,10 @@ use crate::{
     problem::{Cause, Position, Problems},
 };
 
-/// Lists and maps within each other. Reading one takes up to 32 kB of stack in a debug build, and a thread has 2 MB.
+/// Maximum nesting of lists and maps. Each level takes up to 32 kB of stack in a debug build, and a thread has 2 MB.
 const NESTING_MAX: usize = 32;
 
-/// A value and where it stands.
+/// A value and its position.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Node {
     pub(crate) at: Position,
@@ -23,13 +23,13 @@ pub(crate) struct Node {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Data {
     Null,
-    /// What YAML takes it for, and the text as it stands in the file.
+    /// The scalar's YAML type and its source text.
     Scalar(Kind, String),
     List(Vec<Node>),
     Map(Vec<Entry>),
 }
 
-/// What YAML takes a scalar for.
+/// The YAML type of a scalar.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Kind {
     Bool(bool),
@@ -46,12 +46,11 @@ pub(crate) struct Entry {
 }
 
 impl Node {
-    /// Reads the text of the `file`th file. What is not YAML gives the problem and nothing else; a key that
-    /// a map has twice is a problem, and the first holds.
+    /// Parses the text of file number `file`. Invalid YAML records a problem and returns `None`. A duplicate key
+    /// records a problem, and the first value is kept.
     pub(crate) fn parse(text: &str, file: usize, problems: &mut Problems) -> Option<Self> {
-        // As in Temporal's reader, only true and false are booleans. Keys given twice are passed on, so that
-        // all of them can be told.
-        // Comments say nothing here, and the parser would only keep so many of them in a row.
+        // As in Temporal's parser, only true and false are booleans. Duplicate keys are passed through, so that all of
+        // them can be reported. Comments are dropped, because the parser limits how many it keeps in a row.
         let options = serde_saphyr::options! {
             emit_comments: false,
             strict_booleans: true,
@@ -67,7 +66,7 @@ impl Node {
         }
     }
 
-    /// The value without its places.
+    /// The value without positions.
     pub(crate) fn value(&self) -> Value {
         match &self.data {
             Data::Null => Value::Null,
@@ -85,7 +84,7 @@ impl Node {
     }
 }
 
-/// The value in a few words.
+/// A short description of the value, for messages.
 impl fmt::Display for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.data {
@@ -98,7 +97,7 @@ impl fmt::Display for Node {
     }
 }
 
-/// A value that is longer than this is cut in messages.
+/// Values longer than this are truncated in messages.
 const SHOWN_MAX: usize = 60;
 
 fn shortened(text: &str) -> String {
@@ -112,7 +111,7 @@ fn place(error: &serde_saphyr::Error, file: usize) -> Position {
     error.location().map_or(Position::start(file), |location| position(file, location))
 }
 
-/// One line, without the place, which is told apart.
+/// The parser's message on one line, without the position, which is reported separately.
 fn words(error: &serde_saphyr::Error, text: &str) -> String {
     let error = error.without_snippet();
     if let serde_saphyr::Error::MultipleDocuments { .. } = error {
@@ -128,11 +127,11 @@ fn words(error: &serde_saphyr::Error, text: &str) -> String {
 }
 
 fn position(file: usize, location: Location) -> Position {
-    // Unknown places count as 0.
+    // The parser reports an unknown position as 0.
     Position { file, line: location.line().max(1), column: location.column().max(1) }
 }
 
-/// What the parser gives. Plain scalars come without their text, which the tree takes from the source.
+/// The parser's output. Plain scalars lack their text, which the tree takes from the source.
 enum Raw {
     Null,
     Plain(Kind),
@@ -176,7 +175,7 @@ impl Tree<'_> {
         entries
     }
 
-    /// A plain scalar as it stands in the file: `0666` is text to a key that takes text.
+    /// The source text of a plain scalar, so that `0666` stays intact for a key that takes a string.
     fn source(&self, at: Location, kind: Kind) -> String {
         let span = at.span();
         let source = span.byte_offset().zip(span.byte_len()).and_then(|(from, length)| {

@@ -1,10 +1,10 @@
-//! What a check finds in a configuration file, in words for the operator.
+//! The problems that a configuration check reports, worded for operators.
 
 use std::fmt;
 
 use crate::{DynamicConfigError, Warning};
 
-/// Where something stands in the files that are checked together.
+/// A position in one of the files that are checked together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     /// Which file, counted from 0.
@@ -28,14 +28,14 @@ impl Default for Position {
     }
 }
 
-/// How much a problem weighs.
+/// The severity of a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// No server should start from the file.
+    /// A server should not start with this file.
     Error,
-    /// The file is taken, and something in it does not do what it seems to.
+    /// The file is accepted, but part of it does not do what it appears to.
     Warning,
-    /// The file is right, and this release cannot serve a part of it.
+    /// The file is valid, but this release does not support part of it.
     Note,
 }
 
@@ -49,30 +49,30 @@ impl fmt::Display for Severity {
     }
 }
 
-/// Something found in a file. Its cause displays as one line without the place.
+/// A problem in a file. Its cause displays as one line without the position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Where.
+    /// The position.
     pub at: Position,
-    /// What.
+    /// The cause.
     pub cause: Cause,
 }
 
-/// What was found. `key` is always the whole path, such as `persistence.defaultStore`.
+/// The cause of a problem. `key` is always the full path, such as `persistence.defaultStore`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Cause {
-    /// The text is not YAML, or of another shape than a configuration has.
+    /// The text is not YAML, or does not have the structure of a configuration.
     #[error("{0}")]
     Form(String),
-    /// The text has to be rendered before anybody can read it.
+    /// The text is a template that must be rendered first.
     #[error(
         "the file is a Go template (# {marker} in line {line}) and is not rendered here; \
          check what it renders to, or remove that comment when nothing needs rendering"
     )]
     Template {
-        /// The word that says so.
+        /// The marker that identifies it as a template.
         marker: &'static str,
-        /// The line it stands in.
+        /// The marker's line.
         line: u64,
     },
     /// Neither kind of configuration has any of the top-level keys.
@@ -81,31 +81,31 @@ pub enum Cause {
          a dynamic one such as frontend.rps; --kind says what it is"
     )]
     Unrecognised,
-    /// Temporal would read past such a key without a word.
+    /// An unknown key, which Temporal would silently ignore.
     #[error("unknown key {key}{}", unknown(.nearest, .known))]
     UnknownKey {
-        /// As given.
+        /// The key as written.
         key: String,
         /// The key that was probably meant.
         nearest: Option<&'static str>,
-        /// The keys there are.
+        /// The valid keys at this level.
         known: &'static [&'static str],
     },
-    /// A key of the other kind of configuration.
+    /// A dynamic configuration key in a static file.
     #[error(
         "{key} is a dynamic config key; move it to the file that dynamicConfigClient.filepath names, \
          as a list of {{value, constraints}}"
     )]
     DynamicKey {
-        /// As given.
+        /// The key as written.
         key: String,
     },
-    /// A map has a key twice.
+    /// A duplicate key in a map.
     #[error("{key} is given twice, first in line {first}; keep one of them")]
     Twice {
         /// The key.
         key: String,
-        /// Line of the first.
+        /// The line of the first occurrence.
         first: u64,
     },
     /// A value of the wrong type or out of range.
@@ -118,7 +118,7 @@ pub enum Cause {
         /// What was given.
         given: String,
     },
-    /// A key that must be given.
+    /// A required key is missing.
     #[error("{key} is missing; write {write}")]
     Missing {
         /// The key.
@@ -126,16 +126,16 @@ pub enum Cause {
         /// What to write.
         write: String,
     },
-    /// Things that exclude each other, with what to write instead.
+    /// Conflicting settings, with the remedy.
     #[error("{0}")]
     Contradiction(String),
-    /// Something that has no effect or another one than it seems to.
+    /// A setting that has no effect, or a surprising one.
     #[error("{0}")]
     Doubt(String),
-    /// Something that this release does not serve, and without which no server starts.
+    /// An unsupported feature that prevents the server from starting.
     #[error("{0}")]
     NotServed(String),
-    /// Something that this release does not act on, and that can do without.
+    /// An unsupported feature that the server can ignore.
     #[error("{key} has no effect in this release: {why}")]
     NoEffect {
         /// The key.
@@ -143,16 +143,16 @@ pub enum Cause {
         /// Why.
         why: &'static str,
     },
-    /// What the loader of dynamic configuration refuses.
+    /// An error from loading dynamic configuration.
     #[error("{}", .0.without_place())]
     Dynamic(DynamicConfigError),
-    /// What the loader of dynamic configuration warns of.
+    /// A warning from loading dynamic configuration.
     #[error("{}", .0.without_place())]
     DynamicWarning(Warning),
 }
 
 impl Problem {
-    /// How much it weighs.
+    /// The problem's severity.
     pub fn severity(&self) -> Severity {
         match self.cause {
             Cause::Form(_)
@@ -171,7 +171,7 @@ impl Problem {
     }
 }
 
-/// Known keys are listed up to this many.
+/// An error message lists the valid keys only if there are at most this many.
 const KNOWN_LISTED_MAX: usize = 12;
 
 fn unknown(nearest: &Option<&'static str>, known: &[&'static str]) -> String {
@@ -182,7 +182,7 @@ fn unknown(nearest: &Option<&'static str>, known: &[&'static str]) -> String {
     }
 }
 
-/// Collects what is found.
+/// Collects problems.
 #[derive(Debug, Default)]
 pub(crate) struct Problems(Vec<Problem>);
 
@@ -207,7 +207,7 @@ impl Problems {
         self.add(at, Cause::Missing { key: key.into(), write: write.into() });
     }
 
-    /// All of them in the order of the files, each once.
+    /// Returns the problems in file order, without duplicates.
     pub(crate) fn into_sorted(mut self) -> Vec<Problem> {
         self.0.sort_by_key(|problem| problem.at);
         self.0.dedup();

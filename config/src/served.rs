@@ -1,4 +1,4 @@
-//! The dynamic config keys that this server acts on. They are declared where their values are used: see
+//! The dynamic configuration keys that this server supports. They are declared where their values are used: see
 //! [`mod@perdure_kernel::settings`].
 
 use std::sync::LazyLock;
@@ -16,7 +16,7 @@ use perdure_kernel::{
 
 use crate::{format_duration, value::Value};
 
-/// Every key that is served.
+/// Every supported key.
 pub static SERVED: LazyLock<Vec<Served>> = LazyLock::new(|| {
     [
         Limits::keys(),
@@ -38,8 +38,8 @@ pub static SERVED: LazyLock<Vec<Served>> = LazyLock::new(|| {
     .concat()
 });
 
-/// Keys for which this server always behaves as with one value. Giving that value is taken in silence,
-/// any other with a warning: harnesses and operators' files set them by habit.
+/// Keys that have a fixed value in this server. Test harnesses and operators often set them, so that value is accepted
+/// silently. Any other value causes a warning.
 pub static FIXED: &[(&str, Value)] = &[
     ("frontend.enableServerVersionCheck", Value::Bool(false)),
     ("frontend.keepAlivePermitWithoutStream", Value::Bool(true)),
@@ -53,12 +53,12 @@ pub static FIXED: &[(&str, Value)] = &[
     ("history.enableUpdateWithStartRetryOnClosedWorkflowAbort", Value::Bool(true)),
     ("history.enableUpdateWithStartRetryableErrorOnClosedWorkflowAbort", Value::Bool(true)),
     ("system.enableStickyQuery", Value::Bool(true)),
-    // Reset points are rebuilt from the history, and must not depend on when.
+    // Reset points are rebuilt from history, so they must not depend on a setting that can change.
     ("history.historyMaxAutoResetPoints", Value::Int(20)),
     ("system.forceSearchAttributesCacheRefreshOnRead", Value::Bool(true)),
 ];
 
-/// The typed form of a value for a key, or what the key takes.
+/// Converts a value to its key's type. The error describes the accepted values.
 pub(crate) fn read(served: &Served, value: &Value) -> Result<Setting, &'static str> {
     let setting = match served.default {
         Setting::Count(_) => value
@@ -77,14 +77,14 @@ pub(crate) fn read(served: &Served, value: &Value) -> Result<Setting, &'static s
         Setting::Names(_) => value.as_names().map(Setting::Names).ok_or("a list of names"),
         Setting::VisibilityWriteMode(_) => match value {
             Value::Text(name) => VisibilityWriteMode::from_name(name),
-            // What YAML makes of the words without quotes.
+            // YAML may parse unquoted `off` and `on` as booleans.
             Value::Bool(false) => Some(VisibilityWriteMode::First),
             Value::Bool(true) => Some(VisibilityWriteMode::Second),
             Value::Null | Value::Int(_) | Value::Float(_) | Value::List(_) | Value::Map(_) => None,
         }
         .map(Setting::VisibilityWriteMode)
         .ok_or("off, on or dual"),
-        Setting::Text(_) => value.as_text().map(Setting::Text).ok_or("a text"),
+        Setting::Text(_) => value.as_text().map(Setting::Text).ok_or("a string"),
         Setting::Retries(_) => value.as_retries().map(Setting::Retries),
     }?;
     match served.range {
@@ -93,7 +93,7 @@ pub(crate) fn read(served: &Served, value: &Value) -> Result<Setting, &'static s
     }
 }
 
-/// A value as a file has it.
+/// Formats a value in file syntax.
 pub(crate) fn written(setting: &Setting) -> String {
     match setting {
         Setting::Count(value) => value.to_string(),
@@ -121,12 +121,12 @@ pub(crate) fn written(setting: &Setting) -> String {
     }
 }
 
-/// The table's index of a key, by name in any case.
+/// A key's index in the table. The name is case-insensitive.
 pub(crate) fn slot(name: &str) -> Option<usize> {
     SERVED.iter().position(|served| served.name.eq_ignore_ascii_case(name))
 }
 
-/// The value that the server behaves as with, for a [`FIXED`] key.
+/// The fixed value of a [`FIXED`] key.
 pub(crate) fn fixed(name: &str) -> Option<&'static Value> {
     FIXED.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
 }
@@ -155,7 +155,7 @@ mod tests {
                 Setting::VisibilityWriteMode(_) | Setting::Text(_) => "string",
             };
             assert!(known.kind.starts_with(kind), "{}", served.name);
-            // The look-ups know these three scopes.
+            // Lookups support only these three scopes.
             assert!(matches!(served.scope, Scope::Global | Scope::Namespace | Scope::TaskQueue));
         }
         for (name, value) in FIXED {

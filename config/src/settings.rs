@@ -1,4 +1,4 @@
-//! A snapshot of the configuration, and what services read from it.
+//! A snapshot of the dynamic configuration, and typed lookups in it.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -19,11 +19,11 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Settings {
     version: u64,
-    /// By the names of their keys. Few keys have any.
+    /// Entries by key name. Few keys have any.
     entries: BTreeMap<&'static str, Vec<Entry>>,
 }
 
-/// A value and for whom it holds.
+/// A value and its constraints.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Entry {
     pub(crate) constraints: Constraints,
@@ -31,7 +31,7 @@ pub(crate) struct Entry {
 }
 
 impl Settings {
-    /// Entries stand in the order of [`SERVED`].
+    /// `entries` is in the order of [`SERVED`].
     pub(crate) fn new(entries: Vec<Vec<Entry>>) -> Self {
         let named = SERVED.iter().map(|served| served.name).zip(entries);
         Self { version: 0, entries: named.filter(|(_, entries)| !entries.is_empty()).collect() }
@@ -41,13 +41,13 @@ impl Settings {
         Self { version, ..self }
     }
 
-    /// Grows by one with every replacement in a [`crate::DynamicConfig`]: what was computed from settings
-    /// of the same version holds.
+    /// Incremented by every replacement in a [`crate::DynamicConfig`]. Values derived from the same version are still
+    /// valid.
     pub fn version(&self) -> u64 {
         self.version
     }
 
-    /// The settings of a group as they hold `at`.
+    /// Reads a group's settings for the scope `at`.
     pub fn read<G: Group>(&self, at: At<'_>) -> G {
         G::read(|key| {
             let found = at.find(self.entries.get(key)?, |entry| &entry.constraints)?;
@@ -55,24 +55,24 @@ impl Settings {
         })
     }
 
-    /// The limits in force for a namespace.
+    /// The limits in effect for a namespace.
     pub fn limits(&self, namespace: &str) -> Limits {
         Limits { requests: self.request_limits(namespace, 1), ..self.read(At::Namespace(namespace)) }
     }
 
-    /// What each of a cluster's frontends admits of a namespace.
+    /// A namespace's admission limits on one of the cluster's `frontends`.
     pub fn request_limits(&self, namespace: &str, frontends: usize) -> RequestLimits {
         self.read::<RequestSettings>(At::Namespace(namespace)).limits(frontends)
     }
 
-    /// What a task queue goes by.
+    /// The settings of a task queue.
     pub fn task_queue(&self, namespace: &str, name: &str, kind: TaskQueueType) -> QueueSettings {
         self.read(At::TaskQueue { namespace, name, kind })
     }
 }
 
 impl fmt::Display for Settings {
-    /// Every served key with its entries, in the form a file takes; keys without entries show their default.
+    /// Prints every supported key with its entries, in file syntax. Keys without entries show their default.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for served in SERVED.iter() {
             writeln!(f, "# {}", served.feeds)?;

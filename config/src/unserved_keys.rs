@@ -1,6 +1,6 @@
 //! Why a dynamic configuration key of Temporal has no effect here.
 
-/// Fragments of key names in lower case, and the reason for keys that contain one. The first match counts.
+/// Lower-case fragments of key names, and the reason for keys that contain one. The first match wins.
 const REASONS: &[(&[&str], &str)] = &[
     (
         &["namespacemaxqps"],

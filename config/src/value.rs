@@ -1,4 +1,4 @@
-//! A value as a file or a flag gives it, before its key says what type it must have.
+//! An untyped value from a file or flag, before conversion to its key's type.
 
 use std::{fmt, time::Duration};
 
@@ -50,7 +50,7 @@ impl Value {
         }
     }
 
-    /// A truth value, or one of the words that Temporal takes for it.
+    /// A boolean, or one of the strings that Temporal accepts as one.
     pub(crate) fn as_bool(&self) -> Option<bool> {
         match self {
             Self::Bool(value) => Some(*value),
@@ -63,8 +63,8 @@ impl Value {
         }
     }
 
-    /// The addresses that callbacks may go to: a list of maps with `Pattern` and `AllowInsecure`, in any case.
-    /// As in Temporal, an entry without a pattern is left out.
+    /// Allowed callback addresses: a list of maps with the case-insensitive fields `Pattern` and `AllowInsecure`. As in
+    /// Temporal, an entry without a pattern is skipped.
     pub(crate) fn as_addresses(&self) -> Result<Vec<AddressRule>, &'static str> {
         const FORM: &str = "a list of {Pattern: host:port, AllowInsecure: true or false}";
         let Self::List(entries) = self else { return Err(FORM) };
@@ -86,7 +86,7 @@ impl Value {
         Ok(rules)
     }
 
-    /// Defaults of retry policies: a map of those that differ from Temporal's own, with names in any case.
+    /// Retry policy defaults: a map with case-insensitive field names. Missing fields keep Temporal's defaults.
     pub(crate) fn as_retries(&self) -> Result<RetryDefaults, &'static str> {
         const FORM: &str = "a map with InitialInterval or InitialIntervalInSeconds (above 0), BackoffCoefficient and \
                             MaximumIntervalCoefficient (1 or more), MaximumAttempts (0 or more)";
@@ -110,14 +110,14 @@ impl Value {
         Ok(defaults)
     }
 
-    /// A list of texts.
+    /// A list of strings.
     pub(crate) fn as_names(&self) -> Option<Vec<String>> {
         let Self::List(entries) = self else { return None };
         let text = |entry: &Self| if let Self::Text(text) = entry { Some(text.clone()) } else { None };
         entries.iter().map(text).collect()
     }
 
-    /// A text.
+    /// A string.
     pub(crate) fn as_text(&self) -> Option<String> {
         if let Self::Text(text) = self { Some(text.clone()) } else { None }
     }

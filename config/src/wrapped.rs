@@ -1,4 +1,4 @@
-//! Configuration inside of somebody else's files: ConfigMaps of Kubernetes, and values of Temporal's Helm chart.
+//! Configuration embedded in Kubernetes ConfigMaps and in the values of Temporal's Helm chart.
 
 use crate::{
     check::{Checked, FileKind, check_file},
@@ -9,10 +9,10 @@ use crate::{
     template::Environment,
 };
 
-/// Keys of a datastore in the chart's values that concern the chart alone.
+/// Datastore keys in the chart's values that only the chart uses.
 const OF_THE_CHART: [&str; 4] = ["existingSecret", "secretKey", "createDatabase", "manageSchema"];
 
-/// Where the chart puts what stands in `server.config`: the section of the configuration, and the key in it.
+/// Maps each key of the chart's `server.config` to a section and key of the static configuration.
 const MOVED: [(&str, &str, &str); 5] = [
     ("logLevel", "log", "level"),
     ("tls", "global", "tls"),
@@ -21,7 +21,7 @@ const MOVED: [(&str, &str, &str); 5] = [
     ("clusterMetadata", "clusterMetadata", ""),
 ];
 
-/// What a file is that no server reads, though a configuration is in it; `None` for all others.
+/// Detects a ConfigMap or Helm values file. Returns `None` for any other file.
 pub(crate) fn kind_of(root: &Node) -> Option<FileKind> {
     if scalar(root, "kind") == Some("ConfigMap") || config_maps(root).next().is_some() {
         return Some(FileKind::ConfigMap);
@@ -31,22 +31,22 @@ pub(crate) fn kind_of(root: &Node) -> Option<FileKind> {
     of_chart.then_some(FileKind::HelmValues)
 }
 
-/// What such a file is to be replaced by where a server reads it.
+/// The error message, with the remedy, for a server that is given such a file.
 pub(crate) fn instead(root: &Node) -> Option<&'static str> {
     match kind_of(root)? {
         FileKind::ConfigMap => Some(
-            "this is a ConfigMap of Kubernetes, not a configuration: name the file that Kubernetes makes of it, or save \
+            "this is a Kubernetes ConfigMap, not a configuration: name the file that is mounted from it, or save \
              the text below data in a file of its own",
         ),
         FileKind::HelmValues => Some(
-            "these are values of a Helm chart, not a configuration: name the file that the chart makes of them (helm \
-             template shows it)",
+            "these are values of a Helm chart, not a configuration: name the file that the chart generates from them \
+             (helm template shows it)",
         ),
         FileKind::Static | FileKind::Dynamic => None,
     }
 }
 
-/// Checks what is configuration in such a file; `None` when it is none.
+/// Checks the configuration embedded in such a file. Returns `None` for any other file.
 pub(crate) fn check(text: &str, environment: Environment<'_>) -> Option<Checked> {
     // Most files are neither, and need not be read twice.
     let begins = |word: &str| text.lines().any(|line| line.starts_with(word));
@@ -88,7 +88,7 @@ fn check_manifests(text: &str, environment: Environment<'_>) -> Option<Checked> 
     any.then_some(Checked { kind: Some(FileKind::ConfigMap), problems: found })
 }
 
-/// The documents of a text, each where it stands: lines of the others are empty in it.
+/// Splits a YAML stream into documents. Each is padded with empty lines to keep its line numbers.
 fn documents(text: &str) -> Vec<String> {
     let mut documents = vec![String::new()];
     for (number, line) in text.lines().enumerate() {
@@ -102,7 +102,7 @@ fn documents(text: &str) -> Vec<String> {
     documents
 }
 
-/// What is wrong with a file of a ConfigMap; `None` for one that holds something else.
+/// Checks one file of a ConfigMap. Returns `None` if it is not a configuration.
 fn check_data(file: &Entry, source: &str, environment: Environment<'_>) -> Option<Vec<Problem>> {
     let Data::Scalar(Kind::Text, text) = &file.node.data else { return None };
     let Checked { kind, problems } = check_file(text, None, environment);
@@ -115,8 +115,7 @@ fn check_data(file: &Entry, source: &str, environment: Environment<'_>) -> Optio
     Some(problems.into_iter().map(|problem| Problem { at: place(problem.at), cause: problem.cause }).collect())
 }
 
-/// Where something stands in the whole file that stands so in one of its texts. What is not written line for line is at
-/// its key.
+/// Maps positions in an embedded file to the manifest. Unless the file is a literal block, they all map to its key.
 fn placed<'a>(file: &Entry, source: &'a str) -> impl Fn(Position) -> Position + 'a {
     let key = file.at;
     let lines = |from: u64| source.lines().skip(usize::try_from(from).unwrap_or(usize::MAX));
@@ -147,7 +146,7 @@ fn check_values(text: &str) -> Option<Checked> {
     Some(Checked { kind: Some(kind), problems })
 }
 
-/// The static configuration that the chart makes of its values, as far as they say anything.
+/// Builds the partial static configuration that the chart would generate from its values.
 fn configuration(config: &Node, server: &Node) -> Node {
     let mut sections: Vec<Entry> = Vec::new();
     let mut put = |section: &str, entry: Entry| match sections.iter_mut().find(|known| known.key == section) {
@@ -168,7 +167,7 @@ fn configuration(config: &Node, server: &Node) -> Node {
             None => {}
         }
     }
-    // Charts before those with `datastores` describe stores in words of their own.
+    // Older charts without `datastores` describe stores in their own format.
     if let Some(persistence) = entry(config, "persistence").filter(|found| entry(&found.node, "datastores").is_some()) {
         let mut persistence = persistence.clone();
         remove(&mut persistence.node, &OF_THE_CHART);
@@ -185,7 +184,7 @@ fn remove(node: &mut Node, keys: &[&str]) {
     }
 }
 
-/// A ConfigMap, or those of a list.
+/// The root ConfigMap, or the ConfigMaps in a `List`.
 fn config_maps(root: &Node) -> impl Iterator<Item = &Node> {
     let items = match entry(root, "items").map(|items| &items.node.data) {
         Some(Data::List(items)) => items.as_slice(),

@@ -1,4 +1,4 @@
-//! `archival` and `namespaceDefaults`: where closed workflows go in the end.
+//! `archival` and `namespaceDefaults`: archival of closed workflows.
 
 use perdure_kernel::random::is_uuid;
 
@@ -12,17 +12,17 @@ use crate::{
 };
 
 section! {
-    /// Where closed workflows go in the end.
+    /// Archival of closed workflows.
     pub struct Archival {
-        /// Their histories.
+        /// History archival.
         "history" history: Archive,
-        /// Their records of visibility.
+        /// Visibility archival.
         "visibility" visibility: Archive,
-        /// By the names of namespaces, the ids under which another cluster archived them. Temporal has no such key.
+        /// The ids under which another cluster archived namespaces, by namespace name. Temporal has no such key.
         "formerNamespaceIds" former_namespace_ids: Entries<Item<String>>,
     }
     unread {
-        "status": "archival.history.state and archival.visibility.state say it; remove it",
+        "status": "archival.history.state and archival.visibility.state replace it; remove it",
     }
 }
 
@@ -33,21 +33,21 @@ section! {
         "state" state: Item<Option<ArchivalState>> = Some(ArchivalState::Disabled),
         /// Whether it is read.
         "enableRead" enable_read: Item<bool>,
-        /// Where it is.
+        /// Its storage providers.
         "provider" provider: Option<Provider>,
     }
 }
 
 section! {
-    /// Where an archive is. The scheme of a namespace's URI chooses among them.
+    /// Storage providers of an archive. The scheme of a namespace's URI selects one.
     pub struct Provider {
         /// Files, `file://`.
         "filestore" filestore: Option<Filestore>,
-        /// Google's storage, `gs://`.
+        /// Google Cloud Storage, `gs://`.
         "gstorage" gstorage: Option<Gstorage>,
-        /// Amazon's S3 and what is like it, `s3://`.
+        /// Amazon S3 and compatible stores, `s3://`.
         "s3store" s3store: Option<S3Store>,
-        /// Given in code, by scheme.
+        /// Providers that the embedding program supplies, by scheme.
         "customStores" custom_stores: Entries<Option<Value>>,
     }
 }
@@ -55,17 +55,17 @@ section! {
 section! {
     /// An archive in files.
     pub struct Filestore {
-        /// Rights of a file, in octal.
+        /// File permissions, in octal.
         "fileMode" file_mode: Item<String>,
-        /// Rights of a folder, in octal.
+        /// Directory permissions, in octal.
         "dirMode" dir_mode: Item<String>,
     }
 }
 
 section! {
-    /// An archive in Google's storage.
+    /// An archive in Google Cloud Storage.
     pub struct Gstorage {
-        /// File of the credentials.
+        /// The credentials file.
         "credentialsPath" credentials_path: Item<String>,
     }
 }
@@ -75,17 +75,17 @@ section! {
     pub struct S3Store {
         /// Region.
         "region" region: Item<String>,
-        /// Another address than Amazon's.
+        /// The endpoint of an S3-compatible store.
         "endpoint" endpoint: Item<String>,
-        /// Whether buckets are named in the path.
+        /// Whether to use path-style bucket addressing.
         "s3ForcePathStyle" s3_force_path_style: Item<bool>,
-        /// What the client logs, as a sum of flags.
+        /// The client's log level, as a sum of flags.
         "logLevel" log_level: Item<u32>,
     }
 }
 
 section! {
-    /// What a new namespace begins with.
+    /// Defaults for new namespaces.
     pub struct NamespaceDefaults {
         /// Its archives.
         "archival" archival: NamespaceArchival,
@@ -95,9 +95,9 @@ section! {
 section! {
     /// The archives of a new namespace.
     pub struct NamespaceArchival {
-        /// Of histories.
+        /// The history archive.
         "history" history: NamespaceArchive,
-        /// Of visibility.
+        /// The visibility archive.
         "visibility" visibility: NamespaceArchive,
     }
 }
@@ -107,7 +107,7 @@ section! {
     pub struct NamespaceArchive {
         /// Whether the namespace uses it.
         "state" state: Item<Option<NamespaceArchivalState>> = Some(NamespaceArchivalState::Disabled),
-        /// Where it is.
+        /// The archive's URI.
         "URI" uri: Item<String>,
     }
 }
@@ -115,11 +115,11 @@ section! {
 choice! {
     /// Whether an archive is written.
     pub enum ArchivalState, any case: false {
-        /// It is.
+        /// Archival is on.
         Enabled = "enabled",
-        /// It is not.
+        /// Archival is off.
         Disabled = "disabled",
-        /// Not for now.
+        /// Archival is temporarily off.
         Paused = "paused",
     }
 }
@@ -127,9 +127,9 @@ choice! {
 choice! {
     /// Whether a namespace uses an archive.
     pub enum NamespaceArchivalState, any case: false {
-        /// It does.
+        /// The namespace uses the archive.
         Enabled = "enabled",
-        /// It does not.
+        /// The namespace does not use the archive.
         Disabled = "disabled",
     }
 }
@@ -151,12 +151,12 @@ impl Archival {
 }
 
 impl Archive {
-    /// An archive is there as a whole or not at all: state, provider and the URI of new namespaces.
+    /// Checks that the state, the provider and the default namespace URI are either all set or all absent.
     fn check(&self, kind: &str, namespace: &NamespaceArchive, problems: &mut Problems) {
         let at = self.state.place(&self.origin);
         let (archive, uri) = (format!("archival.{kind}"), format!("namespaceDefaults.archival.{kind}.URI"));
         if self.state.is_refused() {
-            // Whatever else is said follows from it.
+            // The state is invalid, so further problems would only be consequences of that.
         } else if *self.state == Some(ArchivalState::Enabled) {
             if !namespace.uri.is_given() && !namespace.uri.is_refused() {
                 problems.contradiction(
@@ -203,7 +203,7 @@ impl Provider {
         }) {
             if u32::from_str_radix(mode, 8).is_err() && !mode.is_refused() {
                 let place = self.filestore.as_ref().map_or(self.origin.at, |files| mode.place(&files.origin));
-                let takes = "rights in octal, such as \"0666\"".to_owned();
+                let takes = "permissions in octal, such as \"0666\"".to_owned();
                 problems.add(place, Cause::Value { key: mode_key, takes, given: format!("{:?}", mode.value) });
             }
         }

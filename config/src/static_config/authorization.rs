@@ -1,4 +1,4 @@
-//! `global.authorization`: who may do what.
+//! `global.authorization`: authentication and authorization of callers.
 
 use std::time::Duration;
 
@@ -10,35 +10,35 @@ use super::{
 use crate::problem::{Cause, Problems};
 
 section! {
-    /// Who may do what.
+    /// Authentication and authorization of callers.
     pub struct Authorization {
-        /// Who decides; without it everything is allowed.
+        /// The authorizer. Without one, every call is allowed.
         "authorizer" authorizer: Item<Option<Provider>>,
-        /// Who says what a caller may do; without it everybody may do everything.
+        /// The claim mapper, which derives a caller's roles. Without one, every caller has all permissions.
         "claimMapper" claim_mapper: Item<Option<Provider>>,
-        /// Keys that tokens are checked with.
+        /// The keys that verify tokens.
         "jwtKeyProvider" jwt_key_provider: JwtKeyProvider,
-        /// Claim of the token that lists permissions; one inside others is `outer.inner`.
+        /// The token claim that lists permissions. A nested claim is written `outer.inner`.
         "permissionsClaimName" permissions_claim_name: Item<String> = "permissions".to_owned(),
-        /// Reads a permission: a regular expression with the groups `namespace` and `role`.
+        /// A regular expression that parses a permission, with the groups `namespace` and `role`.
         "permissionsRegex" permissions_regex: Item<String>,
-        /// Header of the token.
+        /// The header that carries the token.
         "authHeaderName" auth_header_name: Item<String> = "authorization".to_owned(),
-        /// Header of further data for a claim mapper.
+        /// The header that carries extra data for a claim mapper.
         "authExtraHeaderName" auth_extra_header_name: Item<String> = "authorization-extras".to_owned(),
         /// Audience that a token must have.
         "audience" audience: Item<String>,
         /// Tokens of calls to other clusters.
         "remoteClusterAuth" remote_cluster_auth: RemoteClusterAuth,
-        /// Claim that says who the caller is. This and what follows are keys that Temporal does not have.
+        /// The claim that identifies the caller. Temporal has neither this key nor those below.
         "subjectClaimName" subject_claim_name: Item<String> = "sub".to_owned(),
         /// Claim that lists the caller's groups.
         "groupsClaimName" groups_claim_name: Item<String> = "groups".to_owned(),
-        /// Permissions of groups, `namespace:role`, by the group.
+        /// Permissions (`namespace:role`) by group.
         "groupPermissions" group_permissions: Entries<Vec<Item<String>>>,
-        /// The rules that `authorizer: rules` decides by.
+        /// The rules file of `authorizer: rules`.
         "rulesFile" rules_file: Item<String>,
-        /// The service that `authorizer: external` asks.
+        /// The service that `authorizer: external` calls.
         "external" external: ExternalAuthorizer,
     }
     added {
@@ -48,13 +48,14 @@ section! {
 }
 
 section! {
-    /// A service that decides, which speaks `envoy.service.auth.v3.Authorization`.
+    /// An external authorizer that implements `envoy.service.auth.v3.Authorization`.
     pub struct ExternalAuthorizer {
         /// `http://host:port` or `https://host:port`.
         "address" address: Item<String>,
-        /// How long an answer may take; a later one is a refusal.
+        /// The timeout of a decision. A call that times out is denied.
         "timeout" timeout: Item<Duration> = Duration::from_millis(200),
-        /// How long an answer holds for the same caller, address, headers, call and namespace; 0 asks every time.
+        /// How long a decision is cached for the same caller, address, headers, API and namespace. 0 disables the
+        /// cache.
         "cacheFor" cache_for: Item<Duration> = Duration::from_secs(5),
     }
     added {
@@ -78,17 +79,17 @@ section! {
         "rootCaData" root_ca_data: Vec<Item<String>>,
         /// File of the client certificate.
         "certFile" cert_file: Item<String>,
-        /// File of its key.
+        /// File of the client key.
         "keyFile" key_file: Item<String>,
         /// The client certificate, in base64.
         "certData" cert_data: Item<String>,
-        /// Its key, in base64.
+        /// The client key, in base64.
         "keyData" key_data: Item<String>,
     }
 }
 
 impl ExternalTls {
-    /// The same settings as sections of `global.tls`: how the service is verified, and the certificate that it is shown.
+    /// Converts to `global.tls` sections: how the service is verified, and the client certificate presented to it.
     pub fn sections(&self) -> (ClientTls, ServerTls) {
         let Self { origin, server_name, root_ca_files, root_ca_data, cert_file, key_file, cert_data, key_data } =
             self.clone();
@@ -136,11 +137,11 @@ impl ExternalAuthorizer {
 }
 
 section! {
-    /// Keys that tokens are checked with.
+    /// The keys that verify tokens.
     pub struct JwtKeyProvider {
-        /// Where the key sets are: `https://`, `http://` or `file://`.
+        /// URIs of the key sets (JWKS): `https://`, `http://` or `file://`.
         "keySourceURIs" key_source_uris: Vec<Item<String>>,
-        /// How often they are read again; 0 never.
+        /// How often they are reloaded. 0 is never.
         "refreshInterval" refresh_interval: Item<Duration>,
     }
 }
@@ -154,18 +155,18 @@ section! {
 }
 
 choice! {
-    /// What is built in.
+    /// The built-in authorizers and claim mappers.
     pub enum Provider, any case: true {
         /// Roles in JSON web tokens.
         Default = "default",
-        /// Rules in a file; an authorizer alone.
+        /// Rules in a file. Valid only as an authorizer.
         Rules = "rules",
-        /// Another service; an authorizer alone.
+        /// An external service. Valid only as an authorizer.
         External = "external",
     }
 }
 
-/// What a key source begins with.
+/// The valid schemes of a key source.
 const SCHEMES: [&str; 3] = ["https://", "http://", "file://"];
 
 impl Authorization {
@@ -199,12 +200,12 @@ impl Authorization {
         if self.claim_mapper.is_some() && !sources.iter().any(|source| source.is_given()) {
             problems.doubt(
                 self.claim_mapper.place(&self.origin),
-                format!("{path}.claimMapper refuses every token without jwtKeyProvider.keySourceURIs"),
+                format!("{path}.claimMapper rejects every token without jwtKeyProvider.keySourceURIs"),
             );
         }
     }
 
-    /// What each authorizer needs besides.
+    /// Checks the keys that the selected authorizer requires.
     fn check_authorizer(&self, problems: &mut Problems) {
         let path = &self.origin.path;
         if let Some(mapper @ (Provider::Rules | Provider::External)) = *self.claim_mapper {

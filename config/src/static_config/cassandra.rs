@@ -14,19 +14,19 @@ section! {
     pub struct Cassandra {
         /// Hosts, separated by commas.
         "hosts" hosts: Item<String>,
-        /// Port of the hosts; 0 is the driver's, 9042.
+        /// Port of the hosts; 0 is the driver's default, 9042.
         "port" port: Item<u16>,
         /// User.
         "user" user: Item<String>,
         /// The user's password.
         "password" password: Item<String>,
-        /// Server-side authenticators that are answered; all when empty.
+        /// The server-side authenticators that are accepted; all if empty.
         "allowedAuthenticators" allowed_authenticators: Vec<Item<String>>,
         /// Keyspace.
         "keyspace" keyspace: Item<String>,
         /// Only hosts of this data centre are used.
         "datacenter" datacenter: Item<String>,
-        /// Connections to each host; 0 is the driver's, 2.
+        /// Connections per host; 0 is the driver's default, 2.
         "maxConns" max_conns: Item<u32>,
         /// How long connecting may take.
         "connectTimeout" connect_timeout: Item<Duration> = Duration::from_secs(10),
@@ -36,11 +36,11 @@ section! {
         "writeTimeout" write_timeout: Item<Duration>,
         /// TLS of the connections.
         "tls" tls: Option<StoreTls>,
-        /// How many replicas take part in a request.
+        /// Consistency levels.
         "consistency" consistency: Option<Consistency>,
         /// Whether only the hosts named here are used.
         "disableInitialHostLookup" disable_initial_host_lookup: Item<bool>,
-        /// Translates the addresses that the cluster tells.
+        /// Translates the addresses that the cluster advertises.
         "addressTranslator" address_translator: Option<AddressTranslator>,
     }
     unread {
@@ -52,29 +52,29 @@ section! {
 }
 
 section! {
-    /// How many replicas take part in requests.
+    /// Consistency levels by store.
     pub struct Consistency {
-        /// Of every store.
+        /// The levels of every store.
         "default" default: Option<ConsistencyLevels>,
     }
 }
 
 section! {
-    /// How many replicas take part in a request.
+    /// The consistency levels of a store.
     pub struct ConsistencyLevels {
-        /// Of ordinary requests.
+        /// The level of ordinary requests.
         "consistency" consistency: Item<Option<ConsistencyLevel>> = Some(ConsistencyLevel::LocalQuorum),
-        /// Of lightweight transactions.
+        /// The level of lightweight transactions.
         "serialConsistency" serial_consistency: Item<Option<SerialLevel>> = Some(SerialLevel::LocalSerial),
     }
 }
 
 section! {
-    /// Translates the addresses that the cluster tells.
+    /// Translates the addresses that the cluster advertises.
     pub struct AddressTranslator {
         /// Name of the translator.
         "translator" translator: Item<String>,
-        /// What it wants to know.
+        /// The translator's options.
         "options" options: Texts,
     }
 }
@@ -86,29 +86,29 @@ choice! {
         Any = "ANY",
         /// One replica.
         One = "ONE",
-        /// Two.
+        /// Two replicas.
         Two = "TWO",
-        /// Three.
+        /// Three replicas.
         Three = "THREE",
-        /// More than half of all.
+        /// A majority of all replicas.
         Quorum = "QUORUM",
-        /// All.
+        /// All replicas.
         All = "ALL",
-        /// More than half of those in this data centre.
+        /// A majority of the replicas in the local data centre.
         LocalQuorum = "LOCAL_QUORUM",
-        /// More than half in each data centre.
+        /// A majority of the replicas in each data centre.
         EachQuorum = "EACH_QUORUM",
-        /// One in this data centre.
+        /// One replica in the local data centre.
         LocalOne = "LOCAL_ONE",
     }
 }
 
 choice! {
-    /// Where the replicas of a lightweight transaction are.
+    /// The consistency level of a lightweight transaction.
     pub enum SerialLevel, any case: true {
-        /// Everywhere.
+        /// Across all data centres.
         Serial = "SERIAL",
-        /// In this data centre.
+        /// Within the local data centre.
         LocalSerial = "LOCAL_SERIAL",
     }
 }

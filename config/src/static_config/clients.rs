@@ -15,19 +15,19 @@ use crate::{
 section! {
     /// How internal workers reach a frontend.
     pub struct PublicClient {
-        /// `host:port` of gRPC; without it one is found among the nodes.
+        /// The gRPC `host:port`. Without it, a frontend is found through membership.
         "hostPort" host_port: Item<String>,
-        /// `host:port` of HTTP.
+        /// The HTTP `host:port`.
         "httpHostPort" http_host_port: Item<String>,
-        /// Which part of `global.tls` they use; without it the fitting one.
+        /// The section of `global.tls` that they use. Without it, the section is chosen automatically.
         "forceTLSConfig" force_tls_config: Item<Option<ClientTlsChoice>>,
     }
 }
 
 section! {
-    /// What becomes of calls for a namespace that is active in another cluster.
+    /// Redirection of calls for a namespace that is active in another cluster.
     pub struct DcRedirectionPolicy {
-        /// Which calls are passed on.
+        /// Which calls are forwarded.
         "policy" policy: Item<Option<RedirectionPolicy>> = Some(RedirectionPolicy::Noop),
     }
     unread {
@@ -40,13 +40,13 @@ section! {
     pub struct DynamicConfigClient {
         /// Its path.
         "filepath" filepath: Item<String>,
-        /// How often it is looked at.
+        /// How often it is checked for changes.
         "pollInterval" poll_interval: Item<Duration>,
     }
 }
 
 section! {
-    /// What visibility on SQL is made for.
+    /// Settings of SQL visibility.
     pub struct Visibility {
         /// Columns for search attributes, by type.
         "persistenceCustomSearchAttributes" persistence_custom_search_attributes: Entries<Item<i64>>,
@@ -56,29 +56,29 @@ section! {
 choice! {
     /// Which part of `global.tls` internal workers use.
     pub enum ClientTlsChoice, any case: false {
-        /// That between nodes.
+        /// The `internode` section.
         Internode = "internode",
-        /// That towards clients.
+        /// The `frontend` section.
         Frontend = "frontend",
     }
 }
 
 choice! {
-    /// Which calls are passed on to another cluster.
+    /// Which calls are forwarded to another cluster.
     pub enum RedirectionPolicy, any case: false {
         /// None.
         Noop = "noop",
-        /// Those that change something there.
+        /// Selected calls that change state.
         Selected = "selected-apis-forwarding",
         /// All.
         All = "all-apis-forwarding",
     }
 }
 
-/// Shortest time between two looks at the file.
+/// The minimum `pollInterval`.
 const POLL_INTERVAL_MIN: Duration = Duration::from_secs(5);
 
-/// Most columns of a type.
+/// The maximum number of columns per type.
 const COLUMNS_MAX: i64 = 99;
 
 /// Types of search attributes.
@@ -106,7 +106,7 @@ impl DynamicConfigClient {
         let interval = &self.poll_interval;
         let key = self.origin.key("pollInterval");
         if interval.at.is_none() {
-            problems.missing(self.origin.at, key, "how often the file is looked at, such as 10s");
+            problems.missing(self.origin.at, key, "the interval between checks of the file, such as 10s");
         } else if !interval.is_refused() && interval.value < POLL_INTERVAL_MIN {
             let (takes, given) = ("5s or more".to_owned(), format!("{:?}", interval.value));
             problems.add(interval.place(&self.origin), Cause::Value { key, takes, given });

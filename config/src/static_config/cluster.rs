@@ -13,7 +13,7 @@ section! {
     pub struct ClusterMetadata {
         /// Whether namespaces may span clusters.
         "enableGlobalNamespace" enable_global_namespace: Item<bool>,
-        /// How far versions of failovers are apart, the same in every cluster.
+        /// The step between failover versions. It must be equal in every cluster.
         "failoverVersionIncrement" failover_version_increment: Item<i64>,
         /// Cluster that registers namespaces.
         "masterClusterName" master_cluster_name: Item<String>,
@@ -25,16 +25,16 @@ section! {
         "tags" tags: Texts,
     }
     unread {
-        "enableGlobalDomain": "enableGlobalNamespace is its name today; remove it, or write that",
+        "enableGlobalDomain": "it is now called enableGlobalNamespace; rename or remove it",
     }
 }
 
 section! {
     /// A cluster.
     pub struct ClusterInformation {
-        /// Whether it takes part.
+        /// Whether it takes part in replication.
         "enabled" enabled: Item<bool>,
-        /// First version of its failovers, which tells clusters apart.
+        /// Its initial failover version, unique among the clusters.
         "initialFailoverVersion" initial_failover_version: Item<i64>,
         /// `host:port` of its frontend.
         "rpcAddress" rpc_address: Item<String>,

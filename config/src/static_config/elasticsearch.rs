@@ -12,7 +12,7 @@ use crate::problem::{Cause, Problems};
 section! {
     /// Elasticsearch or OpenSearch, for visibility.
     pub struct Elasticsearch {
-        /// Version, for people.
+        /// The server version. Informational only.
         "version" version: Item<String>,
         /// Address.
         "url" url: Url,
@@ -22,15 +22,15 @@ section! {
         "username" username: Item<String>,
         /// The user's password.
         "password" password: Item<String>,
-        /// Index by use: `visibility`, `secondary_visibility`.
+        /// Index names by purpose: `visibility`, `secondary_visibility`.
         "indices" indices: Texts,
-        /// What the client logs.
+        /// The client's log level.
         "logLevel" log_level: Item<Option<ClientLogLevel>> = Some(ClientLogLevel::Error),
-        /// Signs requests for Amazon's service.
+        /// AWS request signing.
         "aws-request-signing" aws_request_signing: AwsRequestSigning,
         /// How often idle connections are closed; 0 never. Less than 15s counts as 15s.
         "closeIdleConnectionsInterval" close_idle_connections_interval: Item<Duration>,
-        /// Whether the client looks for further nodes.
+        /// Whether the client discovers other nodes.
         "enableSniff" enable_sniff: Item<bool>,
         /// Whether the client checks the nodes' health.
         "enableHealthcheck" enable_healthcheck: Item<bool>,
@@ -44,19 +44,19 @@ section! {
 section! {
     /// An address in parts.
     pub struct Url {
-        /// How requests are sent.
+        /// The scheme.
         "scheme" scheme: Item<Option<Scheme>>,
         /// `host:port`.
         "host" host: Item<String>,
-        /// What follows the host.
+        /// The path.
         "path" path: Item<String>,
-        /// What follows the path, without `?`.
+        /// The query string, without `?`.
         "rawquery" raw_query: Item<String>,
     }
 }
 
 section! {
-    /// Signs requests for Amazon's service.
+    /// AWS request signing.
     pub struct AwsRequestSigning {
         /// Whether to sign.
         "enabled" enabled: Item<bool>,
@@ -72,9 +72,9 @@ section! {
 section! {
     /// Credentials.
     pub struct StaticCredentials {
-        /// Id of the key.
+        /// The access key id.
         "accessKeyID" access_key_id: Item<String>,
-        /// The key.
+        /// The secret access key.
         "secretAccessKey" secret_access_key: Item<String>,
         /// Token of temporary credentials.
         "token" token: Item<String>,
@@ -82,9 +82,9 @@ section! {
 }
 
 choice! {
-    /// How requests are sent.
+    /// The scheme of a URL.
     pub enum Scheme, any case: true {
-        /// In the clear.
+        /// Plaintext.
         Http = "http",
         /// With TLS.
         Https = "https",
@@ -92,13 +92,13 @@ choice! {
 }
 
 choice! {
-    /// What the client of Elasticsearch logs.
+    /// The log level of the Elasticsearch client.
     pub enum ClientLogLevel, any case: false {
         /// Every request.
         Trace = "trace",
-        /// What goes on.
+        /// Informational messages.
         Info = "info",
-        /// What went wrong.
+        /// Errors.
         Error = "error",
     }
 }
@@ -110,14 +110,14 @@ choice! {
         Static = "static",
         /// From environment variables.
         Environment = "environment",
-        /// From wherever Amazon's library finds them.
+        /// From the AWS SDK's default credential chain.
         AwsSdkDefault = "aws-sdk-default",
     }
 }
 
-/// Name of the index of visibility.
+/// The key of the visibility index in `indices`.
 pub const VISIBILITY_INDEX: &str = "visibility";
-/// Name of a second index, written beside the first.
+/// The key of a secondary index, which is written alongside the first.
 pub const SECONDARY_INDEX: &str = "secondary_visibility";
 
 impl Elasticsearch {
@@ -172,7 +172,7 @@ impl Elasticsearch {
         }
     }
 
-    /// What of it is not served, and what has no effect.
+    /// Reports the settings that are unsupported or have no effect.
     pub(super) fn not_served(&self, problems: &mut Problems) {
         let signing = &self.aws_request_signing;
         if *signing.enabled && *signing.credential_provider == Some(CredentialProvider::AwsSdkDefault) {

@@ -1,4 +1,4 @@
-//! `faultInjection`: failures that a store is made to have, for tests.
+//! `faultInjection`: failures injected into a store, for tests.
 
 use super::read::{Entries, Item, section};
 use crate::{
@@ -7,15 +7,15 @@ use crate::{
 };
 
 section! {
-    /// Failures that a store is made to have.
+    /// Failures injected into a store.
     pub struct FaultInjection {
-        /// Where.
+        /// The injection targets.
         "targets" targets: Targets,
     }
 }
 
 section! {
-    /// Where failures are made.
+    /// The injection targets.
     pub struct Targets {
         /// By part of the store.
         "dataStores" data_stores: Entries<StoreFaults>,
@@ -35,7 +35,7 @@ section! {
     pub struct MethodFaults {
         /// Probability by error, from 0 to 1.
         "errors" errors: Entries<Item<f64>>,
-        /// Seed of the choice; 0 takes the time.
+        /// The random seed; 0 seeds from the time.
         "seed" seed: Item<i64>,
     }
 }
@@ -52,7 +52,7 @@ const STORES: &[&str] = &[
     "NexusEndpointStore",
 ];
 
-/// Errors that can be made.
+/// The errors that can be injected.
 const ERRORS: &[&str] =
     &["ShardOwnershipLost", "DeadlineExceeded", "Timeout", "ExecuteAndTimeout", "ResourceExhausted", "Unavailable"];
 

@@ -1,4 +1,4 @@
-//! `global`: what holds for the whole process.
+//! `global`: process-wide settings.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -11,7 +11,7 @@ use super::{
 use crate::problem::Problems;
 
 section! {
-    /// What holds for the whole process.
+    /// Process-wide settings.
     pub struct Global {
         /// How nodes find each other.
         "membership" membership: Membership,
@@ -21,7 +21,7 @@ section! {
         "tls" tls: RootTls,
         /// Metrics; none without it.
         "metrics" metrics: Option<Metrics>,
-        /// Who may do what.
+        /// Authentication and authorization.
         "authorization" authorization: Authorization,
     }
     unread {
@@ -35,12 +35,12 @@ section! {
     pub struct Membership {
         /// How long a node tries to join.
         "maxJoinDuration" max_join_duration: Item<Duration> = Duration::from_secs(10),
-        /// Address that is told to other nodes; the address listened on without it.
+        /// The address advertised to other nodes. Defaults to the listen address.
         "broadcastAddress" broadcast_address: Item<Option<IpAddr>>,
     }
     unread {
         "name": "no release reads it any more; remove it",
-        "snapshotExpiry": "nodes find each other anew at every start; remove it",
+        "snapshotExpiry": "nodes rediscover each other at every start; remove it",
     }
 }
 
@@ -59,7 +59,7 @@ impl Global {
         if self.membership.broadcast_address.is_some_and(|address| address.is_unspecified()) {
             problems.contradiction(
                 self.membership.broadcast_address.place(&self.membership.origin),
-                "global.membership.broadcastAddress is an address that nobody can connect to; \
+                "global.membership.broadcastAddress is a wildcard address, which other nodes cannot connect to; \
                  write the address by which other nodes reach this one",
             );
         }

@@ -11,11 +11,11 @@ section! {
     pub struct Log {
         /// Write to standard output; otherwise to `output_file` or to standard error.
         "stdout" stdout: Item<bool>,
-        /// Least level that is logged.
+        /// The minimum level that is logged.
         "level" level: Item<Option<LogLevel>> = Some(LogLevel::Info),
         /// File to write to.
         "outputFile" output_file: Item<String>,
-        /// Form of a line.
+        /// The format of a line.
         "format" format: Item<Option<LogFormat>> = Some(LogFormat::Json),
         /// Whether `dpanic` panics.
         "development" development: Item<bool>,
@@ -23,35 +23,35 @@ section! {
 }
 
 choice! {
-    /// Least level that is logged.
+    /// The minimum level that is logged.
     pub enum LogLevel, any case: true {
         /// Everything.
         Debug = "debug",
-        /// What goes on.
+        /// Normal operation.
         Info = "info",
-        /// What may be wrong.
+        /// Possible problems.
         Warn = "warn",
-        /// What went wrong.
+        /// Errors.
         Error = "error",
-        /// What should never be; panics in development.
+        /// Errors that should be impossible; they panic in development.
         DPanic = "dpanic",
-        /// What panics.
+        /// Errors that panic.
         Panic = "panic",
-        /// What ends the process.
+        /// Errors that end the process.
         Fatal = "fatal",
     }
     odd {
-        // What Temporal's chart for Kubernetes writes, and what its server makes of it.
+        // Temporal's Helm chart writes this value, and its server treats it as `info`.
         "debug,info" = Info,
     }
 }
 
 choice! {
-    /// Form of a line of the log.
+    /// The format of a log line.
     pub enum LogFormat, any case: false {
         /// JSON.
         Json = "json",
-        /// Text for people.
+        /// Human-readable text.
         Console = "console",
     }
 }

@@ -1,4 +1,4 @@
-//! `global.metrics`: which metrics there are and who gets them.
+//! `global.metrics`: metric naming and reporters.
 
 use std::time::Duration;
 
@@ -13,13 +13,13 @@ use crate::{
 };
 
 section! {
-    /// Which metrics there are and who gets them.
+    /// Metric naming and reporters.
     pub struct Metrics {
         /// Tags of every metric.
         "tags" tags: Texts,
-        /// By tag the values that are kept; others become `_tag_excluded_`.
+        /// The values to keep, by tag. Other values become `_tag_excluded_`.
         "excludeTags" exclude_tags: Entries<Vec<Item<String>>>,
-        /// What every name begins with.
+        /// The prefix of every metric name.
         "prefix" prefix: Item<String>,
         /// Bounds of the buckets, by unit.
         "perUnitHistogramBoundaries" per_unit_histogram_boundaries: Entries<Vec<Item<f64>>>,
@@ -29,7 +29,7 @@ section! {
         "withoutCounterSuffix" without_counter_suffix: Item<bool>,
         /// Times in seconds in place of milliseconds.
         "recordTimerInSeconds" record_timer_in_seconds: Item<bool>,
-        /// Sets of tags that are kept.
+        /// The maximum number of cached tag sets.
         "tagsCacheMaxSize" tags_cache_max_size: Item<u32> = 10_000,
         /// Sends metrics to a StatsD server.
         "statsd" statsd: Option<Statsd>,
@@ -43,7 +43,7 @@ section! {
     pub struct Statsd {
         /// `host:port` of the server.
         "hostPort" host_port: Item<String>,
-        /// What every name begins with.
+        /// The prefix of every metric name.
         "prefix" prefix: Item<String>,
         /// Longest time until metrics are sent.
         "flushInterval" flush_interval: Item<Duration> = Duration::from_secs(1),
@@ -51,7 +51,7 @@ section! {
         "flushBytes" flush_bytes: Item<u32> = 1432,
         /// How tags are written.
         "reporter" reporter: StatsdReporter,
-        /// Library that keeps the metrics.
+        /// The metrics framework.
         "framework" framework: Item<Option<Framework>> = Some(Framework::Tally),
     }
 }
@@ -59,7 +59,7 @@ section! {
 section! {
     /// How tags are written.
     pub struct StatsdReporter {
-        /// What stands before a tag.
+        /// The separator before each tag.
         "tagSeparator" tag_separator: Item<String>,
     }
 }
@@ -67,27 +67,27 @@ section! {
 section! {
     /// Serves metrics to Prometheus.
     pub struct Prometheus {
-        /// Library that keeps the metrics.
+        /// The metrics framework.
         "framework" framework: Item<Option<Framework>> = Some(Framework::Tally),
         /// `host:port` to listen on.
         "listenAddress" listen_address: Item<String>,
         /// Path of the page.
         "handlerPath" handler_path: Item<String> = "/metrics".to_owned(),
-        /// Most log lines a second; 0 is no bound.
+        /// Maximum log lines per second; 0 is no limit.
         "loggerRPS" logger_rps: Item<f64>,
         /// Network to listen on.
         "listenNetwork" listen_network: Item<String> = "tcp".to_owned(),
-        /// Kind of timers; they are histograms whatever it says.
+        /// The timer type. Timers are always histograms, whatever its value.
         "timerType" timer_type: Item<String>,
         /// Bounds of the buckets of timers, in seconds.
         "defaultHistogramBoundaries" default_histogram_boundaries: Vec<Item<f64>>,
-        /// The same in an older form.
+        /// Timer buckets, in an older format.
         "defaultHistogramBuckets" default_histogram_buckets: Vec<Bucket>,
         /// Quantiles of summaries.
         "defaultSummaryObjectives" default_summary_objectives: Vec<SummaryObjective>,
         /// What happens when the address cannot be listened on.
         "onError" on_error: Item<String>,
-        /// What becomes of characters that Prometheus does not take.
+        /// How characters that are invalid in Prometheus are replaced.
         "sanitizeOptions" sanitize_options: Option<SanitizeOptions>,
     }
 }
@@ -105,21 +105,21 @@ section! {
     pub struct SummaryObjective {
         /// The quantile.
         "percentile" percentile: Item<f64>,
-        /// How far off it may be.
+        /// The allowed error.
         "allowedError" allowed_error: Item<f64>,
     }
 }
 
 section! {
-    /// What becomes of characters that Prometheus does not take.
+    /// How characters that are invalid in Prometheus are replaced.
     pub struct SanitizeOptions {
-        /// Characters of names.
+        /// Valid characters in metric names.
         "nameChars" name_chars: Option<Characters>,
-        /// Characters of keys.
+        /// Valid characters in tag keys.
         "keyChars" key_chars: Option<Characters>,
-        /// Characters of values.
+        /// Valid characters in tag values.
         "valueChars" value_chars: Option<Characters>,
-        /// What stands in for others.
+        /// The replacement for invalid characters.
         "replacementChar" replacement_char: Item<String>,
     }
 }
@@ -127,15 +127,15 @@ section! {
 section! {
     /// A set of characters.
     pub struct Characters {
-        /// From one to another.
+        /// Character ranges.
         "ranges" ranges: Vec<CharacterRange>,
-        /// Single ones.
+        /// Individual characters.
         "safeChars" safe_chars: Item<String>,
     }
 }
 
 section! {
-    /// Characters from one to another.
+    /// A range of characters.
     pub struct CharacterRange {
         /// The first.
         "startRange" start: Item<String>,
@@ -145,7 +145,7 @@ section! {
 }
 
 choice! {
-    /// Library that keeps metrics, which decides on details of their names.
+    /// The metrics framework, which affects details of metric names.
     pub enum Framework, any case: false {
         /// Tally.
         Tally = "tally",
@@ -167,12 +167,12 @@ impl Metrics {
                 problems.add(at, Cause::UnknownKey { key: key.clone(), nearest: nearest(unit, UNITS), known: UNITS });
             }
             if let Some(pair) = bounds.windows(2).find(|pair| pair[0].value >= pair[1].value) {
-                problems.contradiction(pair[1].at.unwrap_or(at), format!("{key} must rise from bound to bound"));
+                problems.contradiction(pair[1].at.unwrap_or(at), format!("{key} must be in strictly ascending order"));
             }
         }
         if let Some(statsd) = &self.statsd {
             statsd.host_port.require(&statsd.origin, "hostPort", "host:port of the StatsD server", problems);
-            statsd.prefix.require(&statsd.origin, "prefix", "what names shall begin with, such as temporal", problems);
+            statsd.prefix.require(&statsd.origin, "prefix", "the prefix of metric names, such as temporal", problems);
         }
         if let Some(prometheus) = &self.prometheus {
             prometheus.check(problems);

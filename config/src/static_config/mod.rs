@@ -1,9 +1,9 @@
 //! The static configuration: the file that a Temporal server is started with.
 //!
-//! [`StaticConfig::read`] turns texts into typed values with Temporal's defaults and tells everything that
-//! is wrong with them; [`StaticConfig::checked`] does that for a configuration which a program has built.
-//! [`StaticConfig::unserved`] tells what this release does not do. A file each for the sections; a section checks itself. `read` goes through the tree
-//! of a file, `scalar` knows single values.
+//! [`StaticConfig::read`] parses files into typed values with Temporal's defaults and reports every problem.
+//! [`StaticConfig::checked`] validates a configuration that a program has built. [`StaticConfig::unserved`] reports
+//! what this release does not support. Each section has its own module and validates itself. `read` walks a file's
+//! tree, and `scalar` parses single values.
 
 mod archival;
 mod authorization;
@@ -58,13 +58,13 @@ use read::{Read, Section};
 use read::{Reader, section};
 
 section! {
-    /// Everything that a file says, with defaults for the rest.
+    /// The contents of a static configuration file, with defaults for unset keys.
     pub struct StaticConfig {
         /// Where the server's log goes.
         "log" log: Log,
         /// Stores.
         "persistence" persistence: Persistence,
-        /// What holds for the whole process.
+        /// Process-wide settings.
         "global" global: Global,
         /// Services by name.
         "services" services: Entries<Service>,
@@ -72,13 +72,13 @@ section! {
         "clusterMetadata" cluster_metadata: Option<ClusterMetadata>,
         /// Calls for namespaces that are active elsewhere.
         "dcRedirectionPolicy" dc_redirection_policy: DcRedirectionPolicy,
-        /// Where closed workflows go in the end.
+        /// Archival of closed workflows.
         "archival" archival: Archival,
-        /// What a new namespace begins with.
+        /// Defaults for new namespaces.
         "namespaceDefaults" namespace_defaults: NamespaceDefaults,
         /// How internal workers reach a frontend.
         "publicClient" public_client: PublicClient,
-        /// The file of dynamic configuration; defaults alone without it.
+        /// The dynamic configuration file. Without it, only defaults apply.
         "dynamicConfigClient" dynamic_config_client: Option<DynamicConfigClient>,
         /// OpenTelemetry.
         "otel" otel: Otel,
@@ -88,11 +88,11 @@ section! {
 }
 
 impl StaticConfig {
-    /// The sections there are.
+    /// The top-level keys.
     pub(crate) const SECTIONS: &'static [&'static str] = <Self as Section>::KEYS;
 
-    /// Reads the texts of files, later ones over earlier ones as Temporal merges them, and tells what is
-    /// wrong with the whole, in the order of the files.
+    /// Parses and merges files as Temporal does, with later ones overriding earlier ones. Returns the result and its
+    /// problems, in file order.
     pub fn read(texts: &[&str]) -> (Self, Vec<Problem>) {
         let mut config = Self::default();
         let mut reader = Reader::default();
@@ -114,16 +114,16 @@ impl StaticConfig {
                 whole = false;
             }
         }
-        // What a file that cannot be read would have said is not known.
+        // Skip the cross-checks if a file could not be read, because its settings are unknown.
         if whole && !config.origin.refused {
-            // Its checks name keys even when nothing is given.
+            // The checks name key paths even if the section is absent.
             config.persistence.origin.path = "persistence".to_owned();
             config.check(&mut reader);
         }
         (config, reader.problems.into_sorted())
     }
 
-    /// Tells what is wrong with a part of a configuration, and what of it is not served. The rest is given elsewhere.
+    /// Reports invalid and unsupported settings in a partial configuration. Missing keys are not reported.
     pub(crate) fn check_parts(root: &Node) -> Vec<Problem> {
         let (mut config, mut reader) = (Self::default(), Reader::default());
         reader.file(&mut config, root);
@@ -132,7 +132,7 @@ impl StaticConfig {
         problems
     }
 
-    /// Tells what is wrong with a configuration that a program has built.
+    /// Validates a configuration that a program has built.
     pub fn checked(mut self) -> (Self, Vec<Problem>) {
         self.locate("");
         let mut reader = Reader::default();

@@ -1,4 +1,4 @@
-//! `otel`: who gets traces and metrics through OpenTelemetry.
+//! `otel`: OpenTelemetry export of traces and metrics.
 
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use super::{
 use crate::problem::Problems;
 
 section! {
-    /// Who gets traces and metrics through OpenTelemetry.
+    /// OpenTelemetry export of traces and metrics.
     pub struct Otel {
         /// Connections that exporters may share.
         "connections" connections: Vec<NamedConnection>,
-        /// What is sent where.
+        /// The exporters.
         "exporters" exporters: Vec<Exporter>,
     }
 }
@@ -26,19 +26,19 @@ section! {
         "kind" kind: Item<Option<Protocol>>,
         /// Its name.
         "metadata" metadata: Metadata,
-        /// Where it goes.
+        /// Its connection settings.
         "spec" spec: Connection,
     }
 }
 
 section! {
-    /// Sends one signal to one place.
+    /// Exports one signal to one destination.
     pub struct Exporter {
-        /// What is sent, and how.
+        /// Its signal, data model and protocol.
         "kind" kind: ExporterKind,
         /// Its name.
         "metadata" metadata: Metadata,
-        /// Where it goes.
+        /// Its destination.
         "spec" spec: ExporterSpec,
     }
 }
@@ -54,29 +54,29 @@ section! {
 }
 
 section! {
-    /// What is sent, and how.
+    /// An exporter's signal, data model and protocol.
     pub struct ExporterKind {
-        /// What is sent.
+        /// The signal.
         "signal" signal: Item<Option<Signal>>,
-        /// In which form.
+        /// The data model.
         "model" model: Item<Option<Model>>,
-        /// Over what.
+        /// The protocol.
         "protocol" protocol: Item<Option<Protocol>>,
     }
 }
 
 section! {
-    /// Where an exporter sends to: a shared connection or one of its own.
+    /// An exporter's destination: a shared or a dedicated connection.
     pub struct ExporterSpec {
         /// Name of a shared connection.
         "connection_name" connection_name: Item<String>,
-        /// One of its own.
+        /// A dedicated connection.
         "connection" connection: Connection,
         /// Headers of every request.
         "headers" headers: Texts,
         /// How long a request may take.
         "timeout" timeout: Item<Duration> = Duration::from_secs(10),
-        /// When a request fails.
+        /// The retry policy.
         "retry" retry: Retry,
     }
 }
@@ -90,59 +90,59 @@ section! {
         "block" block: Item<bool>,
         /// Without TLS.
         "insecure" insecure: Item<bool>,
-        /// Name that the other side is called by.
+        /// The `:authority` header.
         "authority" authority: Item<String>,
-        /// Name that this side gives.
+        /// The user agent.
         "user_agent" user_agent: Item<String>,
-        /// Bytes read at once.
+        /// The read buffer size, in bytes.
         "read_buffer_size" read_buffer_size: Item<u32> = 32_768,
-        /// Bytes written at once.
+        /// The write buffer size, in bytes.
         "write_buffer_size" write_buffer_size: Item<u32> = 32_768,
-        /// How it is made.
+        /// Connection timeout and backoff.
         "connect_params" connect_params: ConnectParams,
     }
 }
 
 section! {
-    /// How a connection is made.
+    /// Connection timeout and backoff.
     pub struct ConnectParams {
-        /// Least time for an attempt.
+        /// The minimum timeout of a connection attempt.
         "min_connect_timeout" min_connect_timeout: Item<Duration> = Duration::from_secs(10),
-        /// Time between attempts.
+        /// The backoff between attempts.
         "backoff" backoff: Backoff,
     }
 }
 
 section! {
-    /// Time between attempts.
+    /// The backoff between connection attempts.
     pub struct Backoff {
-        /// After the first.
+        /// The delay after the first attempt.
         "base_delay" base_delay: Item<Duration> = Duration::from_secs(1),
-        /// What it grows by.
+        /// The factor by which the delay grows.
         "multiplier" multiplier: Item<f64> = 1.6,
-        /// Part of it that is left to chance.
+        /// The fraction of the delay that is randomized.
         "jitter" jitter: Item<f64> = 0.2,
-        /// At most.
+        /// The maximum delay.
         "max_delay" max_delay: Item<Duration> = Duration::from_secs(120),
     }
 }
 
 section! {
-    /// What happens when a request fails.
+    /// The retry policy of failed requests.
     pub struct Retry {
-        /// Whether it is sent again.
+        /// Whether failed requests are retried.
         "enabled" enabled: Item<bool> = true,
-        /// Time before the first.
+        /// The delay before the first retry.
         "initial_interval" initial_interval: Item<Duration> = Duration::from_secs(5),
-        /// Longest time between two.
+        /// The maximum delay between retries.
         "max_interval" max_interval: Item<Duration> = Duration::from_secs(30),
-        /// How long in all.
+        /// The maximum total time spent on retries.
         "max_elapsed_time" max_elapsed_time: Item<Duration> = Duration::from_secs(60),
     }
 }
 
 choice! {
-    /// What is sent.
+    /// An OpenTelemetry signal.
     pub enum Signal, any case: false {
         /// Traces.
         Traces = "traces",
@@ -156,15 +156,15 @@ choice! {
 }
 
 choice! {
-    /// Form of what is sent.
+    /// The data model of an export.
     pub enum Model, any case: false {
-        /// OpenTelemetry's.
+        /// OTLP.
         Otlp = "otlp",
     }
 }
 
 choice! {
-    /// What it is sent over.
+    /// The transport protocol.
     pub enum Protocol, any case: false {
         /// gRPC.
         Grpc = "grpc",
@@ -183,7 +183,7 @@ impl Otel {
             if !name.is_empty() && names.contains(&name) {
                 problems.contradiction(
                     connection.metadata.name.place(origin),
-                    format!("{}.metadata.name is that of another connection; write a name of its own", origin.path),
+                    format!("{}.metadata.name is already used by another connection; write a unique name", origin.path),
                 );
             }
             names.push(name);
@@ -212,7 +212,7 @@ impl Exporter {
             problems.contradiction(
                 name.place(&self.spec.origin),
                 format!(
-                    "{} names {:?}, which is no connection of otel.connections; write its metadata.name",
+                    "{} names {:?}, which is not in otel.connections; write its metadata.name",
                     self.spec.origin.key("connection_name"),
                     name.value
                 ),

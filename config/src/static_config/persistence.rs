@@ -1,4 +1,4 @@
-//! `persistence`: which stores there are and what each is for.
+//! `persistence`: the datastores and their roles.
 
 use super::{
     Visibility,
@@ -9,7 +9,7 @@ use super::{
 use crate::problem::{Cause, Position, Problems};
 
 section! {
-    /// Which stores there are and what each is for.
+    /// The datastores and their roles.
     pub struct Persistence {
         /// Name of the datastore that holds everything but visibility.
         "defaultStore" default_store: Item<String>,
@@ -24,7 +24,7 @@ section! {
     }
 }
 
-/// Temporal holds the number in 32 bits with a sign.
+/// Temporal stores the shard count as a signed 32-bit integer.
 const SHARDS_MAX: u32 = i32::MAX as u32;
 
 impl Persistence {
@@ -66,7 +66,7 @@ impl Persistence {
         }
     }
 
-    /// The keys that name a datastore, where they do.
+    /// The keys that are set to a datastore name, with their roles.
     fn roles(&self) -> impl Iterator<Item = (&'static str, Role, &Item<String>)> {
         [
             ("persistence.defaultStore", Role::Main, &self.default_store),
@@ -86,14 +86,14 @@ impl Persistence {
             } else {
                 format!("write {}, or add it to persistence.datastores", names.join(" or "))
             };
-            problems.contradiction(at, format!("{key} names {:?}, which is no datastore; {instead}", name.value));
+            problems.contradiction(at, format!("{key} names {:?}, which is not a datastore; {instead}", name.value));
             return;
         };
         match (role, store.kind()) {
             (Role::Main, Some(StoreKind::Elasticsearch)) => {
                 problems.contradiction(
                     at,
-                    format!("{key} names {:?}, which is Elasticsearch; write the name of an SQL or Cassandra datastore, Elasticsearch serves visibility alone", name.value),
+                    format!("{key} names {:?}, which is Elasticsearch; write the name of an SQL or Cassandra datastore, Elasticsearch serves only visibility", name.value),
                 );
             }
             (Role::Visibility, Some(StoreKind::Cassandra)) => {
@@ -137,7 +137,7 @@ impl Persistence {
         }
     }
 
-    /// Whether every store of visibility is Elasticsearch.
+    /// True if every visibility store is Elasticsearch.
     fn elasticsearch_alone(&self) -> bool {
         let mut stores = self.roles().filter(|(_, role, _)| *role == Role::Visibility).peekable();
         stores.peek().is_some()
@@ -146,8 +146,8 @@ impl Persistence {
             })
     }
 
-    /// The stores that this release cannot use, with what it would need instead. `own` are the names of those that
-    /// the program brings.
+    /// Reports the stores that this release does not support, with the alternatives. `own` names the custom datastores
+    /// that the embedding program supplies.
     pub(super) fn not_served(&self, own: &[&str], problems: &mut Problems) {
         let mut told: Vec<Position> = Vec::new();
         for (_, _, name) in self.roles() {

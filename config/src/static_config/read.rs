@@ -1,5 +1,5 @@
-//! From the tree of a file to typed values, in place: reading a second file into what the first gave merges
-//! as Temporal's loader does. Sections take over key by key; lists and the entries of maps are replaced whole.
+//! Reads a file's tree into typed values in place. Reading a second file into the result merges as Temporal's loader
+//! does: sections merge key by key, while lists and map entries are replaced whole.
 
 use std::{collections::BTreeMap, fmt, ops::Deref};
 
@@ -12,27 +12,27 @@ use crate::{
 
 use super::{authorization::ExternalTls, scalar::Scalar};
 
-/// A value and where a file gives it.
+/// A value and its position in a file.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Item<T> {
     /// The value; the default when no file gives one.
     pub value: T,
-    /// Where it is given.
+    /// Its position, if it was set.
     pub at: Option<Position>,
-    /// A value was given and refused: nothing more is to be said about it.
+    /// True if an invalid value was already reported, which suppresses further problems for it.
     refused: bool,
 }
 
-/// Where a section stands.
+/// A section's position and key path.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Origin {
     /// Position of its key.
     pub at: Position,
     /// Path of its key, such as `services.frontend.rpc`. Empty for a section that no file gives.
     pub path: String,
-    /// Something else than a section stands there: nothing more is to be said about it.
+    /// True if the value was not a map and was already reported, which suppresses further problems for it.
     pub(crate) refused: bool,
-    /// Keys that are written with nothing or an empty list after them.
+    /// Keys whose value is null or an empty list.
     pub(crate) empty: Vec<String>,
     /// Values of the section's `added` keys. Boxed, since they may be sections themselves.
     pub(crate) added: Option<Box<Added>>,
@@ -57,12 +57,12 @@ pub(crate) struct Reader {
     path: String,
 }
 
-/// What can be read from a node.
+/// A type that can be read from a YAML node.
 pub(crate) trait Read: Default {
-    /// Takes over what the node says; what is wrong goes to the reader's problems.
+    /// Merges the node into `self`, and records problems in the reader.
     fn read(&mut self, key: Position, node: &Node, reader: &mut Reader);
 
-    /// Tells sections that no file gives what their paths would be.
+    /// Assigns key paths to the sections that no file sets.
     fn locate(&mut self, _path: &str) {}
 }
 
@@ -70,10 +70,10 @@ pub(crate) trait Read: Default {
 pub(crate) trait Section: Default {
     /// Its keys.
     const KEYS: &'static [&'static str];
-    /// Keys that files have and nothing reads, with why.
+    /// Keys that occur in real files but are ignored, each with the reason.
     const UNREAD: &'static [(&'static str, &'static str)];
 
-    /// Where it stands.
+    /// The section's position and key path.
     fn origin(&mut self) -> &mut Origin;
 
     /// Reads the value of one of the keys.
@@ -105,7 +105,7 @@ impl Reader {
         }
     }
 
-    /// A key that the section does not have.
+    /// Reports a key that the section does not have.
     fn stray<S: Section>(&mut self, entry: &Entry) {
         let key = self.path.clone();
         let cause = if let Some((_, why)) = S::UNREAD.iter().find(|(unread, _)| *unread == entry.key) {
@@ -145,7 +145,7 @@ impl Reader {
 impl<T: Scalar> Read for Item<T> {
     fn read(&mut self, _key: Position, node: &Node, reader: &mut Reader) {
         let parsed = match &node.data {
-            // As in Temporal, a key without a value leaves what was there.
+            // As in Temporal, a key without a value keeps the previous value.
             Data::Null => return,
             Data::Scalar(kind, text) => T::parse(*kind, text),
             Data::List(_) | Data::Map(_) => Err(T::takes()),
@@ -204,7 +204,7 @@ impl<T: Read> Read for Entries<T> {
     }
 }
 
-/// A section that makes a difference by being there, even when it is empty.
+/// An optional section, whose presence matters even if it is empty.
 impl<T: Read> Read for Option<T> {
     fn read(&mut self, key: Position, node: &Node, reader: &mut Reader) {
         match node.data {
@@ -220,14 +220,14 @@ impl<T: Read> Read for Option<T> {
     }
 }
 
-/// Anything goes: options of parts that are not Temporal's own.
+/// Accepts any value. Used for the options of custom components.
 impl Read for Option<Value> {
     fn read(&mut self, _key: Position, node: &Node, _reader: &mut Reader) {
         *self = Some(node.value());
     }
 }
 
-/// A value that a program gives.
+/// A value that a program sets.
 impl<T> From<T> for Item<T> {
     fn from(value: T) -> Self {
         Self { value, at: Some(Position::default()), refused: false }
@@ -240,24 +240,24 @@ impl<T> Item<T> {
         Self { value, at: None, refused: false }
     }
 
-    /// Where the value stands, or where its section does.
+    /// The value's position, or its section's if it is unset.
     pub fn place(&self, section: &Origin) -> Position {
         self.at.unwrap_or(section.at)
     }
 
-    /// Whether a value was given that is not of the type.
+    /// True if the value was set but invalid.
     pub(crate) fn is_refused(&self) -> bool {
         self.refused
     }
 }
 
 impl Item<String> {
-    /// Whether some text is given. Templates leave empty text where nothing is meant.
+    /// True if the string is not empty. Templates render unset values as empty strings.
     pub(crate) fn is_given(&self) -> bool {
         !self.value.is_empty()
     }
 
-    /// Tells when text is missing that must be there.
+    /// Reports a required string that is missing.
     pub(crate) fn require(&self, section: &Origin, key: &str, write: &str, problems: &mut Problems) {
         if self.value.is_empty() && !self.refused {
             problems.missing(self.place(section), section.key(key), write);
@@ -280,17 +280,17 @@ impl Origin {
     }
 }
 
-/// Keys whose values no log may show.
+/// Keys whose values must not be logged.
 const SECRET: &[&str] = &["keyData", "password", "secretAccessKey", "token"];
 
-/// What `Debug` shows of a value.
+/// The value that `Debug` prints, with secrets redacted.
 pub(crate) fn shown<'a>(key: &str, value: &'a dyn fmt::Debug) -> &'a dyn fmt::Debug {
     if SECRET.contains(&key) { &"(secret)" } else { value }
 }
 
-/// Makes a section: its type, its defaults and how it is read.
+/// Declares a section: its type, defaults and reader.
 ///
-/// A line is `"key" field: Type = default`; without a default the type's own holds. A line under `added` is
+/// A line is `"key" field: Type = default`; without a default, the type's `Default` applies. A line under `added` is
 /// `"key" getter, builder: Type`, and its value is the field of [`Added`] that has the getter's name.
 macro_rules! section {
     (
@@ -304,7 +304,7 @@ macro_rules! section {
         $(#[$meta])*
         #[derive(Clone, PartialEq)]
         pub struct $name {
-            /// Where it stands.
+            /// The section's position and key path.
             pub origin: $crate::static_config::read::Origin,
             $($(#[$doc])* pub $field: $kind,)*
         }
@@ -364,7 +364,7 @@ macro_rules! section {
                         let value = &mut self.origin.added.get_or_insert_default().$added;
                         $crate::static_config::read::Read::read(value, at, node, reader);
                     })*)?
-                    // The reader asks for the section's own keys alone.
+                    // The reader only passes the section's own keys.
                     _ => {}
                 }
             }

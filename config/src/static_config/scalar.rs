@@ -1,4 +1,4 @@
-//! The types of single values, read as Temporal's YAML reader reads them.
+//! Scalar types, parsed as Temporal's YAML parser does.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -6,7 +6,7 @@ use perdure_kernel::go_duration;
 
 use crate::{keys::nearest, node::Kind};
 
-/// A value without parts.
+/// A scalar value.
 pub(crate) trait Scalar: Sized + Default {
     /// What the key takes, as in "takes true or false".
     fn takes() -> String;
@@ -15,13 +15,13 @@ pub(crate) trait Scalar: Sized + Default {
     fn parse(kind: Kind, text: &str) -> Result<Self, String>;
 }
 
-/// A word out of few.
+/// An enumeration of keywords.
 pub(crate) trait Choice: Sized + Copy + 'static {
     /// The words and what they mean.
     const WORDS: &'static [(&'static str, Self)];
-    /// Words that are taken too, and that nobody should write.
+    /// Aliases that are accepted but not suggested.
     const ODD: &'static [(&'static str, Self)];
-    /// Whether `INFO` is as good as `info`.
+    /// Whether matching is case-insensitive.
     const ANY_CASE: bool;
 }
 
@@ -33,7 +33,7 @@ impl Scalar for bool {
     fn parse(kind: Kind, text: &str) -> Result<Self, String> {
         match kind {
             Kind::Bool(value) => Ok(value),
-            // What YAML 1.1 had besides, which Temporal's reader still takes.
+            // YAML 1.1's other booleans, which Temporal's parser still accepts.
             Kind::Text => match text {
                 "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" => Ok(true),
                 "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" => Ok(false),
@@ -50,7 +50,7 @@ impl Scalar for String {
         "text".to_owned()
     }
 
-    /// Numbers and booleans are text as they stand.
+    /// Numbers and booleans are accepted as their source text.
     fn parse(_kind: Kind, text: &str) -> Result<Self, String> {
         Ok(text.to_owned())
     }
@@ -95,7 +95,7 @@ whole! {
 fn whole(kind: Kind, text: &str, takes: &str) -> Result<i64, String> {
     let digits = text.trim_start_matches(['-', '+']);
     match kind {
-        // Temporal's reader takes 010 for 8.
+        // Temporal's parser reads 010 as octal 8.
         Kind::Int(_) | Kind::Float(_)
             if digits.len() > 1 && digits.starts_with('0') && digits.bytes().all(|b| b.is_ascii_digit()) =>
         {
@@ -112,7 +112,7 @@ impl Scalar for Duration {
         "a duration such as 10s, 1m30s or 24h".to_owned()
     }
 
-    /// In Go's notation: there are no days, and no number without a unit.
+    /// Parses Go's notation, which has no days and requires a unit.
     fn parse(kind: Kind, text: &str) -> Result<Self, String> {
         match kind {
             Kind::Int(_) => Err(format!("a duration with a unit, such as {text}s")),
@@ -127,7 +127,7 @@ impl Scalar for Duration {
     }
 }
 
-/// Empty text is no address.
+/// An empty string is `None`.
 impl Scalar for Option<IpAddr> {
     fn takes() -> String {
         "an IP address such as 127.0.0.1".to_owned()
@@ -141,7 +141,7 @@ impl Scalar for Option<IpAddr> {
     }
 }
 
-/// Empty text is no choice.
+/// An empty string is `None`.
 impl<C: Choice> Scalar for Option<C> {
     fn takes() -> String {
         let words: Vec<&str> = C::WORDS.iter().map(|(word, _)| *word).collect();
@@ -168,7 +168,7 @@ impl<C: Choice> Scalar for Option<C> {
     }
 }
 
-/// Makes an enumeration of words.
+/// Declares an enumeration of keywords.
 macro_rules! choice {
     (
         $(#[$meta:meta])*

@@ -31,71 +31,71 @@ section! {
         "membershipPort" membership_port: Item<u16>,
         /// Listen on 127.0.0.1.
         "bindOnLocalHost" bind_on_localhost: Item<bool>,
-        /// Address to listen on. Without either a service takes the machine's own.
+        /// The address to listen on. If neither key is set, a service uses the machine's own address.
         "bindOnIP" bind_on_ip: Item<Option<IpAddr>>,
         /// Port of the HTTP API; 0 is none.
         "httpPort" http_port: Item<u16>,
-        /// Headers that are passed on from HTTP to gRPC: names, or `prefix*`.
+        /// Headers that are forwarded from HTTP to gRPC: names, or `prefix*`.
         "httpAdditionalForwardedHeaders" http_additional_forwarded_headers: Vec<Item<String>>,
-        /// Keeps connections of other nodes alive, as the listener.
+        /// Server-side keepalive of connections from other nodes.
         "keepAliveServerConfig" keep_alive_server: KeepAliveServer,
-        /// Keeps connections to this service alive, as the one who connects.
+        /// Client-side keepalive of connections to this service.
         "clientConnectionConfig" client_connection: ClientConnection,
     }
 }
 
 section! {
-    /// Keeps connections alive, as the listener.
+    /// Server-side keepalive.
     pub struct KeepAliveServer {
-        /// What the listener does.
+        /// The server's keepalive parameters.
         "keepAliveServerParameters" parameters: Option<ServerParameters>,
-        /// What clients may do.
+        /// The limits on clients' pings.
         "keepAliveEnforcementPolicy" enforcement: Option<EnforcementPolicy>,
     }
 }
 
 section! {
-    /// What a listener does to keep connections alive.
+    /// A server's keepalive parameters.
     pub struct ServerParameters {
-        /// How long a connection may be idle; none is for ever.
+        /// Maximum idle time of a connection; unlimited if unset.
         "maxConnectionIdle" max_connection_idle: Option<Item<Duration>>,
-        /// How old a connection may be; none is for ever.
+        /// Maximum age of a connection; unlimited if unset.
         "maxConnectionAge" max_connection_age: Option<Item<Duration>>,
-        /// How long calls may go on after that; none is for ever.
+        /// Grace period for calls after the maximum age; unlimited if unset.
         "maxConnectionAgeGrace" max_connection_age_grace: Option<Item<Duration>>,
-        /// After how much silence it pings.
+        /// Idle time after which the server pings.
         "keepAliveTime" keep_alive_time: Item<Duration> = Duration::from_secs(2 * 3600),
-        /// How long it waits for the answer.
+        /// The timeout of a ping.
         "keepAliveTimeout" keep_alive_timeout: Item<Duration> = Duration::from_secs(20),
     }
 }
 
 section! {
-    /// What clients may do to keep connections alive.
+    /// The limits on clients' keepalive pings.
     pub struct EnforcementPolicy {
-        /// Least time between their pings.
+        /// The minimum interval between pings.
         "minTime" min_time: Item<Duration> = Duration::from_secs(5 * 60),
-        /// Whether they may ping without a call.
+        /// Whether clients may ping without an active call.
         "permitWithoutStream" permit_without_stream: Item<bool>,
     }
 }
 
 section! {
-    /// Keeps connections alive, as the one who connects.
+    /// Client-side keepalive.
     pub struct ClientConnection {
-        /// What the client does.
+        /// The client's keepalive parameters.
         "keepAliveClientParameters" parameters: Option<ClientParameters>,
     }
 }
 
 section! {
-    /// What a client does to keep connections alive.
+    /// A client's keepalive parameters.
     pub struct ClientParameters {
-        /// After how much silence it pings; none is never.
+        /// Idle time after which the client pings; never if unset.
         "keepAliveTime" keep_alive_time: Option<Item<Duration>>,
-        /// How long it waits for the answer.
+        /// The timeout of a ping.
         "keepAliveTimeout" keep_alive_timeout: Item<Duration> = Duration::from_secs(20),
-        /// Whether it pings without a call.
+        /// Whether the client pings without an active call.
         "keepAlivePermitWithoutStream" permit_without_stream: Item<bool>,
     }
 }
@@ -110,10 +110,10 @@ const SERVICES: [(&str, u16, u16); 5] = [
 ];
 const NAMES: &[&str] = &["frontend", "internal-frontend", "history", "matching", "worker", CONSOLE];
 
-/// Web pages, on an `httpPort` of their own. Temporal has no such service.
+/// The web console, on its own `httpPort`. Temporal has no such service.
 pub const CONSOLE: &str = "console";
 
-/// Whether a service has HTTP.
+/// Whether a service serves HTTP.
 fn serves_http(name: &str) -> bool {
     name.ends_with("frontend") || name == CONSOLE
 }
@@ -129,13 +129,13 @@ struct Listener {
 
 #[derive(Clone, Copy, PartialEq)]
 enum Address {
-    /// A given one, which may be all.
+    /// A configured address, which may be the wildcard.
     Ip(IpAddr),
-    /// Whatever the machine has.
+    /// The machine's own address.
     Chosen,
 }
 
-/// Looks at all services together: two listeners on one port cannot be.
+/// Checks all services together, including for port conflicts.
 pub(super) fn check(services: &Entries<Service>, global: &Global, has_peers: bool, problems: &mut Problems) {
     if services.is_empty() {
         problems.missing(
@@ -151,7 +151,7 @@ pub(super) fn check(services: &Entries<Service>, global: &Global, has_peers: boo
     }
     check_trust(services, global, has_peers, problems);
     others(global, &mut listeners);
-    // In the order of the files, so that the later one is told.
+    // Sort in file order, so that the later listener is reported.
     listeners.sort_by_key(|listener| listener.at);
     for (index, later) in listeners.iter().enumerate() {
         if let Some(first) = listeners[..index].iter().find(|first| first.collides(later)) {
@@ -166,8 +166,7 @@ pub(super) fn check(services: &Entries<Service>, global: &Global, has_peers: boo
     }
 }
 
-/// Who reaches an internal frontend or a membership port is not asked for a token: where clients are checked, these are a
-/// way round the check.
+/// Warns about ports that bypass authorization: the internal frontend and the membership ports require no token.
 fn check_trust(services: &Entries<Service>, global: &Global, has_peers: bool, problems: &mut Problems) {
     let checks_clients = global.authorization.authorizer.is_some() || *global.tls.frontend.server.require_client_auth;
     if !checks_clients || *global.tls.internode.server.require_client_auth {
@@ -179,14 +178,14 @@ fn check_trust(services: &Entries<Service>, global: &Global, has_peers: bool, pr
         let ports = [(rpc, &rpc.grpc_port, "grpcPort"), (rpc, &rpc.http_port, "httpPort")];
         open.extend(ports.into_iter().filter(|(_, port, _)| ***port != 0));
     }
-    // One line stands for the membership ports of all services.
+    // One warning covers the membership ports of all services.
     let nodes = services.iter().filter(|(name, _)| has_peers && *name != CONSOLE).map(|(_, service)| &service.rpc);
     open.extend(nodes.filter(is_reached).take(1).map(|rpc| (rpc, &rpc.membership_port, "membershipPort")));
     for (rpc, port, key) in open {
         problems.doubt(
             port.place(&rpc.origin),
             format!(
-                "{} lets everybody who reaches it do everything; keep others off that port, or write \
+                "{} gives full access to any client that reaches it; restrict access to that port, or write \
                  requireClientAuth: true and clientCaFiles into global.tls.internode.server",
                 rpc.origin.key(key)
             ),
@@ -194,7 +193,7 @@ fn check_trust(services: &Entries<Service>, global: &Global, has_peers: bool, pr
     }
 }
 
-/// What else listens.
+/// Adds the pprof and Prometheus listeners.
 fn others(global: &Global, listeners: &mut Vec<Listener>) {
     let ip = |host: &str| match host {
         "" => Address::Ip(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),

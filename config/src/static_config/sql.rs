@@ -18,29 +18,29 @@ section! {
         "password" password: Item<String>,
         /// A command that prints the password, run for every new connection.
         "passwordCommand" password_command: Option<PasswordCommand>,
-        /// Which database it is.
+        /// The database plugin.
         "pluginName" plugin_name: Item<Option<SqlPlugin>>,
         /// Name of the database; for SQLite its file.
         "databaseName" database_name: Item<String>,
         /// `host:port`, or the path of a socket.
         "connectAddr" connect_addr: Item<String>,
-        /// What `connect_addr` is.
+        /// The protocol of `connect_addr`.
         "connectProtocol" connect_protocol: Item<Option<ConnectProtocol>>,
         /// Parameters of the driver.
         "connectAttributes" connect_attributes: Texts,
-        /// Most connections; 0 is no bound.
+        /// Maximum number of connections; 0 is no limit.
         "maxConns" max_conns: Item<u32>,
-        /// Most connections that are kept while idle; 0 leaves it to the driver.
+        /// Maximum number of idle connections; 0 is the driver's default.
         "maxIdleConns" max_idle_conns: Item<u32>,
-        /// How long a connection is used; 0 is for ever.
+        /// Maximum lifetime of a connection; 0 is no limit.
         "maxConnLifetime" max_conn_lifetime: Item<Duration>,
-        /// Parts in which task queues are listed.
+        /// The number of partitions in which task queues are scanned.
         "taskScanPartitions" task_scan_partitions: Item<u32> = 1,
         /// TLS of the connection.
         "tls" tls: Option<StoreTls>,
     }
     unread {
-        "driverName": "pluginName says it; remove it",
+        "driverName": "pluginName selects the driver; remove it",
         "secretName": "the Helm chart writes it for its own jobs; remove it",
         "secretKey": "the Helm chart writes it for its own jobs; remove it",
         "existingSecret": "the Helm chart writes it for its own jobs; remove it",
@@ -66,7 +66,7 @@ choice! {
         Mysql8 = "mysql8",
         /// PostgreSQL 12 or later.
         Postgres12 = "postgres12",
-        /// The same through another driver.
+        /// PostgreSQL 12 or later, under the name of Temporal's pgx plugin.
         Postgres12Pgx = "postgres12_pgx",
         /// SQLite.
         Sqlite = "sqlite",
@@ -74,7 +74,7 @@ choice! {
 }
 
 choice! {
-    /// What the address of a database is.
+    /// The protocol of a database address.
     pub enum ConnectProtocol, any case: false {
         /// `host:port`.
         Tcp = "tcp",
@@ -93,11 +93,11 @@ impl SqlPlugin {
     }
 }
 
-/// Attributes of SQLite that are no pragmas: they say how the file is opened.
+/// SQLite attributes that control how the file is opened. All others are pragmas.
 const FILE_ATTRIBUTES: &[&str] = &["mode", "cache", "setup", "immutable", "nolock", "psow", "vfs", "modeof"];
 
 impl Sql {
-    /// Whether SQLite keeps nothing.
+    /// True for an in-memory SQLite database.
     pub fn is_in_memory(&self) -> bool {
         let mode = self.connect_attributes.get("mode").map(|mode| mode.as_str());
         mode == Some("memory") || *self.database_name == ":memory:"
@@ -109,7 +109,7 @@ impl Sql {
         pragmas.map(|(name, value)| (name.clone(), value.value.clone())).collect()
     }
 
-    /// Pragmas become SQL text: nothing but one name and one value may pass.
+    /// Pragmas are interpolated into SQL, so only a plain name and a plain value are allowed.
     fn check_attributes(&self, problems: &mut Problems) {
         let plain = |text: &str, others: &str| {
             !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || others.contains(c))
@@ -118,7 +118,7 @@ impl Sql {
             let key = self.origin.key(&format!("connectAttributes.{name}"));
             let at = value.place(&self.origin);
             if name == "mode" && *value.value == *"ro" {
-                problems.contradiction(at, format!("{key} is ro, and a server writes; write rwc"));
+                problems.contradiction(at, format!("{key} is ro, but a server needs write access; write rwc"));
                 continue;
             }
             let is_pragma = !FILE_ATTRIBUTES.contains(&name.as_str());

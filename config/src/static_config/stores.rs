@@ -12,7 +12,7 @@ use crate::{Value, problem::Problems};
 section! {
     /// One store, of exactly one kind.
     pub struct DataStore {
-        /// Failures that the store is made to have.
+        /// Failures injected into the store.
         "faultInjection" fault_injection: Option<FaultInjection>,
         /// A Cassandra cluster.
         "cassandra" cassandra: Option<Cassandra>,
@@ -20,40 +20,39 @@ section! {
         "sql" sql: Option<Sql>,
         /// Elasticsearch or OpenSearch, for visibility.
         "elasticsearch" elasticsearch: Option<Elasticsearch>,
-        /// A store of one's own, given in code.
+        /// A custom store that the embedding program supplies.
         "customDatastore" custom: Option<CustomDatastore>,
     }
 }
 
 section! {
-    /// A store of one's own, given in code.
+    /// A custom store that the embedding program supplies.
     pub struct CustomDatastore {
-        /// Name that the code knows it by.
+        /// The name under which the program registers it.
         "name" name: Item<String>,
-        /// Name by which visibility knows its records.
+        /// The visibility index name.
         "indexName" index_name: Item<String>,
-        /// Whatever the code wants.
+        /// Options that are passed to the store unchanged.
         "options" options: Option<Value>,
     }
 }
 
 section! {
-    /// TLS of a connection to a database. Of each of certificate, key and authorities there is a file or,
-    /// in base64, its content.
+    /// TLS of a database connection. The certificate, key and CAs are each given as a file or as base64 data.
     pub struct StoreTls {
-        /// Whether there is TLS at all.
+        /// Whether TLS is enabled.
         "enabled" enabled: Item<bool>,
         /// File of the client's certificate.
         "certFile" cert_file: Item<String>,
         /// File of the client's key.
         "keyFile" key_file: Item<String>,
-        /// File of the authorities that the server's certificate is checked with.
+        /// File of the CAs that verify the server's certificate.
         "caFile" ca_file: Item<String>,
         /// The client's certificate.
         "certData" cert_data: Item<String>,
         /// The client's key.
         "keyData" key_data: Item<String>,
-        /// The authorities.
+        /// The CA certificates.
         "caData" ca_data: Item<String>,
         /// Whether the server's name and certificate are verified.
         "enableHostVerification" enable_host_verification: Item<bool>,
@@ -71,7 +70,7 @@ pub enum StoreKind {
     Sql,
     /// Elasticsearch or OpenSearch.
     Elasticsearch,
-    /// Given in code.
+    /// Supplied by the embedding program.
     Custom,
 }
 
@@ -97,7 +96,7 @@ impl DataStore {
         .collect()
     }
 
-    /// The kind in a word, for people.
+    /// The kind's name in messages.
     pub(super) fn kind_name(&self) -> Option<&'static str> {
         Some(match self.kind()? {
             StoreKind::Cassandra => "Cassandra",
@@ -151,7 +150,12 @@ impl DataStore {
             elasticsearch.check(problems);
         }
         if let Some(custom) = &self.custom {
-            custom.name.require(&custom.origin, "name", "the name that the code knows the store by", problems);
+            custom.name.require(
+                &custom.origin,
+                "name",
+                "the name under which the program registers the store",
+                problems,
+            );
         }
     }
 }

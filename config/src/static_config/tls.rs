@@ -8,7 +8,7 @@ use crate::problem::{Position, Problems};
 section! {
     /// TLS of everything but databases.
     pub struct RootTls {
-        /// How often files are read again; 0 never.
+        /// How often the files are reloaded. 0 is never.
         "refreshInterval" refresh_interval: Item<Duration>,
         /// Warnings before certificates expire.
         "expirationChecks" expiration_checks: ExpirationChecks,
@@ -16,7 +16,7 @@ section! {
         "internode" internode: GroupTls,
         /// Towards clients.
         "frontend" frontend: GroupTls,
-        /// Of the internal workers; `frontend.client` when it is empty.
+        /// For internal workers. Defaults to `frontend.client`.
         "systemWorker" system_worker: WorkerTls,
         /// Towards other clusters, by host or wildcard.
         "remoteClusters" remote_clusters: Entries<GroupTls>,
@@ -26,11 +26,11 @@ section! {
 section! {
     /// Warnings before certificates expire; 0 is none.
     pub struct ExpirationChecks {
-        /// How long before it is a warning.
+        /// How long before expiry a warning is logged.
         "warningWindow" warning_window: Item<Duration>,
-        /// How long before it is an error.
+        /// How long before expiry an error is logged.
         "errorWindow" error_window: Item<Duration>,
-        /// How often certificates are looked at.
+        /// How often certificates are checked.
         "checkInterval" check_interval: Item<Duration>,
     }
 }
@@ -38,33 +38,33 @@ section! {
 section! {
     /// Both sides of a kind of connection.
     pub struct GroupTls {
-        /// Who listens.
+        /// The server side.
         "server" server: ServerTls,
-        /// Who connects.
+        /// The client side.
         "client" client: ClientTls,
-        /// Another certificate by the name that a client asks for.
+        /// Alternative certificates, by the server name (SNI) that a client requests.
         "hostOverrides" host_overrides: Entries<ServerTls>,
-        /// Whether connections without TLS are taken too, and made where there is no other way: for the time in which a
-        /// cluster or its clients change over to TLS. Temporal has no such key.
+        /// Whether plaintext connections are also accepted, and used as a fallback. For migrating a cluster or its
+        /// clients to TLS. Temporal has no such key.
         "allowPlaintext" allow_plaintext: Item<bool>,
     }
 }
 
 section! {
-    /// A listener. Of each of certificate, key and authorities there is a file or, in base64, its content.
-    /// There is TLS when there is a key.
+    /// The server side of TLS. The certificate, key and CAs are each given as a file or as base64 data. Setting a key
+    /// enables TLS.
     pub struct ServerTls {
         /// File of the certificate.
         "certFile" cert_file: Item<String>,
         /// File of the key.
         "keyFile" key_file: Item<String>,
-        /// Files of the authorities that clients' certificates are checked with.
+        /// Files of the CAs that verify client certificates.
         "clientCaFiles" client_ca_files: Vec<Item<String>>,
         /// The certificate.
         "certData" cert_data: Item<String>,
         /// The key.
         "keyData" key_data: Item<String>,
-        /// The authorities.
+        /// The client CA certificates.
         "clientCaData" client_ca_data: Vec<Item<String>>,
         /// Whether clients must have a certificate.
         "requireClientAuth" require_client_auth: Item<bool>,
@@ -72,17 +72,17 @@ section! {
 }
 
 section! {
-    /// A side that connects. There is TLS when there are authorities or it is forced.
+    /// The client side of TLS. Setting CAs or `forceTLS` enables it.
     pub struct ClientTls {
         /// Name that the server's certificate must have.
         "serverName" server_name: Item<String>,
         /// Whether name and certificate go unverified.
         "disableHostVerification" disable_host_verification: Item<bool>,
-        /// Files of the authorities that the server's certificate is checked with.
+        /// Files of the CAs that verify the server's certificate.
         "rootCaFiles" root_ca_files: Vec<Item<String>>,
-        /// The authorities, in base64.
+        /// The CA certificates, in base64.
         "rootCaData" root_ca_data: Vec<Item<String>>,
-        /// TLS with the system's authorities.
+        /// Enables TLS with the system's CAs.
         "forceTLS" force_tls: Item<bool>,
     }
 }
@@ -98,7 +98,7 @@ section! {
         "certData" cert_data: Item<String>,
         /// The key, in base64.
         "keyData" key_data: Item<String>,
-        /// How they connect.
+        /// Their client settings.
         "client" client: ClientTls,
     }
 }
@@ -137,7 +137,7 @@ impl RootTls {
 }
 
 impl RootTls {
-    /// The certificate that `systemWorker` shows to frontends.
+    /// The certificate that `systemWorker` presents to frontends.
     pub fn system_worker_certificate(&self) -> ServerTls {
         let WorkerTls { origin, cert_file, key_file, cert_data, key_data, .. } = self.system_worker.clone();
         ServerTls { origin, cert_file, key_file, cert_data, key_data, ..ServerTls::default() }
@@ -155,15 +155,17 @@ impl GroupTls {
             let at = self.allow_plaintext.place(&self.origin);
             let key = self.origin.key("allowPlaintext");
             if self.server.is_on() {
-                problems
-                    .doubt(at, format!("{key} lets everybody in without TLS; remove it once all have changed over"));
+                problems.doubt(
+                    at,
+                    format!("{key} accepts connections without TLS; remove it once the migration to TLS is complete"),
+                );
             } else {
                 problems.doubt(at, format!("{key} has no effect without TLS; write certFile and keyFile into server"));
             }
         }
     }
 
-    /// Nodes are both sides of the connections between them.
+    /// Every node is both client and server, so the two sides must agree.
     fn check_both_sides(&self, problems: &mut Problems) {
         if *self.allow_plaintext {
             return;
@@ -174,7 +176,7 @@ impl GroupTls {
                 at,
                 format!(
                     "{server} has TLS and global.tls.internode.client has none, so nodes could not reach each other; \
-                     write rootCaFiles there, or allowPlaintext: true into internode while a cluster changes over"
+                     write rootCaFiles there, or allowPlaintext: true into internode while a cluster migrates to TLS"
                 ),
             ),
             (None, Some(at)) => (
@@ -206,7 +208,7 @@ impl GroupTls {
 }
 
 impl ServerTls {
-    /// Whether there is TLS: a key turns it on.
+    /// True if TLS is enabled, which setting a key does.
     pub fn is_on(&self) -> bool {
         self.turned_on_at().is_some()
     }
@@ -230,7 +232,7 @@ impl ServerTls {
             problems.contradiction(
                 required,
                 format!(
-                    "{} needs authorities to check clients with; write clientCaFiles or clientCaData beside it",
+                    "{} needs CAs to verify clients; write clientCaFiles or clientCaData beside it",
                     origin.key("requireClientAuth")
                 ),
             );
@@ -250,7 +252,7 @@ impl ServerTls {
         {
             problems.doubt(
                 authority.place(origin),
-                format!("the authorities of {} have no effect without requireClientAuth: true", origin.path),
+                format!("the client CAs of {} have no effect without requireClientAuth: true", origin.path),
             );
         }
     }
@@ -289,7 +291,7 @@ fn first_given(list: &[Item<String>]) -> Option<&Item<String>> {
     list.iter().find(|item| item.is_given())
 }
 
-/// A file and its content exclude each other.
+/// Checks that a file and its inline data are not both set.
 pub(super) fn exclusive(
     section: &Origin,
     (file, file_key): (&Item<String>, &str),
@@ -323,17 +325,17 @@ fn told_twice(section: &Origin, file_key: &str, data: &Item<String>, data_key: &
     );
 }
 
-/// The commonest slip: the text itself in place of its base64.
+/// Catches the most common mistake: raw PEM instead of base64.
 fn base64(section: &Origin, data: &Item<String>, key: &str, problems: &mut Problems) {
     if data.contains("-----BEGIN") {
         problems.contradiction(
             data.place(section),
-            format!("{} holds PEM as it is; write it in base64, or name its file", section.key(key)),
+            format!("{} contains raw PEM; write it in base64, or name its file", section.key(key)),
         );
     }
 }
 
-/// A certificate and a key go together. Each is given as a file or as content.
+/// Checks that a certificate and its key are set together, each as a file or as data.
 pub(super) fn pair(section: &Origin, cert: [&Item<String>; 2], key: [&Item<String>; 2], problems: &mut Problems) {
     let given = |of: [&Item<String>; 2]| of.into_iter().find(|item| item.is_given()).map(|item| item.place(section));
     match (given(cert), given(key)) {

@@ -1,5 +1,5 @@
-//! What a configuration asks for and this release does not do. A server does not start where that would leave a
-//! door open or lose data; the rest it names.
+//! Reports settings that this release does not support. A server does not start if ignoring one would weaken security
+//! or lose data. It only reports the others.
 
 use super::{
     Archive, Exporter, Global, Metrics, NamespaceArchivalState, NamespaceArchive, RedirectionPolicy, RootTls, Rpc,
@@ -9,8 +9,8 @@ use super::{
 use crate::problem::{Cause, Problem, Problems};
 
 impl StaticConfig {
-    /// What is not served, in the order of the files: [`Cause::NotServed`] where a server must not start without
-    /// it, [`Cause::NoEffect`] where it may. `own` are the names of custom datastores that the program brings.
+    /// Returns the unsupported settings in file order: [`Cause::NotServed`] for those that prevent startup, and
+    /// [`Cause::NoEffect`] for the rest. `own` names the custom datastores that the embedding program supplies.
     pub fn unserved(&self, own: &[&str]) -> Vec<Problem> {
         let mut problems = Problems::default();
         self.persistence.not_served(own, &mut problems);
@@ -33,7 +33,7 @@ impl StaticConfig {
     fn without_effect(&self, problems: &mut Problems) {
         let log = &self.log;
         if *log.development {
-            no_effect(problems, &log.development, &log.origin, "development", "nothing here panics by level");
+            no_effect(problems, &log.development, &log.origin, "development", "no log level causes a panic");
         }
         for service in self.services.values() {
             service.rpc.without_effect(problems);
@@ -51,7 +51,7 @@ impl StaticConfig {
                 }
             }
             if let Some(tag) = clusters.tags.values().next() {
-                no_effect(problems, tag, origin, "tags", "nothing shows them");
+                no_effect(problems, tag, origin, "tags", "cluster tags are not shown anywhere");
             }
         }
         let redirection = &self.dc_redirection_policy;
@@ -65,11 +65,11 @@ impl StaticConfig {
         }
         let metrics = |exporter: &&Exporter| matches!(*exporter.kind.signal, Some(Signal::Metric | Signal::Metrics));
         if let Some(exporter) = self.otel.exporters.iter().find(metrics) {
-            let why = "metrics are asked for, at global.metrics.prometheus.listenAddress";
+            let why = "metrics are scraped from global.metrics.prometheus.listenAddress";
             problems.no_effect(exporter.origin.at, exporter.origin.path.clone(), why);
         }
         if let Some(columns) = self.visibility.persistence_custom_search_attributes.values().next() {
-            let why = "search attributes need no columns set aside";
+            let why = "search attributes need no reserved columns";
             no_effect(problems, columns, &self.visibility.origin, "persistenceCustomSearchAttributes", why);
         }
     }
@@ -88,14 +88,14 @@ fn archive_not_served(kind: &str, archive: &Archive, namespaces: &NamespaceArchi
         problems.add(
             namespaces.uri.place(&namespaces.origin),
             Cause::NotServed(format!(
-                "{} begins with {scheme}://, and archives of a program's own are not served: closed workflows would be \
+                "{} begins with {scheme}://, and custom archive providers are not supported: closed workflows would be \
                  lost after their retention; write file://, s3:// or gs://, or state: disabled",
                 namespaces.origin.key("URI")
             )),
         );
     } else {
         let stores = format!("archival.{kind}.provider.customStores");
-        problems.no_effect(provider.origin.at, stores, "archives of a program's own are not served");
+        problems.no_effect(provider.origin.at, stores, "custom archive providers are not supported");
     }
 }
 
@@ -111,7 +111,7 @@ impl Rpc {
             (self.client_connection.origin.at, "clientConnectionConfig", self.client_connection.parameters.is_some()),
         ] {
             if given {
-                problems.no_effect(at, origin.key(key), "connections between nodes keep themselves alive");
+                problems.no_effect(at, origin.key(key), "connections between nodes have their own keepalive");
             }
         }
     }
@@ -146,7 +146,7 @@ impl RootTls {
 impl Metrics {
     fn without_effect(&self, problems: &mut Problems) {
         if let Some(statsd) = &self.statsd {
-            let why = "metrics are served to Prometheus alone";
+            let why = "metrics are only served to Prometheus";
             problems.no_effect(statsd.origin.at, statsd.origin.path.clone(), why);
         }
     }

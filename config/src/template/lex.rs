@@ -1,22 +1,22 @@
-//! The text of a template in pieces: what stands for itself, and actions between `{{` and `}}`.
+//! The template lexer: splits a template into literal text and actions between `{{` and `}}`.
 
 use super::Trouble;
 
-/// What stands between two actions, or one of them.
+/// Literal text or an action.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Piece<'a> {
-    /// Stands for itself.
+    /// Literal text.
     Text { line: u64, text: &'a str },
-    /// Something to do.
+    /// An action.
     Action { line: u64, tokens: Vec<Token> },
 }
 
-/// A word of an action.
+/// A token of an action.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token {
     /// A function or a keyword.
     Name(String),
-    /// `$name`, without the sign.
+    /// `$name`, without the `$`.
     Variable(String),
     /// `.`, or a path of fields such as `.Env.HOME`.
     Dot(String),
@@ -35,7 +35,7 @@ pub(super) enum Token {
 const OPEN: &str = "{{";
 const CLOSE: &str = "}}";
 
-/// Cuts a template into pieces. `-` beside a brace takes the white space on that side away.
+/// Splits a template into pieces. A `-` next to a delimiter trims the whitespace on that side.
 pub(super) fn pieces(source: &str) -> Result<Vec<Piece<'_>>, Trouble> {
     let (mut pieces, mut rest, mut line, mut trim) = (Vec::new(), source, 1, false);
     while let Some(start) = rest.find(OPEN) {
@@ -44,7 +44,7 @@ pub(super) fn pieces(source: &str) -> Result<Vec<Piece<'_>>, Trouble> {
         add_text(&mut pieces, text, line, trim, trims_before);
         line += lines(text);
         let action = if trims_before { &action[1..] } else { action };
-        let end = end_of(action).ok_or_else(|| Trouble::new(line, "an action has no end; write }}"))?;
+        let end = end_of(action).ok_or_else(|| Trouble::new(line, "an action is not closed; write }}"))?;
         let inner = &action[..end];
         let trimmed = inner.strip_suffix('-').filter(|rest| rest.ends_with(char::is_whitespace));
         trim = trimmed.is_some();
@@ -72,7 +72,7 @@ fn lines(text: &str) -> u64 {
     text.bytes().filter(|byte| *byte == b'\n').count() as u64
 }
 
-/// Where an action ends: at the first `}}` that stands in no text and no comment.
+/// Finds the end of an action: the first `}}` outside strings and comments.
 fn end_of(action: &str) -> Option<usize> {
     if let Some(comment) = action.trim_start().strip_prefix("/*") {
         let before = action.len() - comment.len();
@@ -114,7 +114,7 @@ fn tokens(action: &str, line: u64) -> Result<Vec<Token>, Trouble> {
                 (Token::Dot(rest[..length].to_owned()), length)
             }
             '`' => {
-                let end = rest[1..].find('`').ok_or_else(|| Trouble::new(line, "a text has no end; write `"))?;
+                let end = rest[1..].find('`').ok_or_else(|| Trouble::new(line, "a string is not closed; write `"))?;
                 (Token::Text(rest[1..=end].to_owned()), end + 2)
             }
             '"' => quoted(rest, line)?,
@@ -122,7 +122,7 @@ fn tokens(action: &str, line: u64) -> Result<Vec<Token>, Trouble> {
                 let length = rest[1..].find(|c: char| !is_word(c) && c != '.').map_or(rest.len(), |end| end + 1);
                 let number = &rest[..length];
                 let value = number.parse().map_err(|_| {
-                    Trouble::new(line, format!("{number} is no whole number; write it as text, between quotes"))
+                    Trouble::new(line, format!("{number} is not a whole number; write it as a quoted string"))
                 })?;
                 (Token::Int(value), length)
             }
@@ -130,7 +130,7 @@ fn tokens(action: &str, line: u64) -> Result<Vec<Token>, Trouble> {
                 let name = word(rest);
                 (Token::Name(name.to_owned()), name.len())
             }
-            _ => return Err(Trouble::new(line, format!("{first:?} means nothing in an action"))),
+            _ => return Err(Trouble::new(line, format!("{first:?} is not valid in an action"))),
         };
         tokens.push(token);
         rest = rest[length..].trim_start();
@@ -146,7 +146,7 @@ fn word(text: &str) -> &str {
     &text[..text.find(|c: char| !is_word(c)).unwrap_or(text.len())]
 }
 
-/// A text between double quotes, and its length with them.
+/// Scans a double-quoted string. Returns it and its length, including the quotes.
 fn quoted(text: &str, line: u64) -> Result<(Token, usize), Trouble> {
     let mut value = String::new();
     let mut characters = text.char_indices().skip(1);
@@ -160,11 +160,11 @@ fn quoted(text: &str, line: u64) -> Result<(Token, usize), Trouble> {
                 Some(plain @ ('"' | '\\' | '\'')) => value.push(plain),
                 other => {
                     let escape = other.map(String::from).unwrap_or_default();
-                    return Err(Trouble::new(line, format!("\\{escape} is not read in a text; write `...`")));
+                    return Err(Trouble::new(line, format!("\\{escape} is not a supported escape; write `...`")));
                 }
             },
             _ => value.push(character),
         }
     }
-    Err(Trouble::new(line, "a text has no end; write \""))
+    Err(Trouble::new(line, "a string is not closed; write \""))
 }

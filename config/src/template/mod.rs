@@ -1,7 +1,7 @@
 //! Configuration files that are templates: Go's syntax, with the functions that Temporal's stock files use.
 //!
-//! A file says that it is one by a comment near its head (`# enable-template`). All that it can look at are
-//! variables of the environment, which the caller gives.
+//! A comment near the top of a file (`# enable-template`) marks it as a template. Its only input is the environment
+//! variables that the caller supplies.
 
 mod lex;
 mod parse;
@@ -11,35 +11,35 @@ use crate::problem::{Cause, Position, Problem};
 use parse::{Command, Operand, Parser, Pipeline, Step};
 use value::Value;
 
-/// Gives the variable of a name.
+/// Looks up an environment variable by name.
 pub type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// What a comment near the head of a file says when the file is a template.
+/// The comment text that marks a file as a template.
 pub(crate) const MARKER: &str = "enable-template";
 
-/// How templates for dockerize, which Temporal's image once ran, name a variable. They have no such comment.
+/// The variable prefix in templates for dockerize, which Temporal's image used to run. They have no marker.
 const ENV_FIELD: &str = ".Env.";
 
-/// How much of a file is searched for it, in bytes.
+/// How much of a file is searched for the marker, in bytes.
 const MARKER_SEARCH: usize = 1024;
 
-/// The most that a template may render to, in bytes.
+/// Maximum size of the rendered text, in bytes.
 const RENDERED_MAX: usize = 16 * 1024 * 1024;
 
-/// The most steps that it may take.
+/// Maximum number of evaluation steps.
 const STEPS_MAX: usize = 1_000_000;
 
-/// What a file says once it is rendered. A file that is no template says what it says.
+/// A rendered file. A file that is not a template is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rendered {
     /// The text.
     pub text: String,
-    /// For each of its lines the one of the template that it comes from, and whether it stands there as it is.
-    /// Empty for a file that is no template.
+    /// For each rendered line, its template line and whether it was copied verbatim. Empty if the file is not a
+    /// template.
     lines: Vec<(u64, bool)>,
 }
 
-/// What is wrong with a template.
+/// A template error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Trouble {
     line: u64,
@@ -50,7 +50,7 @@ struct Trouble {
 ///
 /// # Errors
 ///
-/// What the template asks for is not served here, or it fails by itself.
+/// The template uses an unsupported feature, or its evaluation fails.
 pub fn render(source: &str, environment: Environment<'_>) -> Result<Rendered, Problem> {
     if template_line(source).is_none() {
         return Ok(Rendered { text: source.to_owned(), lines: Vec::new() });
@@ -76,11 +76,11 @@ fn render_always(source: &str, environment: Environment<'_>) -> Result<Rendered,
         (last, !action)
     });
     let lines = lines.collect();
-    // It is no template any more, whatever braces its values hold.
+    // Remove the marker, so that braces in rendered values are not mistaken for a template.
     Ok(Rendered { lines, text: run.output.text.replacen(MARKER, "template", 1) })
 }
 
-/// The line that makes a file a template. One in which nothing would be rendered is read as it is.
+/// The line that marks a file as a template. A file without any action is not one.
 pub(crate) fn template_line(text: &str) -> Option<u64> {
     if !text.contains("{{") {
         return None;
@@ -103,7 +103,7 @@ fn dockerize_line(text: &str) -> Option<u64> {
 }
 
 impl Rendered {
-    /// Where in the file something stands that stands there in the text. A line with an action has no columns.
+    /// Maps a position in the rendered text to the template. A line with an action maps to column 1.
     pub fn place(&self, at: Position) -> Position {
         let line = usize::try_from(at.line).ok().and_then(|line| self.lines.get(line.checked_sub(1)?));
         match line {
@@ -113,7 +113,7 @@ impl Rendered {
         }
     }
 
-    /// A problem of the text as one of the file.
+    /// Maps a problem's positions from the rendered text to the template.
     pub fn placed(&self, problem: Problem) -> Problem {
         let cause = match problem.cause {
             Cause::Twice { key, first } => {
@@ -131,10 +131,10 @@ impl Trouble {
     }
 }
 
-/// A template at work.
+/// The state of a template's evaluation.
 struct Run<'a> {
     environment: Environment<'a>,
-    /// Its `default` and `split` take their two values the other way round.
+    /// In dockerize templates, `default` and `split` take their two arguments in reverse order.
     for_dockerize: bool,
     /// Names and values, the innermost last.
     variables: Vec<(String, Value)>,
@@ -143,13 +143,13 @@ struct Run<'a> {
     steps: usize,
 }
 
-/// What was rendered so far.
+/// The output so far.
 #[derive(Default)]
 struct Output {
     text: String,
-    /// The line of the template that each whole line begins in.
+    /// The template line on which each completed output line begins.
     lines: Vec<Option<u64>>,
-    /// The same of the line under way.
+    /// The template line on which the current output line begins.
     line: Option<u64>,
 }
 
@@ -172,7 +172,7 @@ impl Output {
 }
 
 impl Run<'_> {
-    /// Takes steps; what they declare ends with them.
+    /// Runs steps in a new variable scope.
     fn all(&mut self, steps: &[Step<'_>]) -> Result<(), Trouble> {
         let outer = self.variables.len();
         for step in steps {
@@ -223,7 +223,7 @@ impl Run<'_> {
         }
     }
 
-    /// Takes steps with a value as `.` and under a name.
+    /// Runs steps with `value` bound to `.` and to `name`.
     fn within(&mut self, name: Option<&str>, value: Value, steps: &[Step<'_>]) -> Result<(), Trouble> {
         let outer = self.variables.len();
         if let Some(name) = name {
@@ -258,7 +258,7 @@ impl Run<'_> {
         let mut values = Vec::with_capacity(arguments.len() + 1);
         for argument in arguments {
             let value = self.operand(line, argument)?;
-            // The first one that decides is the answer, and the rest is not looked at.
+            // `and` and `or` short-circuit.
             if matches!((function, value.holds()), ("and", false) | ("or", true)) {
                 return Ok(value);
             }
@@ -284,7 +284,7 @@ impl Run<'_> {
             Operand::Bool(value) => Value::Bool(*value),
             Operand::Nil => Value::Nil,
             Operand::Dot => self.dot.clone(),
-            // The data that a template is given: there is none.
+            // `$` is the template's data, which is always nil.
             Operand::Variable(name) if name.is_empty() => Value::Nil,
             Operand::Variable(name) => {
                 let known = self.variables.iter().rev().find(|(known, _)| known == name);

@@ -1,4 +1,4 @@
-//! From pieces to a tree of what a template does.
+//! The template parser: builds a syntax tree from the lexer's pieces.
 
 use super::{
     ENV_FIELD, Trouble,
@@ -16,7 +16,7 @@ pub(super) enum Step<'a> {
         line: u64,
         pipeline: Pipeline,
     },
-    /// `$name := ...`, or `$name = ...` for one that there is.
+    /// `$name := ...`, or `$name = ...` for an existing variable.
     Set {
         line: u64,
         name: String,
@@ -29,7 +29,7 @@ pub(super) enum Step<'a> {
         then: Vec<Step<'a>>,
         otherwise: Vec<Step<'a>>,
     },
-    /// As `If`, with the value as `.` within.
+    /// Like `If`, with the value bound to `.` inside the block.
     With {
         line: u64,
         name: Option<String>,
@@ -37,7 +37,7 @@ pub(super) enum Step<'a> {
         then: Vec<Step<'a>>,
         otherwise: Vec<Step<'a>>,
     },
-    /// Each value as `.` and, if it has a name, as a variable.
+    /// Binds each element to `.`, and to a variable if one is named.
     Range {
         line: u64,
         name: Option<String>,
@@ -69,7 +69,7 @@ pub(super) enum Operand {
     Nested(Pipeline),
 }
 
-/// Blocks and brackets within each other.
+/// Maximum nesting of blocks and parentheses.
 const DEPTH_MAX: usize = 64;
 
 /// What ends a block.
@@ -98,7 +98,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Steps up to the end of their block, with its line.
+    /// Parses steps up to the end of their block. Also returns the terminator and its line.
     fn steps(&mut self) -> Result<(Vec<Step<'a>>, End, u64), Trouble> {
         let mut steps = Vec::new();
         let mut last = 1;
@@ -142,7 +142,7 @@ impl<'a> Parser<'a> {
         self.deeper(line)?;
         let (keyword, head) = match tokens {
             [Token::Name(keyword), head @ ..] if matches!(keyword.as_str(), "if" | "with" | "range") => (keyword, head),
-            _ => return Err(Trouble::new(line, "after else nothing but if and with may stand")),
+            _ => return Err(Trouble::new(line, "only if or with may follow else")),
         };
         let (name, head) = match head {
             [Token::Variable(name), Token::Declare, head @ ..] => (Some(name.clone()), head),
@@ -156,7 +156,7 @@ impl<'a> Parser<'a> {
         let otherwise = match end {
             End::Template => return Err(Trouble::new(line, format!("{keyword} has no end; write {{{{ end }}}}"))),
             End::Block => Vec::new(),
-            // `else if` is a block of its own, which ends both.
+            // `else if` is a nested block, whose `end` closes both.
             End::Else(line, tokens) if !tokens.is_empty() => vec![self.block(line, &tokens)?],
             End::Else(line, _) => match self.steps()? {
                 (steps, End::Block, _) => steps,
@@ -176,7 +176,7 @@ impl<'a> Parser<'a> {
     fn deeper(&mut self, line: u64) -> Result<(), Trouble> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(Trouble::new(line, format!("more than {DEPTH_MAX} blocks or brackets within each other")));
+            return Err(Trouble::new(line, format!("more than {DEPTH_MAX} nested blocks or brackets")));
         }
         Ok(())
     }
@@ -236,12 +236,12 @@ impl<'a> Parser<'a> {
             (Some(function), _) => Command::Call { function, arguments: operands },
             (None, 1) => Command::Value(operands.remove(0)),
             (None, 0) => return Err(Trouble::new(line, "a value is missing")),
-            (None, _) => return Err(Trouble::new(line, "several values stand beside each other without a function")),
+            (None, _) => return Err(Trouble::new(line, "several values follow each other without a function")),
         };
         Ok((command, rest))
     }
 
-    /// What stands in brackets, and what follows them.
+    /// Parses a parenthesized pipeline, and returns the remaining tokens.
     fn nested<'t>(&mut self, line: u64, tokens: &'t [Token]) -> Result<(Pipeline, &'t [Token]), Trouble> {
         let mut open = 1_usize;
         let end = tokens.iter().position(|token| {
@@ -269,7 +269,7 @@ fn literal(name: &str) -> Option<Operand> {
     }
 }
 
-/// There is no data beside the environment, which older templates read as `.Env.NAME`.
+/// The only data is the environment, which older templates read as `.Env.NAME`.
 fn field(line: u64, path: &str) -> Result<Operand, Trouble> {
     let unknown = || Trouble::new(line, format!("there is no {path}; variables of the environment are env \"NAME\""));
     let arguments = vec![Operand::Text(path.strip_prefix(ENV_FIELD).ok_or_else(unknown)?.to_owned())];

@@ -10,7 +10,7 @@ fn environment(name: &str) -> Option<String> {
 }
 
 fn rendered(source: &str) -> Result<String, String> {
-    // A mark before it, beyond which an action trims nothing.
+    // The `|` stops actions from trimming whitespace before the test's source.
     let source = format!("# enable-template {{{{/* */}}}}\n|{source}");
     match render(&source, &environment) {
         Ok(rendered) => Ok(rendered.text.split_once('|').unwrap().1.to_owned()),
@@ -78,7 +78,7 @@ fn templates_for_dockerize_are_rendered() {
 }
 
 #[test]
-fn what_is_not_served_is_named_with_its_line() {
+fn unsupported_features_are_reported_with_their_line() {
     for (source, expected) in [
         (
             "\n{{ toYaml . }}",
@@ -95,16 +95,16 @@ fn what_is_not_served_is_named_with_its_line() {
         ("{{ if true }}{{ else }}", "else has no end"),
         ("{{ end }}", "there is no block to end here"),
         ("{{ template \"x\" }}", "template is not rendered here"),
-        ("{{ env \"DB\"", "an action has no end"),
-        ("{{ \"a }}", "an action has no end"),
+        ("{{ env \"DB\"", "an action is not closed"),
+        ("{{ \"a }}", "an action is not closed"),
         ("{{ }}", "an action is empty"),
         ("{{ (env \"DB\" }}", "a bracket is not closed"),
         ("{{ env \"DB\") }}", "a bracket is closed that was not opened"),
         ("{{ 1 2 }}", "several values"),
         ("{{ 1 | 2 }}", "after | a function is missing"),
-        ("{{ 1.5 }}", "1.5 is no whole number"),
-        ("{{ \"\\q\" }}", "\\q is not read in a text"),
-        ("{{ 1 & 2 }}", "'&' means nothing in an action"),
+        ("{{ 1.5 }}", "1.5 is not a whole number"),
+        ("{{ \"\\q\" }}", "\\q is not a supported escape"),
+        ("{{ 1 & 2 }}", "'&' is not valid in an action"),
         ("{{ range \"abc\" }}{{ end }}", "range takes a list, not abc"),
     ] {
         let trouble = rendered(source).unwrap_err();
@@ -120,12 +120,12 @@ fn a_template_has_bounds() {
     };
     assert!(rendered(&nested(8, "")).unwrap_err().contains("steps"));
     assert!(rendered(&nested(2, &"x".repeat(2000))).unwrap_err().contains("bytes"));
-    assert!(rendered(&nested(100, "")).unwrap_err().contains("within each other"));
+    assert!(rendered(&nested(100, "")).unwrap_err().contains("nested blocks or brackets"));
     assert!(rendered(&format!("{{{{ {}1{} }}}}", "(".repeat(100), ")".repeat(100))).unwrap_err().contains("within"));
 }
 
 #[test]
-fn places_are_those_of_the_template() {
+fn positions_map_to_the_template() {
     let source =
         "# enable-template\n{{ $a := 1 }}\na:\n  {{- if true }}\n  b: {{ env \"TWO\" }}\n  c: d\n  {{- end }}\ne: f\n";
     let rendered = render(source, &environment).unwrap();
@@ -135,7 +135,7 @@ fn places_are_those_of_the_template() {
         .map(|at| (at.line, at.column))
         .collect();
     assert_eq!(places, [(1, 4), (1, 4), (3, 4), (5, 1), (5, 1), (6, 4), (8, 4)]);
-    // What is no template stays where it is.
+    // A file that is not a template keeps its positions.
     let plain = render("a: {{ b }}", &environment).unwrap();
     assert_eq!((plain.text.as_str(), plain.place(Position { file: 1, line: 9, column: 2 }).line), ("a: {{ b }}", 9));
 }

@@ -1,4 +1,4 @@
-//! Values of templates, and the functions that make them.
+//! Template values and functions.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ pub(super) enum Value {
     List(Vec<Value>),
 }
 
-/// The functions there are, `and` and `or` apart, which need not look at all of their arguments.
+/// The supported functions. `and` and `or` are evaluated elsewhere, because they short-circuit.
 pub(super) const FUNCTIONS: &[&str] = &[
     "and",
     "coalesce",
@@ -126,7 +126,7 @@ fn joined(values: &[Value], shown: fn(&Value) -> String) -> Value {
     Value::Text(shown.join(" "))
 }
 
-/// Side by side, with a space where neither neighbour is text.
+/// Concatenates values, with a space between two neighbours if neither is a string.
 fn printed(values: &[Value]) -> String {
     let mut text = String::new();
     for (index, value) in values.iter().enumerate() {

@@ -24,16 +24,16 @@ rules:
 }
 
 #[test]
-fn what_lets_in_nobody_or_too_many_is_refused() {
+fn ambiguous_and_incomplete_rules_are_rejected() {
     for (text, expected) in [
         ("", "1:1: rules is missing"),
-        ("rules: [{apis: [read], namespaces: [a]}]", "1:9: rules[0]: who is meant is missing"),
+        ("rules: [{apis: [read], namespaces: [a]}]", "1:9: rules[0]: the list of callers is missing"),
         ("rules: [{subjects: [a], anybody: true, apis: [read], namespaces: [a]}]", "1:34: rules[0].anybody and the"),
         ("rules: [{subjects: [a], namespaces: [a]}]", "1:9: rules[0].apis is missing"),
         ("rules: [{subjects: [a], apis: [read]}]", "1:9: rules[0].namespaces is missing"),
         (
             "rules: [{subjects: [a], apis: [StartWorkflow], namespaces: [a]}]",
-            "1:32: rules[0].apis names \"StartWorkflow\", which is no call",
+            "1:32: rules[0].apis names \"StartWorkflow\", which is not an API method",
         ),
         (
             "rules: [{subjects: [a], apis: [ListWorkflowExecution], namespaces: [a]}]",

@@ -1,4 +1,4 @@
-//! Loading: precedence, types, refusals and warnings.
+//! Loading: precedence, types, errors and warnings.
 
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ fn empty_files_change_nothing() {
 }
 
 #[test]
-fn unknown_keys_are_told_all_at_once_and_change_nothing() {
+fn unknown_keys_are_all_reported_and_ignored() {
     let text = "\nlimit.maxIDLengh: [{value: 1}]\nfoo: [{value: 1}]\nlimit.maxIDLength: [{value: 7}]\n";
     let overrides = [assign("Frontend.rsp", Value::Int(1))];
     let loaded = load(Sources { file: Some(text), overrides: &overrides, ..Sources::default() }).unwrap();
@@ -45,7 +45,7 @@ fn unknown_keys_are_told_all_at_once_and_change_nothing() {
         warnings,
         [
             "line 2: unknown dynamic config key \"limit.maxIDLengh\" has no effect; did you mean limit.maxIDLength?",
-            "line 3: unknown dynamic config key \"foo\" has no effect; see Temporal's dynamic configuration reference for the keys there are",
+            "line 3: unknown dynamic config key \"foo\" has no effect; see Temporal's dynamic configuration reference for the valid keys",
             "unknown dynamic config key \"Frontend.rsp\" has no effect; did you mean frontend.rps?",
         ]
     );
@@ -90,14 +90,14 @@ matching.numTaskqueueReadPartitions:
 }
 
 #[test]
-fn without_a_match_the_default_holds() {
+fn without_a_match_the_default_applies() {
     let settings = settings("limit.blobSize.error: [{value: 10, constraints: {namespace: a}}]");
     assert_eq!(settings.limits("a").blob_size_max, 10);
     assert_eq!(settings.limits("b"), Limits::default());
 }
 
 #[test]
-fn keys_and_constraint_names_are_taken_in_any_case() {
+fn keys_and_constraint_names_are_case_insensitive() {
     let settings = settings("LIMIT.maxidlength: [{value: 10}]");
     assert_eq!(settings.limits("a").id_length_max, 10);
 }
@@ -136,7 +136,7 @@ system.numConsecutiveWorkflowTaskProblemsToTriggerSearchAttribute: [{value: 9999
 }
 
 #[test]
-fn refusals_are_one_line_that_names_place_and_remedy() {
+fn errors_are_one_line_with_location_and_remedy() {
     for (text, expected) in [
         ("a: 1\n", "dynamic config: "),
         ("limit.maxIDLength: [{value: 1, constraint: {}}]", "constraint"),
@@ -174,11 +174,11 @@ fn refusals_are_one_line_that_names_place_and_remedy() {
 }
 
 #[test]
-fn what_has_no_effect_is_told_once() {
+fn ineffective_keys_are_reported_once() {
     for (text, expected) in [
         ("worker.stickyCacheSize: [{value: 1}, {value: 2}]", "worker.stickyCacheSize has no effect"),
         ("frontend.enableExecuteMultiOperation: [{value: true}]", "Temporal 1.29 was the last release with it"),
-        ("frontend.enableServerVersionCheck: [{value: true}]", "always behaves as with false"),
+        ("frontend.enableServerVersionCheck: [{value: true}]", "always behaves as if it were false"),
         ("limit.maxIDLength: [{value: 1, constraints: {namespace: a}}]", "cannot be constrained by namespace"),
         (
             "limit.blobSize.error: [{value: 1, constraints: {taskQueueName: a}}]",
@@ -306,13 +306,13 @@ fn a_replacement_takes_effect_at_once() {
 }
 
 #[test]
-fn many_unknown_keys_are_told_in_time() {
+fn many_unknown_keys_are_reported_quickly() {
     let text: String = (0..5000).map(|number| format!("limit.maxIDLength{number}xxxx: []\n")).collect();
     assert_eq!(file(&text).unwrap().warnings.len(), 5000);
 }
 
 #[test]
-fn what_is_nested_deeper_than_any_file_is_refused() {
+fn excessive_nesting_is_rejected() {
     for (open, close) in [("{a: ", "}"), ("[", "]")] {
         let nested = format!("limit.maxIDLength: {}1{}", open.repeat(60), close.repeat(60));
         assert!(file(&nested).unwrap_err().contains("not YAML"), "{nested}");

@@ -1,9 +1,8 @@
-//! Configurations in the shapes that operators have: what Temporal's charts, images and samples make of them. Each
-//! must be taken as it is.
+//! Real-world configurations, as Temporal's charts, images and samples produce them. Each must be accepted unchanged.
 
 use perdure_config::{Cause, Severity, from_environment, render, static_config::StaticConfig};
 
-/// What is wrong with a configuration, and what of it must be served and is not.
+/// A configuration's errors, and its unsupported settings that prevent startup.
 fn refused(text: &str, variables: &[(&str, &str)]) -> Vec<String> {
     let environment =
         |name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned());
@@ -14,8 +13,8 @@ fn refused(text: &str, variables: &[(&str, &str)]) -> Vec<String> {
     errors.chain(unserved).map(|problem| format!("{}: {}", problem.at.line, problem.cause)).collect()
 }
 
-/// As a chart for Kubernetes writes it: a template for the address of the pod and for passwords, keys that no release
-/// reads any more, every address listened on.
+/// As a Helm chart writes it: a template for the pod's address and passwords, obsolete keys, and wildcard listen
+/// addresses.
 const CHART: &str = r#"
 # enable-template
 log:
@@ -102,8 +101,8 @@ dynamicConfigClient:
   pollInterval: "10s"
 "#;
 
-/// As the samples for development write it: everything on this machine, a second cluster, archives that no namespace
-/// uses, switches of old releases.
+/// As the development samples write it: everything on localhost, a second cluster, unused archives and obsolete
+/// switches.
 const SAMPLE: &str = r#"
 log:
   stdout: true
@@ -152,7 +151,7 @@ namespaceDefaults:
 "#;
 
 #[test]
-fn operators_files_are_taken_as_they_are() {
+fn operators_files_are_accepted_unchanged() {
     let pod =
         [("POD_IP", "10.0.0.7"), ("TEMPORAL_DEFAULT_STORE_PASSWORD", "a\"b: {{"), ("TEMPORAL_SERVICES", "history")];
     assert_eq!(refused(CHART, &pod), Vec::<String>::new());

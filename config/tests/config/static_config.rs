@@ -1,19 +1,19 @@
-//! Static configuration: values, defaults, merging, and every refusal with its place and its words.
+//! Static configuration: values, defaults, merging, and the position and message of every error.
 
 use std::{net::IpAddr, time::Duration};
 
 use perdure_config::{Cause, FileKind, Problem, Severity, check, check_merged, static_config::*};
 use proptest::prelude::*;
 
-/// A file without a fault. Tests change a line of it.
+/// A valid file. Tests change one line of it.
 const SAMPLE: &str = include_str!("../static_sample.yaml");
 
-/// What a check finds, a line each.
+/// The problems that a check reports, one line each.
 fn found(text: &str) -> Vec<String> {
     lines(&check(text, Some(FileKind::Static)))
 }
 
-/// Notes have a test of their own, apart from those about stores.
+/// Notes are tested separately, except for those about stores.
 fn is_told(problem: &&Problem) -> bool {
     problem.severity() != Severity::Note || problem.cause.to_string().starts_with("persistence.datastores.")
 }
@@ -28,13 +28,13 @@ fn lines(checked: &perdure_config::Checked) -> Vec<String> {
     lines.collect()
 }
 
-/// The sample with one text in place of another.
+/// The sample with one substring replaced.
 fn changed(from: &str, to: &str) -> String {
     assert_eq!(SAMPLE.matches(from).count(), 1, "{from:?}");
     SAMPLE.replacen(from, to, 1)
 }
 
-/// Changes to the sample, each with what is found then.
+/// Applies each change to the sample and compares the reported problems.
 fn table(cases: &[(&str, &str, &[&str])]) {
     let mut wrong = String::new();
     for (from, to, expected) in cases {
@@ -53,7 +53,7 @@ fn the_sample_has_no_fault() {
 }
 
 #[test]
-fn what_is_not_served_is_noted() {
+fn unsupported_settings_are_noted() {
     let notes = |text: &str| {
         let (config, problems) = StaticConfig::read(&[text]);
         assert!(problems.iter().all(|problem| problem.severity() != Severity::Note), "{problems:?}");
@@ -67,7 +67,7 @@ fn what_is_not_served_is_noted() {
         notes(SAMPLE),
         [
             "30:11 named: global.pprof.port has no effect in this release: there are no profiles over HTTP",
-            "95:49 named: visibility.persistenceCustomSearchAttributes has no effect in this release: search attributes need no columns set aside",
+            "95:49 named: visibility.persistenceCustomSearchAttributes has no effect in this release: search attributes need no reserved columns",
         ]
     );
     for (text, expected) in [
@@ -182,7 +182,7 @@ fn values_are_typed_and_the_rest_are_defaults() {
 }
 
 #[test]
-fn plain_scalars_are_text_as_they_stand() {
+fn plain_scalars_keep_their_source_text() {
     for (yaml, expected) in [
         ("0777", "0777"),
         ("&mode 0777", "0777"),
@@ -195,7 +195,7 @@ fn plain_scalars_are_text_as_they_stand() {
         ("a b", "a b"),
         ("~", ""),
     ] {
-        // Wide letters before it, so that characters and bytes differ, and lines end in two ways.
+        // Multi-byte characters make character and byte offsets differ. Both line endings are covered.
         for text in [
             format!("# ÄÖÜ 日本\npersistence: {{datastores: {{main: {{sql: {{user: é, databaseName: {yaml}}}}}}}}}"),
             format!(
@@ -372,7 +372,7 @@ fn shapes_and_types() {
             "keySourceURIs: [\"https://login.example.com/keys\"]",
             "keySourceURIs: https://login.example.com/keys",
             &[
-                "45:18: warning: global.authorization.claimMapper refuses every token without jwtKeyProvider.keySourceURIs",
+                "45:18: warning: global.authorization.claimMapper rejects every token without jwtKeyProvider.keySourceURIs",
                 "47:22: error: global.authorization.jwtKeyProvider.keySourceURIs takes a list, not \"https://login.example.com/keys\"",
             ],
         ),
@@ -380,7 +380,7 @@ fn shapes_and_types() {
             "fileMode: 0666",
             "fileMode: rw",
             &[
-                "82:30: error: archival.history.provider.filestore.fileMode takes rights in octal, such as \"0666\", not \"rw\"",
+                "82:30: error: archival.history.provider.filestore.fileMode takes permissions in octal, such as \"0666\", not \"rw\"",
             ],
         ),
         (
@@ -410,7 +410,7 @@ fn stores() {
             "defaultStore: main",
             "defaultStore: mian",
             &[
-                "6:17: error: persistence.defaultStore names \"mian\", which is no datastore; write main, or add it to persistence.datastores",
+                "6:17: error: persistence.defaultStore names \"mian\", which is not a datastore; write main, or add it to persistence.datastores",
             ],
         ),
         (
@@ -476,7 +476,7 @@ fn stores() {
             "busy_timeout: 1; DROP TABLE x\n          mode: ro",
             &[
                 "18:25: error: persistence.datastores.main.sql.connectAttributes.busy_timeout takes a pragma's value, such as journal_mode: wal, not \"1; DROP TABLE x\"",
-                "19:17: error: persistence.datastores.main.sql.connectAttributes.mode is ro, and a server writes; write rwc",
+                "19:17: error: persistence.datastores.main.sql.connectAttributes.mode is ro, but a server needs write access; write rwc",
             ],
         ),
         (
@@ -515,7 +515,7 @@ fn stores() {
             "  defaultStore: main\n  visibilityStore: main\n  numHistoryShards: 4\n  datastores:\n",
             "  defaultStore: es\n  visibilityStore: cass\n  numHistoryShards: 4\n  datastores:\n    es: {elasticsearch: {url: {scheme: http, host: h}, indices: {visibility: a}, aws-request-signing: {enabled: true, credentialProvider: static}}}\n    cass: {cassandra: {hosts: h, consistency: {default: {consistency: local_quorum, serialConsistency: QUORUM}}}}\n",
             &[
-                "6:17: error: persistence.defaultStore names \"es\", which is Elasticsearch; write the name of an SQL or Cassandra datastore, Elasticsearch serves visibility alone",
+                "6:17: error: persistence.defaultStore names \"es\", which is Elasticsearch; write the name of an SQL or Cassandra datastore, Elasticsearch serves only visibility",
                 "7:20: error: persistence.visibilityStore names \"cass\", which is Cassandra; write the name of an SQL or Elasticsearch datastore, Cassandra no longer serves visibility",
                 "10:82: error: persistence.datastores.es.elasticsearch.aws-request-signing.static.accessKeyID is missing; write it, or another credentialProvider",
                 "10:82: error: persistence.datastores.es.elasticsearch.aws-request-signing.static.secretAccessKey is missing; write it, or another credentialProvider",
@@ -538,7 +538,7 @@ fn stores() {
             "    own: {customDatastore: {options: {a: [1]}}}\n    main:\n      sql:\n",
             &[
                 "10:5: warning: persistence.datastores.own is not used: no store of persistence names it",
-                "10:11: error: persistence.datastores.own.customDatastore.name is missing; write the name that the code knows the store by",
+                "10:11: error: persistence.datastores.own.customDatastore.name is missing; write the name under which the program registers the store",
             ],
         ),
     ]);
@@ -573,14 +573,14 @@ fn security() {
             "certFile: frontend.pem\n        keyFile: frontend.key",
             "certData: \"-----BEGIN CERTIFICATE-----\"\n        keyFile: frontend.key",
             &[
-                "34:19: error: global.tls.frontend.server.certData holds PEM as it is; write it in base64, or name its file",
+                "34:19: error: global.tls.frontend.server.certData contains raw PEM; write it in base64, or name its file",
             ],
         ),
         (
             "        clientCaFiles: [clients.pem]\n",
             "",
             &[
-                "36:28: error: global.tls.frontend.server.requireClientAuth needs authorities to check clients with; write clientCaFiles or clientCaData beside it",
+                "36:28: error: global.tls.frontend.server.requireClientAuth needs CAs to verify clients; write clientCaFiles or clientCaData beside it",
             ],
         ),
         (
@@ -594,7 +594,7 @@ fn security() {
             "        requireClientAuth: true\n",
             "",
             &[
-                "36:25: warning: the authorities of global.tls.frontend.server have no effect without requireClientAuth: true",
+                "36:25: warning: the client CAs of global.tls.frontend.server have no effect without requireClientAuth: true",
             ],
         ),
         (
@@ -631,7 +631,7 @@ fn security() {
             "  tls:\n    frontend:",
             "  tls:\n    internode: {server: {certFile: a, keyFile: b}}\n    frontend:",
             &[
-                "32:48: error: global.tls.internode.server has TLS and global.tls.internode.client has none, so nodes could not reach each other; write rootCaFiles there, or allowPlaintext: true into internode while a cluster changes over",
+                "32:48: error: global.tls.internode.server has TLS and global.tls.internode.client has none, so nodes could not reach each other; write rootCaFiles there, or allowPlaintext: true into internode while a cluster migrates to TLS",
             ],
         ),
         (
@@ -646,14 +646,14 @@ fn security() {
             "  tls:\n    internode: {allowPlaintext: true}\n    frontend:\n      allowPlaintext: true",
             &[
                 "32:33: warning: global.tls.internode.allowPlaintext has no effect without TLS; write certFile and keyFile into server",
-                "34:23: warning: global.tls.frontend.allowPlaintext lets everybody in without TLS; remove it once all have changed over",
+                "34:23: warning: global.tls.frontend.allowPlaintext accepts connections without TLS; remove it once the migration to TLS is complete",
             ],
         ),
         (
             "  worker:\n",
             "  internal-frontend: {rpc: {grpcPort: 7236, membershipPort: 6936}}\n  worker:\n",
             &[
-                "61:39: warning: services.internal-frontend.rpc.grpcPort lets everybody who reaches it do everything; keep others off that port, or write requireClientAuth: true and clientCaFiles into global.tls.internode.server",
+                "61:39: warning: services.internal-frontend.rpc.grpcPort gives full access to any client that reaches it; restrict access to that port, or write requireClientAuth: true and clientCaFiles into global.tls.internode.server",
             ],
         ),
         (
@@ -665,7 +665,7 @@ fn security() {
             "keySourceURIs: [\"https://login.example.com/keys\"]",
             "keySourceURIs: []",
             &[
-                "45:18: warning: global.authorization.claimMapper refuses every token without jwtKeyProvider.keySourceURIs",
+                "45:18: warning: global.authorization.claimMapper rejects every token without jwtKeyProvider.keySourceURIs",
             ],
         ),
         (
@@ -788,7 +788,7 @@ fn services_and_clusters() {
             "broadcastAddress: \"127.0.0.1\"",
             "broadcastAddress: 0.0.0.0",
             &[
-                "28:23: error: global.membership.broadcastAddress is an address that nobody can connect to; write the address by which other nodes reach this one",
+                "28:23: error: global.membership.broadcastAddress is a wildcard address, which other nodes cannot connect to; write the address by which other nodes reach this one",
             ],
         ),
         (
@@ -857,7 +857,7 @@ fn services_and_clusters() {
             "  {}\n",
             &[
                 "90:1: error: dynamicConfigClient.filepath is missing; write the path of the file",
-                "90:1: error: dynamicConfigClient.pollInterval is missing; write how often the file is looked at, such as 10s",
+                "90:1: error: dynamicConfigClient.pollInterval is missing; write the interval between checks of the file, such as 10s",
             ],
         ),
         (
@@ -949,8 +949,8 @@ fn archives_metrics_and_traces() {
             "filestore: { fileMode: 0666, dirMode: \"0766\" }",
             "filestore: { fileMode: \"0888\" }\n      s3store: {}",
             &[
-                "82:7: error: archival.history.provider.filestore.dirMode takes rights in octal, such as \"0666\", not \"\"",
-                "82:30: error: archival.history.provider.filestore.fileMode takes rights in octal, such as \"0666\", not \"0888\"",
+                "82:7: error: archival.history.provider.filestore.dirMode takes permissions in octal, such as \"0666\", not \"\"",
+                "82:30: error: archival.history.provider.filestore.fileMode takes permissions in octal, such as \"0666\", not \"0888\"",
                 "83:7: error: archival.history.provider.s3store.region is missing; write the region of the buckets",
             ],
         ),
@@ -958,10 +958,10 @@ fn archives_metrics_and_traces() {
             "    prometheus:\n",
             "    statsd: {hostPort: 'h:8125'}\n    recordTimerInSeconds: true\n    perUnitHistogramBoundaries: {seconds: [1, 2], bytes: [2, 1]}\n    prometheus:\n      timerType: summary\n      framework: tali\n",
             &[
-                "41:5: error: global.metrics.statsd.prefix is missing; write what names shall begin with, such as temporal",
+                "41:5: error: global.metrics.statsd.prefix is missing; write the prefix of metric names, such as temporal",
                 "42:27: warning: global.metrics.recordTimerInSeconds has no effect without prometheus.framework: opentelemetry",
                 "43:44: error: unknown key global.metrics.perUnitHistogramBoundaries.seconds; remove it, the keys here are dimensionless, milliseconds, bytes",
-                "43:62: error: global.metrics.perUnitHistogramBoundaries.bytes must rise from bound to bound",
+                "43:62: error: global.metrics.perUnitHistogramBoundaries.bytes must be in strictly ascending order",
                 "45:18: warning: global.metrics.prometheus.timerType has no effect: timers are histograms",
                 "46:18: error: global.metrics.prometheus.framework takes tally or opentelemetry, not \"tali\"",
             ],
@@ -972,10 +972,10 @@ fn archives_metrics_and_traces() {
             &[
                 "96:13: error: otel.connections[0].kind takes grpc, not \"http\"",
                 "98:7: error: otel.connections[1].kind is missing; write grpc",
-                "98:24: error: otel.connections[1].metadata.name is that of another connection; write a name of its own",
+                "98:24: error: otel.connections[1].metadata.name is already used by another connection; write a unique name",
                 "100:7: error: otel.exporters[0].kind.protocol is missing; write grpc",
                 "100:22: error: otel.exporters[0].kind.signal takes traces, trace, metrics or metric, not \"logs\"",
-                "101:31: error: otel.exporters[0].spec.connection_name names \"b\", which is no connection of otel.connections; write its metadata.name",
+                "101:31: error: otel.exporters[0].spec.connection_name names \"b\", which is not in otel.connections; write its metadata.name",
             ],
         ),
     ]);
@@ -995,17 +995,17 @@ archival:
   history: {provider:}
 ";
     let (config, problems) = StaticConfig::read(&[base, over]);
-    // Sections take over key by key, entries of maps and lists are replaced whole.
+    // Sections merge key by key; map entries and lists are replaced whole.
     assert_eq!((*config.log.level, *config.log.stdout), (Some(LogLevel::Warn), true));
     assert_eq!((*config.services["history"].rpc.grpc_port, *config.services["history"].rpc.membership_port), (7334, 0));
     assert_eq!(*config.services["matching"].rpc.grpc_port, 7235);
     let server = &config.global.tls.frontend.server;
     assert_eq!((server.client_ca_files.len(), server.cert_file.as_str()), (2, "frontend.pem"));
-    // A section that is there or not goes with nothing in its place.
+    // A null value removes an optional section.
     assert_eq!(config.archival.history.provider, None);
     assert_eq!(problems.len(), 1, "{problems:?}");
 
-    // What one file lacks another may have; problems stand in the file that they are of.
+    // One file may supply what another lacks. Each problem is reported in the file that causes it.
     let half = changed("  numHistoryShards: 4\n", "");
     assert_eq!(found(&half).len(), 1);
     assert_eq!(lines(&check_merged(&[&half, "persistence: {numHistoryShards: 8}"])), Vec::<String>::new());
@@ -1019,7 +1019,7 @@ archival:
 }
 
 #[test]
-fn what_is_no_configuration_is_told_plainly() {
+fn other_files_get_a_clear_error() {
     for (text, expected) in [
         ("", "1:1: error: persistence.numHistoryShards is missing; write the number of history shards"),
         ("- a", "1:1: error: the file takes keys and values, not a list"),
@@ -1037,14 +1037,14 @@ fn what_is_no_configuration_is_told_plainly() {
         let found = found(text);
         assert!(found[0].contains(expected), "{text:?}: {found:?}");
     }
-    // A template without anything to render is a plain file; further down the words mean nothing.
+    // A template without actions is a plain file, and a marker far from the top is ignored.
     assert_eq!(found(&format!("# enable-template\n{SAMPLE}")), Vec::<String>::new());
     let late = format!("{}# enable-template\nlog: {{{{ .x }}}}", "#\n".repeat(600));
     assert!(found(&late)[0].contains("a Go template has to be rendered"), "{:?}", found(&late));
 }
 
 #[test]
-fn kinds_are_told_by_their_keys() {
+fn kinds_are_inferred_from_keys() {
     for (text, kind) in [
         ("log: {}", Some(FileKind::Static)),
         ("frontend.rps: []\nlog: {}", Some(FileKind::Static)),
@@ -1067,7 +1067,7 @@ fn kinds_are_told_by_their_keys() {
 }
 
 #[test]
-fn all_of_a_dynamic_file_is_told() {
+fn every_problem_of_a_dynamic_file_is_reported() {
     let text = "\
 frontend.rps: [{value: many}, {value: 1, constraint: {}}, 3]
 frontend.rsp: [{value: 1}]
@@ -1100,10 +1100,10 @@ limit.blobSize.error: 5
     );
 }
 
-/// Of each property.
+/// Cases per property.
 const CASES: u32 = 32;
 
-/// Texts that are near to a configuration.
+/// Texts that resemble a configuration.
 fn near_yaml() -> impl Strategy<Value = String> {
     let piece = prop_oneof![
         "[a-zA-Z.]{1,8}",
@@ -1119,7 +1119,7 @@ fn near_yaml() -> impl Strategy<Value = String> {
     proptest::collection::vec(piece, 0..24).prop_map(|pieces| pieces.concat())
 }
 
-/// Whatever is asked, an answer comes, and of one line each.
+/// A check returns for any input, and each problem is one line.
 fn holds(text: &str) {
     for kind in [None, Some(FileKind::Static), Some(FileKind::Dynamic)] {
         lines(&check(text, kind));

@@ -1,4 +1,4 @@
-//! Configuration as Kubernetes and Helm hold it.
+//! Configuration embedded in Kubernetes ConfigMaps and Helm values.
 
 use perdure_config::{At, FileKind, Problem, Sources, check_file, load, static_config::StaticConfig};
 use perdure_kernel::settings::FrontendSettings;
@@ -10,7 +10,7 @@ fn check(text: &str) -> (Option<FileKind>, Vec<String>) {
     (checked.kind, checked.problems.into_iter().map(line).collect())
 }
 
-/// Two ConfigMaps between other things, as `helm template` prints them.
+/// Two ConfigMaps among other resources, as `helm template` prints them.
 const MANIFESTS: &str = r#"---
 # Source: temporal/templates/server-service.yaml
 apiVersion: v1
@@ -55,7 +55,7 @@ data:
 "#;
 
 #[test]
-fn files_in_config_maps_are_checked_where_they_stand() {
+fn files_in_config_maps_are_checked_in_place() {
     let (kind, problems) = check(MANIFESTS);
     assert_eq!(kind, Some(FileKind::ConfigMap));
     assert_eq!(problems.len(), 2, "{problems:#?}");
@@ -108,16 +108,16 @@ server:
     for (problem, expected) in problems.iter().zip(expected) {
         assert!(problem.starts_with(expected), "{problem}");
     }
-    // Older charts describe stores in words of their own.
+    // Older charts describe stores in their own format.
     let older = "server:\n  config:\n    persistence:\n      default: {driver: sql, sql: {driver: postgres12}}\n";
     assert_eq!(check(older), (Some(FileKind::HelmValues), Vec::new()));
 }
 
 #[test]
-fn a_server_says_what_it_was_given() {
+fn a_server_rejects_config_maps_and_helm_values() {
     let (_, problems) = StaticConfig::read(&[MANIFESTS.split("---\n").nth(3).unwrap()]);
     assert_eq!(problems.len(), 1);
-    assert!(problems[0].cause.to_string().starts_with("this is a ConfigMap of Kubernetes"), "{problems:?}");
+    assert!(problems[0].cause.to_string().starts_with("this is a Kubernetes ConfigMap"), "{problems:?}");
     let refused = load(Sources { file: Some("server: {dynamicConfig: {}}\n"), ..Default::default() }).unwrap_err();
     assert!(refused.to_string().contains("these are values of a Helm chart"), "{refused}");
 }
