@@ -14,7 +14,7 @@ const DESCRIPTORS: &str = "temporal.binpb";
 const SERVED: &[(&str, &str)] =
     &[("temporal.api.workflowservice.v1", "WorkflowService"), ("temporal.api.operatorservice.v1", "OperatorService")];
 
-/// A path of the HTTP API a line: service and RPC, method, path, and `*` if the request has a body.
+/// One HTTP API route per line: service and RPC, method, path, and `*` if the request has a body.
 const HTTP_RULES: &str = "http_rules.txt";
 
 /// Attributes of history events that are much larger than most. Unboxed, every event value would be as large as
@@ -72,7 +72,7 @@ impl ServiceGenerator for UnaryStubs {
     }
 }
 
-/// `pub const RPCS: &[(service, method)]`, so that tests can hold the documents against the API.
+/// Generates `pub const RPCS: &[(service, method)]`, so that tests can check the documentation against the API.
 fn rpc_table(all: &FileDescriptorSet) -> String {
     let mut table = String::from("/// Service and method of each RPC.\npub const RPCS: &[(&str, &str)] = &[\n");
     for (package, service_name) in SERVED {

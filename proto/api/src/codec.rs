@@ -6,7 +6,7 @@ use tonic::{
     codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
 };
 
-/// Passes bytes as they are.
+/// Passes bytes through unchanged.
 #[derive(Clone, Copy, Debug)]
 pub struct Raw;
 

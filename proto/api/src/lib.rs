@@ -43,20 +43,20 @@ pub use crate::temporal::api::workflowservice::v1 as workflowservice;
 
 include!(concat!(env!("OUT_DIR"), "/rpcs.rs"));
 
-/// A path that the HTTP API answers an RPC at, as the API's description says it.
+/// An HTTP API route for an RPC, from the API's `google.api.http` annotations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HttpRule {
     /// `/package.Service/Method`
     pub rpc: &'static str,
     /// Full name of the request's type.
     pub input: &'static str,
-    /// Full name of the answer's type.
+    /// Full name of the response's type.
     pub output: &'static str,
     /// The HTTP method, in capitals.
     pub verb: &'static str,
     /// The path. Segments in braces are fields of the request: `/namespaces/{namespace}`.
     pub path: &'static str,
-    /// The request's other fields are in the body; else they are query parameters.
+    /// True if the request's other fields are in the body; otherwise they are query parameters.
     pub body: bool,
 }
 

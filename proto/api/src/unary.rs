@@ -74,7 +74,7 @@ pub(crate) struct ServerOptions {
     pub(crate) encoding_max: Option<usize>,
 }
 
-/// Reads a request, has `handler` answer it, and writes the response. Without a handler there is no such method.
+/// Decodes a request, calls `handler` and encodes the response. Without a handler, responds with `UNIMPLEMENTED`.
 pub(crate) fn serve<T: Send + Sync + 'static>(
     service: Arc<T>,
     handler: Option<Handler<T>>,

@@ -1,4 +1,5 @@
-//! `temporal.binpb` and `http_rules.txt` say what the .proto files say that Temporal publishes in `temporalio-protos`.
+//! Checks that `temporal.binpb` and `http_rules.txt` match the .proto files that Temporal publishes in
+//! `temporalio-protos`.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
@@ -10,7 +11,7 @@ use protox::Compiler;
 
 const DESCRIPTORS: &str = "temporal.binpb";
 
-/// What a server speaks or stores, with whatever these import.
+/// The files that define what a server serves or stores. Their imports are included.
 const ROOTS: &[&str] = &[
     "temporal/api/workflowservice/v1/service.proto",
     "temporal/api/operatorservice/v1/service.proto",
@@ -23,7 +24,7 @@ const ROOTS: &[&str] = &[
 
 const RULES: &str = "http_rules.txt";
 
-/// Rewrites the files.
+/// Set this environment variable to regenerate the files.
 const RENEW: &str = "PERDURE_RENEW";
 
 /// Descriptors, with the one option that matters here: `prost-types` leaves out options that it does not know.
@@ -99,7 +100,7 @@ fn assert_current(file: &str, wanted: &[u8]) {
     );
 }
 
-/// The rules of the services, as the file has them.
+/// The services' HTTP rules, in the format of `http_rules.txt`.
 fn published() -> String {
     let compiler = upstream(&ROOTS[..2]);
     let files = Files::decode(compiler.encode_file_descriptor_set().as_slice()).unwrap().file;
@@ -116,7 +117,7 @@ fn published() -> String {
                     ("PATCH", &rule.patch),
                 ];
                 let (verb, path) = verbs.into_iter().find(|(_, path)| !path.is_empty()).unwrap();
-                // What no RPC has is not served: a part of the request as its body.
+                // A single field as the body is not supported, because no RPC uses it.
                 let body = match rule.body.as_str() {
                     "" => "",
                     "*" => " *",

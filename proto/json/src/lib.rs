@@ -1,6 +1,7 @@
-//! The API's messages as JSON, by their descriptors: read and written straight from and to protobuf's bytes.
+//! Protobuf JSON for the API's messages. Converts directly between JSON and the protobuf wire format, using
+//! descriptors.
 //!
-//! The HTTP API speaks so, and archives of closed workflows are written so.
+//! The HTTP API and the archives of closed workflows use this format.
 
 mod payloads;
 mod read;

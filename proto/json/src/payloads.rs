@@ -1,6 +1,6 @@
-//! The shorthand for payloads: in JSON a payload may be the value itself, as a client would write it.
+//! The payload shorthand: in JSON, a payload may be written as its plain value.
 //!
-//! The user's text stays as it is: numbers keep all their digits, objects the order of their fields.
+//! The user's JSON is preserved: numbers keep all their digits, and objects keep their field order.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ const NULL: &str = "binary/null";
 const PLAIN: &str = "json/plain";
 const PROTOBUF: &str = "json/protobuf";
 
-/// Metadata of a payload that is a protobuf message, and the field that stands for it in its shorthand.
+/// The metadata key for a protobuf payload's type, and the field that carries it in the shorthand.
 const MESSAGE_TYPE: &str = "messageType";
 const MESSAGE_TYPE_FIELD: &str = "_protoMessageType";
 
@@ -28,10 +28,10 @@ struct Full {
     data: Option<String>,
 }
 
-/// An object whose values nobody looks into.
+/// An object whose values are left unparsed.
 type Fields<'a> = BTreeMap<String, &'a RawValue>;
 
-/// Writes the payload that a value stands for: the value itself, or a payload written in full.
+/// Encodes a payload from JSON that is either a shorthand value or a payload in full.
 pub(crate) fn expand(json: &str, out: &mut Vec<u8>) -> Result<(), String> {
     let payload = if json == "null" {
         payload([(ENCODING, NULL)], Vec::new())
@@ -46,7 +46,7 @@ pub(crate) fn expand(json: &str, out: &mut Vec<u8>) -> Result<(), String> {
     Ok(())
 }
 
-/// Writes the value that a payload stands for; `false` if it has none and is written in full.
+/// Writes a payload's shorthand. Returns false if it has none and must be written in full.
 pub(crate) fn shorten(payload: &Payload, out: &mut Vec<u8>) -> bool {
     let metadata = |key: &str| payload.metadata.get(key).map(|value| &**value);
     if !payload.external_payloads.is_empty() {
@@ -84,7 +84,7 @@ fn payload<const N: usize>(metadata: [(&str, &str); N], data: Vec<u8>) -> Payloa
     Payload { metadata: metadata.into(), data: data.into(), ..Payload::default() }
 }
 
-/// A payload that is written in full. What only looks like one is a value of the user's.
+/// Parses a payload written in full. Returns `None` for an object that only resembles one, which is a user value.
 fn in_full(json: &str) -> Option<Payload> {
     let full: Full = serde_json::from_str(json).ok()?;
     let bytes = |(key, value): (String, String)| Some((key, scalars::bytes(&value)?.into()));
@@ -97,7 +97,7 @@ fn in_full(json: &str) -> Option<Payload> {
     metadata.contains_key(ENCODING).then(|| Payload { metadata, data: data.into(), ..Payload::default() })
 }
 
-/// The JSON of a protobuf message, which says of what type it is. It need not: then this is any object.
+/// Converts the JSON of a protobuf message with its type field. Without that field it is a plain JSON object.
 fn of_message(json: &str) -> Result<Payload, String> {
     let mut fields: Fields<'_> = serde_json::from_str(json).map_err(|error| error.to_string())?;
     let Some(name) = fields.remove(MESSAGE_TYPE_FIELD) else {

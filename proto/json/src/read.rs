@@ -1,4 +1,4 @@
-//! From JSON to protobuf's bytes, in one pass.
+//! Converts JSON to the protobuf wire format in one pass.
 
 use std::fmt;
 
@@ -15,23 +15,23 @@ use crate::{
     schema::{Field, Form, Kind, MessageId, MessageType, Repeats, Schema},
 };
 
-/// How deep messages may lie in each other. Services refuse what is deeper than 100, with the wrong status.
+/// Maximum message nesting depth. The services reject depths over 100, but with the wrong status.
 const NESTING_MAX: usize = 90;
 
-/// What a reader takes beside the usual.
+/// Extensions that the reader accepts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Takes {
     /// Payloads as plain values.
     pub shorthand: bool,
-    /// Fields that it does not know: what writes them may be newer. They are left out.
+    /// Ignore unknown fields, which a newer writer may have added.
     pub unknown_fields: bool,
 }
 
-/// Reads a message. Without any text it is empty. What follows the value is not looked at.
+/// Reads a message. Empty input is an empty message. Text after the JSON value is ignored.
 ///
 /// # Errors
 ///
-/// This is no JSON, or not of this message.
+/// The input is not valid JSON, or does not match the message type.
 pub fn read(schema: &Schema, message: MessageId, takes: Takes, json: &[u8]) -> Result<Vec<u8>, serde_json::Error> {
     let mut out = Vec::with_capacity(json.len());
     if !json.trim_ascii().is_empty() {
@@ -53,7 +53,7 @@ impl Place<'_> {
     fn deeper<E: serde::de::Error>(self, levels: usize) -> Result<Self, E> {
         let depth = self.depth + levels;
         if depth > NESTING_MAX {
-            return Err(E::custom(format_args!("more than {NESTING_MAX} messages lie in each other")));
+            return Err(E::custom(format_args!("messages are nested more than {NESTING_MAX} deep")));
         }
         Ok(Self { depth, ..self })
     }
@@ -79,7 +79,7 @@ impl<'de> DeserializeSeed<'de> for Content<'_, '_> {
                 let Some(field) = self.message.fields.first() else { return Ok(()) };
                 One { place: self.place, field, out: self.out }.deserialize(json)
             }
-            Form::Any => Err(D::Error::custom("messages of any type are not taken here")),
+            Form::Any => Err(D::Error::custom("google.protobuf.Any is not supported here")),
             _ => json.deserialize_any(self),
         }
     }
@@ -92,7 +92,7 @@ impl<'de> Visitor<'de> for Content<'_, '_> {
         match self.message.form {
             Form::Timestamp => f.write_str("a time such as \"2026-12-22T21:30:58Z\""),
             Form::Duration => f.write_str("a duration such as \"90s\""),
-            Form::FieldMask => f.write_str("names of fields in one text, with commas"),
+            Form::FieldMask => f.write_str("a string of comma-separated field names"),
             Form::Payloads if self.place.takes.shorthand => f.write_str("a list of values"),
             _ => write!(f, "an object ({})", self.message.name),
         }
@@ -128,7 +128,7 @@ impl<'de> Visitor<'de> for Content<'_, '_> {
             }
             let before = self.out.len();
             object.next_value_seed(Values { place: self.place, field, out: self.out })?;
-            // What is null is not given.
+            // A null value counts as unset.
             if self.out.len() == before && field.repeats == Repeats::Once {
                 continue;
             }
@@ -142,7 +142,7 @@ impl<'de> Visitor<'de> for Content<'_, '_> {
     }
 }
 
-/// The name of a field; none for one that is left out.
+/// Resolves a field name; `None` for an ignored field.
 struct Name<'s>(&'s MessageType, Takes);
 
 impl<'de, 's> DeserializeSeed<'de> for Name<'s> {
@@ -169,7 +169,7 @@ impl<'s> Visitor<'_> for Name<'s> {
     }
 }
 
-/// All that a field is given.
+/// A field's whole JSON value: a single value, a list or a map.
 struct Values<'s, 'o> {
     place: Place<'s>,
     field: &'s Field,
@@ -263,7 +263,7 @@ impl Visitor<'_> for One<'_, '_> {
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = match self.field.kind {
             Kind::Bool => "true or false",
-            Kind::Text => "a text",
+            Kind::Text => "a string",
             Kind::Bytes => "bytes in base64",
             Kind::Float | Kind::Double => "a number",
             Kind::Enum(id) => return write!(f, "a value of {}", self.place.schema.enumeration(id).name),
@@ -293,7 +293,7 @@ impl Visitor<'_> for One<'_, '_> {
     }
 }
 
-/// Begins a message within another one; its length is put in front of it by [`close`].
+/// Begins a nested message. [`close`] inserts its length prefix.
 fn open(number: u32, out: &mut Vec<u8>) -> usize {
     encode_key(number, WireType::LengthDelimited, out);
     out.len()

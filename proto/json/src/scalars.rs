@@ -1,4 +1,4 @@
-//! Single values, from JSON or text to protobuf's bytes.
+//! Converts scalar values from JSON or text to the protobuf wire format.
 
 use base64::{Engine, alphabet, engine};
 use prost::{
@@ -9,13 +9,13 @@ use prost_types::{Duration, FieldMask, Timestamp};
 
 use crate::schema::{EnumType, Form, Kind, Schema};
 
-/// Takes bytes in either alphabet, with or without padding.
+/// Decodes either base64 alphabet, with or without padding.
 const LENIENT: engine::GeneralPurposeConfig =
     engine::GeneralPurposeConfig::new().with_decode_padding_mode(engine::DecodePaddingMode::Indifferent);
 const STANDARD: engine::GeneralPurpose = engine::GeneralPurpose::new(&alphabet::STANDARD, LENIENT);
 const URL_SAFE: engine::GeneralPurpose = engine::GeneralPurpose::new(&alphabet::URL_SAFE, LENIENT);
 
-/// A value as it was given.
+/// An input value, before conversion to the field's type.
 #[derive(Clone, Copy, Debug)]
 pub enum Given<'a> {
     /// True or false.
@@ -24,22 +24,22 @@ pub enum Given<'a> {
     Integer(i128),
     /// Any number.
     Number(f64),
-    /// A text.
+    /// A string.
     Text(&'a str),
 }
 
-/// Bytes of base64.
+/// Decodes base64.
 pub(crate) fn bytes(text: &str) -> Option<Vec<u8>> {
     let alphabet = if text.contains(['-', '_']) { &URL_SAFE } else { &STANDARD };
     alphabet.decode(text).ok()
 }
 
-/// Bytes as base64.
+/// Encodes base64.
 pub(crate) fn base64(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
 }
 
-/// Writes a field; `None` if the value is none of its kind.
+/// Writes a field. Returns `None` if the value does not fit the field's type.
 pub fn put(schema: &Schema, kind: Kind, number: u32, given: Given<'_>, out: &mut Vec<u8>) -> Option<()> {
     let varint = |value: u64, out: &mut Vec<u8>| {
         encode_key(number, WireType::Varint, out);
@@ -84,14 +84,14 @@ pub fn put(schema: &Schema, kind: Kind, number: u32, given: Given<'_>, out: &mut
     Some(())
 }
 
-/// Writes a field of text, of bytes, or of a message that is written already.
+/// Writes a length-delimited field: a string, bytes or an encoded message.
 pub fn put_bytes(number: u32, bytes: &[u8], out: &mut Vec<u8>) {
     encode_key(number, WireType::LengthDelimited, out);
     encode_varint(bytes.len() as u64, out);
     out.extend_from_slice(bytes);
 }
 
-/// The content of a message that JSON writes as text; `None` if it is none.
+/// Encodes a well-known type that JSON represents as a string. Returns `None` for invalid text or any other type.
 pub fn put_special(form: Form, text: &str, out: &mut Vec<u8>) -> Option<()> {
     let bytes = match form {
         Form::Timestamp => text.parse::<Timestamp>().ok()?.encode_to_vec(),
@@ -109,7 +109,7 @@ pub fn put_special(form: Form, text: &str, out: &mut Vec<u8>) -> Option<()> {
 fn integer(given: Given<'_>) -> Option<i128> {
     match given {
         Given::Integer(value) => Some(value),
-        // `1e3` is an integer too. Beyond 2^63 no field has room.
+        // `1e3` is an integer too. Larger values than this are out of range.
         Given::Number(value) if value.fract() == 0.0 && value.abs() <= 1e19 => Some(value as i128),
         Given::Text(text) => text.parse().ok(),
         Given::Number(_) | Given::Bool(_) => None,
@@ -134,8 +134,8 @@ fn enumeration(described: &EnumType, given: Given<'_>) -> Option<i32> {
     described.values.iter().find_map(named)
 }
 
-/// Whether `text` names a value: in full, or as Temporal's older JSON does, without the name of the enum.
-/// `WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE` is `AllowDuplicate` there.
+/// True if `text` names the enum value, either in full or without the enum's name, as in Temporal's older JSON:
+/// `AllowDuplicate` for `WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE`.
 fn is_called(enumeration: &str, value: &str, text: &str) -> bool {
     let letters = |text: &str| -> Vec<u8> {
         text.bytes().filter(|byte| *byte != b'_').map(|byte| byte.to_ascii_lowercase()).collect()
@@ -147,7 +147,7 @@ fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)).cast_unsigned()
 }
 
-/// The name of a field as the API spells it: `searchAttributes` is `search_attributes`.
+/// Converts a JSON field name to the protobuf name: `searchAttributes` to `search_attributes`.
 fn snake_case(name: &str) -> String {
     let mut snake = String::with_capacity(name.len() + 4);
     for letter in name.chars() {

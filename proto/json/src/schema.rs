@@ -1,4 +1,4 @@
-//! The API's types as tables that JSON is read and written by.
+//! Tables of the API's types, which drive JSON reading and writing.
 
 use std::collections::{HashMap, HashSet};
 
@@ -6,10 +6,10 @@ use perdure_proto::FILE_DESCRIPTOR_SET;
 use prost::{DecodeError, Message as _, encoding::decode_key};
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, field_descriptor_proto as described};
 
-/// Packages whose types occur in requests, answers, error details and archives.
+/// Packages whose types occur in requests, responses, error details and archives.
 const PACKAGES: [&str; 3] = ["temporal.api.", "google.", "perdure.archive."];
 
-/// Where a message type stands in [`Schema`].
+/// The index of a message type in [`Schema`].
 pub type MessageId = usize;
 
 /// All message types and enums.
@@ -25,13 +25,13 @@ pub struct Schema {
 pub struct MessageType {
     /// Its full name.
     pub name: Box<str>,
-    /// What it looks like.
+    /// Its JSON representation.
     pub form: Form,
     /// Its fields.
     pub fields: Vec<Field>,
 }
 
-/// What a message looks like in JSON.
+/// The JSON representation of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
     /// An object of its fields.
@@ -46,9 +46,9 @@ pub enum Form {
     Wrapper,
     /// An object of its fields and `@type`.
     Any,
-    /// A value of the user's, where the shorthand is on.
+    /// A plain user value, if the shorthand is enabled.
     Payload,
-    /// A list of them, likewise.
+    /// A list of plain user values, if the shorthand is enabled.
     Payloads,
 }
 
@@ -57,15 +57,15 @@ pub enum Form {
 pub struct Field {
     /// Its number.
     pub number: u32,
-    /// As the API's description spells it.
+    /// Its name in the .proto file.
     pub name: Box<str>,
-    /// As JSON spells it.
+    /// Its name in JSON.
     pub json_name: Box<str>,
-    /// What its value is.
+    /// Its type.
     pub kind: Kind,
-    /// How many it has.
+    /// Its cardinality.
     pub repeats: Repeats,
-    /// Which choice it belongs to: of its fields one at most is set.
+    /// The index of its `oneof`, if any.
     pub choice: Option<i32>,
 }
 
@@ -80,7 +80,7 @@ pub enum Repeats {
     Map,
 }
 
-/// What a field's value is.
+/// A field's type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// `bool`
@@ -122,19 +122,19 @@ pub enum Kind {
 /// An enum: its name and its values.
 #[derive(Debug)]
 pub struct EnumType {
-    /// Its name, without those that it is within.
+    /// Its unqualified name.
     pub name: Box<str>,
     /// Numbers and names.
     pub values: Vec<(i32, Box<str>)>,
 }
 
 impl Schema {
-    /// Reads the descriptors that this program was built with: once for the names of all types, which refer to each
-    /// other, and once for what is in them.
+    /// Reads the built-in descriptors in two passes: first the names of all types, since types refer to each other,
+    /// then their contents.
     ///
     /// # Errors
     ///
-    /// They are damaged.
+    /// The descriptors cannot be decoded.
     pub fn new() -> Result<Self, DecodeError> {
         let mut names = Names::default();
         each_type(|name, described| match described {
@@ -159,12 +159,12 @@ impl Schema {
         self.by_name.get(name).copied()
     }
 
-    /// The message type that stands there.
+    /// The message type at this index.
     pub fn message(&self, id: MessageId) -> &MessageType {
         &self.messages[id]
     }
 
-    /// The numbers of the fields that these names lead through, as far as there are any.
+    /// Resolves a path of field names to field numbers. Stops at the first name that does not resolve.
     pub fn numbers(&self, mut message: MessageId, names: &[&str]) -> Vec<u32> {
         let mut numbers = Vec::with_capacity(names.len());
         for name in names {
@@ -176,14 +176,14 @@ impl Schema {
         numbers
     }
 
-    /// The enum that stands there.
+    /// The enum at this index.
     pub fn enumeration(&self, id: usize) -> &EnumType {
         &self.enums[id]
     }
 }
 
 impl MessageType {
-    /// The field that JSON or the API's description calls so.
+    /// Finds a field by its JSON or protobuf name.
     pub fn field(&self, name: &str) -> Option<&Field> {
         self.fields.iter().find(|field| *field.json_name == *name || *field.name == *name)
     }
@@ -194,7 +194,7 @@ impl MessageType {
     }
 }
 
-/// Where the types stand, by their full names.
+/// Type indices by full name.
 #[derive(Default)]
 struct Names {
     messages: HashMap<String, MessageId>,
@@ -208,8 +208,8 @@ enum Described<'a> {
     Enum(&'a EnumDescriptorProto),
 }
 
-/// Gives the types of [`PACKAGES`] with their full names, always in the same order. Files are read one by one: together
-/// they take megabytes.
+/// Visits the types of [`PACKAGES`] with their full names, in a fixed order. Files are decoded one at a time, because
+/// together they take megabytes.
 fn each_type(mut each: impl FnMut(String, Described<'_>)) -> Result<(), DecodeError> {
     let mut rest = FILE_DESCRIPTOR_SET;
     while !rest.is_empty() {
@@ -223,7 +223,7 @@ fn each_type(mut each: impl FnMut(String, Described<'_>)) -> Result<(), DecodeEr
     Ok(())
 }
 
-/// Gives these types, and those within them.
+/// Visits these types and their nested types.
 fn within(
     prefix: &str,
     messages: &[DescriptorProto],
@@ -282,7 +282,7 @@ fn form(name: &str) -> Form {
     }
 }
 
-/// `None` for types of packages that are not here, which nothing of the API refers to.
+/// Returns `None` for types outside [`PACKAGES`], which the API never refers to.
 fn kind(kind: described::Type, type_name: &str, names: &Names) -> Option<Kind> {
     Some(match kind {
         described::Type::Bool => Kind::Bool,

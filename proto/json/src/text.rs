@@ -1,21 +1,22 @@
-//! JSON as text: without blanks, or indented for people.
+//! Compact and indented formatting of JSON text.
 
-/// One level of an indented text.
+/// One level of indentation.
 const INDENT: &str = "  ";
 
-/// How many times its size a text may take when it is indented, beside [`INDENTED_BYTES_FREE`]. Histories take about two.
+/// Maximum factor by which indentation may grow a text, in addition to [`INDENTED_BYTES_FREE`]. Histories grow by about
+/// 2.
 const INDENTED_GROWTH_MAX: usize = 8;
 
-/// Bytes that any text may take when it is indented.
+/// A fixed allowance for indentation, in bytes.
 const INDENTED_BYTES_FREE: usize = 64 * 1024;
 
-/// Copies JSON without the blanks between its parts.
+/// Copies JSON without whitespace between tokens.
 pub(crate) fn compact(json: &str, out: &mut Vec<u8>) {
     parts(json.as_bytes(), |part| out.extend_from_slice(part));
 }
 
-/// JSON with a line for each part, from JSON without blanks between them. Indentation grows with the square of the depth,
-/// so what is nested too deeply for people to read is returned as it is.
+/// Indents compact JSON. Indentation grows with the square of the depth, so very deeply nested JSON is returned
+/// unchanged.
 pub fn indent(json: &[u8]) -> Vec<u8> {
     let size_max = json.len().saturating_mul(INDENTED_GROWTH_MAX).saturating_add(INDENTED_BYTES_FREE);
     let mut out = Vec::with_capacity(json.len() * 2);
@@ -32,7 +33,7 @@ pub fn indent(json: &[u8]) -> Vec<u8> {
         if closes {
             depth -= usize::from(depth > 0);
         }
-        // What is empty stays on its line.
+        // Empty objects and arrays stay on one line.
         if opened != closes {
             line(depth, &mut out);
         }
@@ -48,7 +49,7 @@ pub fn indent(json: &[u8]) -> Vec<u8> {
     if out.len() > size_max { json.to_vec() } else { out }
 }
 
-/// Gives texts, brackets, commas and colons, and whatever is between them, one after the other, without blanks.
+/// Visits each token (string, bracket, comma, colon or other literal), skipping whitespace.
 fn parts(json: &[u8], mut each: impl FnMut(&[u8])) {
     let mut rest = json;
     while let Some(first) = rest.first() {
@@ -70,7 +71,7 @@ fn parts(json: &[u8], mut each: impl FnMut(&[u8])) {
     }
 }
 
-/// Length of the text that `json` begins with, quotes included.
+/// The length of the string that `json` begins with, including its quotes.
 fn text_length(json: &[u8]) -> usize {
     let mut escaped = false;
     for (at, byte) in json.iter().enumerate().skip(1) {

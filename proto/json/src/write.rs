@@ -1,6 +1,6 @@
-//! Answers: from protobuf's bytes to JSON, in one pass.
+//! Converts the protobuf wire format to JSON in one pass.
 //!
-//! The bytes are our own: `prost` writes each field once, and the values of a list one after the other.
+//! The input must come from `prost`, which writes each field once and a repeated field's values consecutively.
 
 use perdure_proto::api::common::{Payload, Payloads};
 use prost::{
@@ -16,15 +16,15 @@ use crate::{
     schema::{Field, Form, Kind, MessageId, Repeats, Schema},
 };
 
-/// How deep messages may lie in each other: as deep as services read them, with what they put around them.
+/// Maximum message nesting depth: what the services accept, plus the messages that they wrap around it.
 const NESTING_MAX: usize = 200;
 
-/// Seconds that times and spans have in protobuf's JSON: the years 1 to 9999, and 10,000 years. Clients may have sent more,
-/// which is written as the nearest: a reader would refuse the whole history for it.
+/// The ranges, in seconds, of timestamps and durations in protobuf JSON: the years 1 to 9999, and 10,000 years. Values
+/// that clients sent beyond them are clamped, because a reader would otherwise reject the whole history.
 const TIMES: (i64, i64) = (-62_135_596_800, 253_402_300_799);
 const SPAN_MAX: i64 = 315_576_000_000;
 
-/// The bytes are not of the message that they should be.
+/// The bytes are not a valid encoding of the message type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unreadable;
 
@@ -47,7 +47,7 @@ struct Writer<'s> {
 ///
 /// # Errors
 ///
-/// The bytes are not of this message.
+/// The bytes are not a valid encoding of the message type.
 pub fn write(schema: &Schema, message: MessageId, shorthand: bool, bytes: &[u8]) -> Result<Vec<u8>, Unreadable> {
     let mut writer = Writer { schema, shorthand, depth: 0, out: Vec::with_capacity(bytes.len() * 2) };
     writer.message(message, bytes)?;
@@ -106,7 +106,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// All values of a field, of which the first key was read. Gives what follows them.
+    /// Writes all values of a repeated field whose first key was already read. Returns the remaining bytes.
     fn values<'b>(&mut self, field: &Field, mut wire: WireType, mut bytes: &'b [u8]) -> Result<&'b [u8], Unreadable> {
         let map = field.repeats == Repeats::Map;
         self.out.push(if map { b'{' } else { b'[' });
@@ -139,7 +139,7 @@ impl Writer<'_> {
         Ok(bytes)
     }
 
-    /// An entry of a map. What is missing of key and value is their default.
+    /// Writes a map entry. A missing key or value has its default.
     fn entry(&mut self, field: &Field, mut bytes: &[u8]) -> Result<(), Unreadable> {
         let Kind::Message(entry) = field.kind else { return Err(Unreadable) };
         let [key, value] = self.schema.message(entry).fields.as_slice() else { return Err(Unreadable) };
@@ -218,7 +218,7 @@ impl Writer<'_> {
             Kind::Int32 => self.plain(signed as i32),
             Kind::Uint32 => self.plain(value as u32),
             Kind::Sint32 => self.plain(unzigzagged as i32),
-            // JSON's numbers have no room for all of them.
+            // JSON numbers cannot represent every 64-bit integer, so these are strings.
             Kind::Int64 => self.text(&signed.to_string()),
             Kind::Uint64 => self.text(&value.to_string()),
             Kind::Sint64 => self.text(&unzigzagged.to_string()),
@@ -234,7 +234,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// The value of a message that only stands for its one field, which is missing where it is the default.
+    /// Writes a wrapper type as the value of its only field, which is absent if it has the default.
     fn wrapped(&mut self, message: MessageId, mut bytes: &[u8]) -> Result<(), Unreadable> {
         let [field] = self.schema.message(message).fields.as_slice() else { return Err(Unreadable) };
         if bytes.has_remaining() {
@@ -250,7 +250,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// A message that says itself what it is. One of an unknown type is shown as bytes.
+    /// Writes a `google.protobuf.Any`. A value of an unknown type is written as base64.
     fn any(&mut self, any: &Any) -> Result<(), Unreadable> {
         self.out.push(b'{');
         self.name("@type");
@@ -271,7 +271,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Payloads as a list of their values, if each of them has one.
+    /// Writes payloads as a list of shorthand values. Returns false if any payload has no shorthand.
     fn list(&mut self, payloads: &Payloads) -> bool {
         let start = self.out.len();
         self.out.push(b'[');
@@ -318,7 +318,7 @@ impl Writer<'_> {
     }
 }
 
-/// How a value of this kind is written by itself.
+/// The wire type of one unpacked value of this kind.
 fn unpacked(kind: Kind) -> WireType {
     match kind {
         Kind::Fixed32 | Kind::Sfixed32 | Kind::Float => WireType::ThirtyTwoBit,
@@ -335,7 +335,7 @@ fn unpacked(kind: Kind) -> WireType {
     }
 }
 
-/// A part that begins with its length.
+/// Reads a length-delimited value.
 fn delimited<'b>(bytes: &mut &'b [u8]) -> Result<&'b [u8], Unreadable> {
     let length = usize::try_from(decode_varint(bytes)?).map_err(|_| Unreadable)?;
     let (part, rest) = bytes.split_at_checked(length).ok_or(Unreadable)?;
@@ -347,7 +347,7 @@ fn utf8(bytes: &[u8]) -> Result<&str, Unreadable> {
     std::str::from_utf8(bytes).map_err(|_| Unreadable)
 }
 
-/// The name of a field as JSON spells it: `search_attributes` is `searchAttributes`.
+/// Converts a protobuf field name to the JSON name: `search_attributes` to `searchAttributes`.
 fn camel_case(name: &str) -> String {
     let mut upper = false;
     let letter = |letter: char| {

@@ -1,4 +1,4 @@
-//! All types of the API, and the forms that values have in JSON.
+//! Round trips of all API types, and the JSON representations of values.
 
 #![allow(clippy::unwrap_used)]
 
@@ -13,13 +13,13 @@ use perdure_json::{
 use perdure_proto::{HTTP_RULES, api::common::Payloads};
 use prost::Message;
 
-/// As clients of the HTTP API write.
+/// The options of the HTTP API.
 const SHORT: Takes = Takes { shorthand: true, unknown_fields: false };
 
 /// How deep messages are filled.
 const DEPTH: usize = 5;
 
-/// A message with something in all of its fields; `turn` says which fields of choices are set.
+/// A message with every field set. `turn` selects the field of each `oneof`.
 fn sample(schema: &Schema, message: MessageId, turn: usize, depth: usize) -> Vec<u8> {
     let described = schema.message(message);
     match described.form {
@@ -44,7 +44,7 @@ fn sample(schema: &Schema, message: MessageId, turn: usize, depth: usize) -> Vec
 fn fill(schema: &Schema, field: &Field, turn: usize, depth: usize, out: &mut Vec<u8>) {
     let given = match field.kind {
         Kind::Message(inner) => {
-            // Entries of maps have values, however deep.
+            // Map entries get values at any depth.
             let depth = if field.repeats == Repeats::Map { depth } else { depth - 1 };
             return scalars::put_bytes(field.number, &sample(schema, inner, turn, depth), out);
         }
@@ -59,7 +59,7 @@ fn fill(schema: &Schema, field: &Field, turn: usize, depth: usize, out: &mut Vec
 }
 
 #[test]
-fn every_message_comes_back_as_it_was() {
+fn every_message_round_trips() {
     let schema = Schema::new().unwrap();
     let types: BTreeSet<_> = HTTP_RULES.iter().flat_map(|rule| [rule.input, rule.output]).collect();
     for name in types {
@@ -70,7 +70,7 @@ fn every_message_comes_back_as_it_was() {
             let text = String::from_utf8(json.clone()).unwrap();
             serde_json::from_str::<serde::de::IgnoredAny>(&text)
                 .unwrap_or_else(|error| panic!("{name}: {error}: {text}"));
-            // Types that say themselves what they are only occur in answers.
+            // `Any` only occurs in responses.
             if text.contains("\"@type\"") {
                 continue;
             }
@@ -83,7 +83,7 @@ fn every_message_comes_back_as_it_was() {
     }
 }
 
-/// What a list of payloads in this form becomes, and how it is written again.
+/// Parses a JSON list of payloads, and returns the payloads and their re-encoded JSON.
 fn through(json: &str) -> Result<(Payloads, String), String> {
     let schema = Schema::new().unwrap();
     let message = schema.find("temporal.api.common.v1.Payloads").unwrap();
@@ -125,7 +125,7 @@ fn payloads_may_be_written_in_full() {
         let [payload] = payloads.payloads.as_slice() else { panic!("{payloads:?}") };
         assert_eq!(payload.metadata["encoding"], encoding, "{json}");
         assert_eq!(String::from_utf8_lossy(&payload.data), data, "{json}");
-        // One that has no value is written in full, within an object.
+        // A payload without a shorthand is written in full, inside an object.
         assert_eq!(again.starts_with('['), encoding != "binary/plain", "{again}");
         assert_eq!(through(&again).unwrap().0, payloads, "{again}");
     }
@@ -133,7 +133,7 @@ fn payloads_may_be_written_in_full() {
 }
 
 #[test]
-fn what_is_wrong_with_a_request_is_said() {
+fn errors_describe_the_invalid_input() {
     let schema = Schema::new().unwrap();
     let message = schema.find("temporal.api.workflowservice.v1.StartWorkflowExecutionRequest").unwrap();
     let deep = format!("{}{}", r#"{"lastCompletionResult":{},"continuedFailure":"#, r#"{"cause":"#.repeat(100));
@@ -142,7 +142,7 @@ fn what_is_wrong_with_a_request_is_said() {
         ("{", "EOF while parsing an object"),
         ("{\"nope\":1}", "unknown field \"nope\""),
         ("{\"workflowType\":\"T\"}", "expected an object (temporal.api.common.v1.WorkflowType)"),
-        ("{\"workflowType\":{\"name\":5}}", "integer `5`, expected a text for \"name\""),
+        ("{\"workflowType\":{\"name\":5}}", "integer `5`, expected a string for \"name\""),
         ("{\"identity\":\"a\",\"identity\":\"b\"}", "duplicate field \"identity\""),
         ("{\"workflowRunTimeout\":\"soon\"}", "expected a duration such as \"90s\""),
         ("{\"workflowRunTimeout\":{}}", "expected a duration such as \"90s\""),
@@ -150,7 +150,7 @@ fn what_is_wrong_with_a_request_is_said() {
         ("{\"workflowIdReusePolicy\":3000000000}", "expected a value of WorkflowIdReusePolicy"),
         ("{\"input\":\"a\"}", "expected a list of values"),
         ("{\"identity\":\"\\ud800\"}", "hex escape"),
-        (&deep, "messages lie in each other"),
+        (&deep, "messages are nested more than"),
     ] {
         let error = read(&schema, message, SHORT, json.as_bytes()).unwrap_err().to_string();
         assert!(error.contains(expected), "{json}: {error}");
@@ -173,7 +173,7 @@ fn what_is_wrong_with_a_request_is_said() {
 }
 
 #[test]
-fn times_that_json_has_no_room_for_are_written_as_the_nearest() {
+fn out_of_range_times_are_clamped() {
     let schema = Schema::new().unwrap();
     for (name, seconds, expected) in [
         ("Duration", i64::MIN, "-315576000000s"),
@@ -199,7 +199,7 @@ fn indented_as_people_read_it() {
 }
 
 #[test]
-fn what_is_nested_very_deeply_is_not_indented() {
+fn deeply_nested_json_is_not_indented() {
     let deep = ["[".repeat(50_000), "]".repeat(50_000)].concat().into_bytes();
     assert!(indent(&deep) == deep);
 }
