@@ -37,6 +37,8 @@ func serve(address string, logger log.Logger) error {
 	programs := worker.New(server, taskQueue, worker.Options{
 		MaxHeartbeatThrottleInterval:     heartbeatInterval,
 		DefaultHeartbeatThrottleInterval: heartbeatInterval,
+		// A busy machine can stall a workflow task for the default of one second.
+		DeadlockDetectionTimeout: time.Minute,
 	})
 	own := &activities{server: server, logger: logger}
 	programs.RegisterWorkflow(workflows{own}.Program)

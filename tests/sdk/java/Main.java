@@ -35,6 +35,8 @@ public final class Main {
         WorkerOptions.newBuilder()
             .setMaxHeartbeatThrottleInterval(HEARTBEAT_INTERVAL)
             .setDefaultHeartbeatThrottleInterval(HEARTBEAT_INTERVAL)
+            // On a busy machine, loading classes takes longer than the default of one second.
+            .setDefaultDeadlockDetectionTimeout(60_000)
             .build();
     var worker = factory.newWorker(queue, options);
     worker.registerWorkflowImplementationTypes(Program.Run.class);

@@ -277,7 +277,8 @@ async def run_timeout(env: Env) -> None:
 @scenario
 async def run_timeout_retries(env: Env) -> None:
     policy = RetryPolicy(initial_interval=timedelta(milliseconds=100), maximum_attempts=2)
-    handle = await env.start(Sleeper.run, "raise", run_timeout=SECOND, retry_policy=policy)
+    # Temporal checks timers once a second, and must start the second run before it times out.
+    handle = await env.start(Sleeper.run, "raise", run_timeout=SECOND * 4, retry_policy=policy)
     await env.failure("result", handle.result())
 
 

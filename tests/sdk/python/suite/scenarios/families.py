@@ -74,7 +74,7 @@ class Whole:
         given: dict[str, Any] = {
             "plain": {},
             "retry": {"retry_policy": RetryPolicy(initial_interval=SECOND, maximum_attempts=2)},
-            "time out": {"run_timeout": SECOND * 2},
+            "time out": {"run_timeout": SECOND * 8},
             "wait": {
                 "cancellation_type": ChildWorkflowCancellationType.WAIT_CANCELLATION_COMPLETED
             },

@@ -219,6 +219,7 @@ async def update_after_continue_as_new(env: Env) -> None:
         await env.event(handle, EventType.EVENT_TYPE_WORKFLOW_EXECUTION_CONTINUED_AS_NEW)
         current = env.client.get_workflow_handle(handle.id)
         env.record(handle.id, (await current.describe()).run_id)
+        await env.idle(current, 1)
         assert await current.execute_update(Relay.finish, id="finish") == "finished"
         assert await current.result() == "end"
 
