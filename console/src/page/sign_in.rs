@@ -40,10 +40,14 @@ pub(crate) fn page(visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem>
             "A token is at most {TOKEN_MAX} letters, digits and punctuation marks, without spaces."
         )));
     }
-    // Prevent open redirects: `//elsewhere` is another host.
-    let then = Some(visit.field("then"))
-        .filter(|then| then.starts_with('/') && !then.starts_with("//") && !then.contains('\\'));
+    let then = Some(visit.field("then")).filter(|then| is_local_path(then));
     Ok(Reply::see(then.unwrap_or("/")).keep(&kept_name("token", acceptor), token, acceptor.secure).into())
+}
+
+/// Whether a redirect to `target` stays on this host. Browsers read `//host` as another host, and before that they turn
+/// backslashes into slashes and drop tabs and line breaks.
+fn is_local_path(target: &str) -> bool {
+    target.starts_with('/') && !target.starts_with("//") && !target.contains(|c: char| c == '\\' || c.is_control())
 }
 
 /// The sign-in form, which redirects to `then`.
@@ -54,6 +58,21 @@ pub(crate) fn form(visit: &Visit, then: &str) -> Markup {
             input type="hidden" name="then" value=(then);
             label { "Token" input type="password" name="credential" autocomplete="off" required; }
             button.primary { "Sign in" }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_local_path;
+
+    #[test]
+    fn signing_in_never_redirects_to_another_host() {
+        assert!(is_local_path("/namespaces/default?query=a%20b"));
+        for target in
+            ["", "https://example.com", "//example.com", "/\\example.com", "/\t/example.com", "/\n/example.com"]
+        {
+            assert!(!is_local_path(target), "{target:?}");
         }
     }
 }
