@@ -5,13 +5,13 @@ use std::time::Duration;
 use perdure_server::{Actor, Decision, Env, ServiceError, ServiceResult, Timestamp};
 
 // [state]
-/// What is remembered of a countdown.
+/// The stored state of a countdown.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct State {
-    /// What is left.
+    /// The remaining count.
     #[prost(int64, tag = "1")]
     left: i64,
-    /// When it next goes down by one, in nanoseconds since 1970; 0 while it stands still.
+    /// When it next goes down by one, in nanoseconds since 1970; 0 until it is started.
     #[prost(int64, tag = "2")]
     tick_at: i64,
     /// Nanoseconds from tick to tick.
@@ -21,7 +21,7 @@ pub(crate) struct State {
 // [/state]
 
 // [messages]
-/// What a countdown is asked.
+/// A request to a countdown.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Input {
     #[prost(oneof = "Ask", tags = "1, 2")]
@@ -30,15 +30,15 @@ pub(crate) struct Input {
 
 #[derive(Clone, Copy, PartialEq, prost::Oneof)]
 pub(crate) enum Ask {
-    /// Adds so many.
+    /// Adds this amount.
     #[prost(int64, tag = "1")]
     Add(i64),
-    /// Lets it go down, one each so many nanoseconds.
+    /// Starts counting down, with this interval in nanoseconds.
     #[prost(int64, tag = "2")]
     Start(i64),
 }
 
-/// What it answers.
+/// The reply to every request.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub(crate) struct Left {
     #[prost(int64, tag = "1")]
@@ -68,7 +68,7 @@ impl Actor for Countdown {
 
     fn decide(state: &State, input: Input, env: &mut Env<'_>) -> ServiceResult<Decision<Change, Left>> {
         let (changes, left) = match input.ask {
-            // Asked for nothing: it tells how it stands.
+            // An empty request reads the count.
             None => (Vec::new(), state.left),
             Some(Ask::Add(count)) if count < 0 => {
                 return Err(ServiceError::invalid_argument("a countdown goes down by itself"));
@@ -99,7 +99,7 @@ impl Actor for Countdown {
     }
 
     fn wake(state: &State, _env: &mut Env<'_>) -> Vec<Change> {
-        // From the tick that was due, not from now: ticks that a stopped server missed are made up for.
+        // From the tick that was due, not from now: missed ticks are caught up after an outage.
         let due = Timestamp::from_nanos(state.tick_at);
         vec![Change::Left(state.left - 1), next(due, state.pace)]
     }

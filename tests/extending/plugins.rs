@@ -17,7 +17,7 @@ use tonic::{Code, Request};
 use perdure_server::auth::{AuthError, AuthInfo, Authorizer, CallTarget, ClaimMapper, Claims, Decision, async_trait};
 use std::sync::Arc;
 
-/// Takes the token for the caller's name.
+/// Uses the token as the caller's name.
 struct Names;
 
 #[async_trait]
@@ -29,7 +29,7 @@ impl ClaimMapper for Names {
     }
 }
 
-/// Everybody has the namespace of his name.
+/// Allows each caller the namespace with its name.
 struct OwnNamespace;
 
 #[async_trait]

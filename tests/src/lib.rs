@@ -1,3 +1,3 @@
-//! End-to-end tests and the checks of the house itself.
+//! End-to-end and architecture tests.
 
 pub mod fuzz;

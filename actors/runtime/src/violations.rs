@@ -64,7 +64,7 @@ impl ActorSystem {
         metrics::counter!("invariants_broken_total", "invariant" => invariant.name()).increment(1);
         let (invariant, about, found) = (invariant.name(), about.clone(), found.clone());
         if self.violations().add(broken, self.clock().now()) {
-            tracing::error!(invariant, about, found, "an invariant was violated: see docs/operations.md");
+            tracing::error!(invariant, about, found, "an invariant was violated: see docs/operating/checking.md");
         }
     }
 }

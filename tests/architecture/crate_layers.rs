@@ -1,4 +1,4 @@
-//! A crate depends only on floors below its own: `docs/architecture.md` says which, cargo says what is so.
+//! A crate depends only on lower layers. These tests compare `docs/architecture/layers.md` with `cargo metadata`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +12,7 @@ use crate::{
     read, root,
 };
 
-const DOCUMENT: &str = "docs/architecture.md";
+const DOCUMENT: &str = "docs/architecture/layers.md";
 
 /// The workspace's own packages; nothing from outside is looked up.
 static METADATA: LazyLock<Metadata> = LazyLock::new(|| {
@@ -20,9 +20,9 @@ static METADATA: LazyLock<Metadata> = LazyLock::new(|| {
     MetadataCommand::new().manifest_path(manifest).no_deps().exec().unwrap()
 });
 
-/// Floor by crate, as the document says.
-fn floors() -> BTreeMap<String, u32> {
-    table(&read(DOCUMENT), "Floors").into_iter().map(|row| (row[1].clone(), row[0].parse().unwrap())).collect()
+/// Layer by crate, as the document says.
+fn layers() -> BTreeMap<String, u32> {
+    table(&read(DOCUMENT), "Layers").into_iter().map(|row| (row[1].clone(), row[0].parse().unwrap())).collect()
 }
 
 /// What a crate is built from; with `dev`, what its tests are built from too.
@@ -37,16 +37,16 @@ fn none_wrong(wrong: &[String]) {
 }
 
 #[test]
-fn every_crate_has_a_floor() {
+fn every_crate_has_a_layer() {
     let crates: BTreeSet<String> = METADATA.packages.iter().map(|package| package.name.to_string()).collect();
-    let known: BTreeSet<String> = floors().into_keys().collect();
+    let known: BTreeSet<String> = layers().into_keys().collect();
     assert_eq!(crates, known, "the workspace and the table in {DOCUMENT} name different crates");
 }
 
 #[test]
-fn crates_stand_where_the_table_says() {
+fn crates_are_in_their_documented_directories() {
     let paths: BTreeMap<String, String> =
-        table(&read(DOCUMENT), "Floors").into_iter().map(|row| (row[1].clone(), row[2].clone())).collect();
+        table(&read(DOCUMENT), "Layers").into_iter().map(|row| (row[1].clone(), row[2].clone())).collect();
     let root = root().canonicalize().unwrap();
     for package in &METADATA.packages {
         let folder = package.manifest_path.parent().unwrap().as_std_path();
@@ -57,29 +57,29 @@ fn crates_stand_where_the_table_says() {
 
 #[test]
 fn dependencies_go_down() {
-    let floors = floors();
+    let layers = layers();
     let mut wrong = Vec::new();
     for package in &METADATA.packages {
-        let own = floors[package.name.as_str()];
+        let own = layers[package.name.as_str()];
         for name in dependencies(package, false) {
-            if let Some(floor) = floors.get(name).filter(|floor| **floor >= own) {
-                wrong.push(format!("{} (floor {own}) depends on {name} (floor {floor})", package.name));
+            if let Some(layer) = layers.get(name).filter(|layer| **layer >= own) {
+                wrong.push(format!("{} (layer {own}) depends on {name} (layer {layer})", package.name));
             }
         }
     }
     none_wrong(&wrong);
 }
 
-/// Tests may use their own crate's kit and what stands beside it, never what stands above.
+/// Tests may use crates of their own layer, but none of a higher one.
 #[test]
 fn tests_do_not_reach_up() {
-    let floors = floors();
+    let layers = layers();
     let mut wrong = Vec::new();
     for package in &METADATA.packages {
-        let own = floors[package.name.as_str()];
+        let own = layers[package.name.as_str()];
         for name in dependencies(package, true) {
-            if let Some(floor) = floors.get(name).filter(|floor| **floor > own) {
-                wrong.push(format!("tests of {} (floor {own}) use {name} (floor {floor})", package.name));
+            if let Some(layer) = layers.get(name).filter(|layer| **layer > own) {
+                wrong.push(format!("tests of {} (layer {own}) use {name} (layer {layer})", package.name));
             }
         }
     }
@@ -87,15 +87,15 @@ fn tests_do_not_reach_up() {
 }
 
 #[test]
-fn outside_crates_have_one_home() {
+fn confined_dependencies_stay_confined() {
     let mut wrong = Vec::new();
-    for row in table(&read(DOCUMENT), "Homes") {
-        let homes = words(&row[1]);
+    for row in table(&read(DOCUMENT), "Confined dependencies") {
+        let allowed = words(&row[1]);
         for outside in words(&row[0]) {
             let users =
                 METADATA.packages.iter().filter(|package| dependencies(package, true).contains(outside.as_str()));
-            let strangers = users.filter(|package| !homes.contains(&package.name.to_string()));
-            wrong.extend(strangers.map(|package| format!("{} depends on {outside}", package.name)));
+            let others = users.filter(|package| !allowed.contains(&package.name.to_string()));
+            wrong.extend(others.map(|package| format!("{} depends on {outside}", package.name)));
         }
     }
     none_wrong(&wrong);
@@ -105,15 +105,15 @@ fn outside_crates_have_one_home() {
 fn machines_are_pure() {
     let document = read(DOCUMENT);
     let allowed: BTreeSet<String> =
-        table(&document, "What machines may use").into_iter().map(|row| row[0].clone()).collect();
-    let floors = floors();
+        table(&document, "Dependencies of state machines").into_iter().map(|row| row[0].clone()).collect();
+    let layers = layers();
     let mut wrong = Vec::new();
     for package in &METADATA.packages {
         if !package.manifest_path.as_str().contains("/core/") {
             continue;
         }
         for name in dependencies(package, false) {
-            if !floors.contains_key(name) && !allowed.contains(name) {
+            if !layers.contains_key(name) && !allowed.contains(name) {
                 wrong.push(format!("{} depends on {name}", package.name));
             }
         }
@@ -122,7 +122,7 @@ fn machines_are_pure() {
 }
 
 #[test]
-fn every_crate_takes_the_lints_of_the_house() {
+fn every_crate_uses_the_workspace_lints() {
     for package in &METADATA.packages {
         let manifest = std::fs::read_to_string(&package.manifest_path).unwrap();
         assert!(manifest.contains("[lints]\nworkspace = true"), "{} has lints of its own", package.name);

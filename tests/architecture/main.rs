@@ -1,14 +1,14 @@
-//! The checks of the house itself: what the documents say of the code is true, and the code is tidy.
+//! Architecture tests: layers hold, the docs match the code, and style rules are followed.
 
 #![allow(clippy::unwrap_used)]
 
 mod bugs;
+mod crate_layers;
 mod dependencies;
-mod floors;
-mod layers;
 mod markdown;
 mod metrics;
 mod settings;
+mod shard_layers;
 mod tidy;
 
 use std::path::PathBuf;

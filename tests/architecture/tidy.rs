@@ -4,13 +4,13 @@ use std::{fs, path::Path};
 
 use crate::{read, root};
 
-/// Folders that are made, not written.
+/// Generated directories.
 const MADE: [&str; 6] = ["target", ".git", "node_modules", ".venv", "__pycache__", ".pytest_cache"];
 
-/// Kinds of files that people write.
+/// Extensions of hand-written files.
 const WRITTEN: [&str; 11] = ["rs", "toml", "md", "proto", "sql", "sh", "py", "ts", "yaml", "yml", "json"];
 
-/// Paths from the root of everything that people write.
+/// All hand-written files, relative to the root.
 pub(crate) fn files() -> impl Iterator<Item = String> {
     let mut found = Vec::new();
     walk(&root(), "", &mut found);
@@ -70,7 +70,7 @@ fn modules_say_what_they_are() {
 #[test]
 fn tests_do_not_sleep_for_luck() {
     let sleeping: Vec<String> = rust()
-        .filter(|path| !path.starts_with("bench/") && !path.starts_with("tests/house/"))
+        .filter(|path| !path.starts_with("bench/") && !path.starts_with("tests/architecture/"))
         .filter(|path| read(path).contains("std::thread::sleep(") || read(path).contains(" thread::sleep("))
         .collect();
     assert!(sleeping.is_empty(), "wait on a predicate or on paused time:\n{}", sleeping.join("\n"));
@@ -112,14 +112,24 @@ fn the_readme_shows_the_example_as_it_is() {
     assert!(read("examples/hello.py").ends_with(shown), "README.md and examples/hello.py differ");
 }
 
+/// Whether a Markdown page has a heading with this anchor, as GitHub derives anchors.
+fn has_heading(page: &Path, anchor: &str) -> bool {
+    let text = fs::read_to_string(page).unwrap();
+    text.lines().filter(|line| line.starts_with('#')).any(|heading| {
+        let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        words.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).eq(anchor.chars())
+    })
+}
+
 #[test]
 fn links_lead_somewhere() {
     let mut broken = Vec::new();
     for path in files().filter(|path| path.ends_with(".md")) {
         let folder = root().join(&path).parent().unwrap().to_path_buf();
         for target in read(&path).split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            let file = target.split('#').next().unwrap_or_default();
-            if !file.is_empty() && !file.contains(':') && !folder.join(file).exists() {
+            let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
+            let page = if file.is_empty() { root().join(&path) } else { folder.join(file) };
+            if !file.contains(':') && !(page.exists() && (anchor.is_empty() || has_heading(&page, anchor))) {
                 broken.push(format!("{path}: {target}"));
             }
         }

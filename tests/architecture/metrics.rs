@@ -1,4 +1,4 @@
-//! Whoever reads the metrics of a server finds beside each what it means.
+//! Every metric has a help text.
 
 use std::collections::BTreeSet;
 
