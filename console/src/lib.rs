@@ -33,13 +33,13 @@ mod history;
 mod json;
 mod listener;
 mod page;
+mod page_request;
 mod payload;
 mod reply;
 mod route;
 mod spans;
 mod state;
 mod values;
-mod visit;
 mod waits;
 mod words;
 

@@ -14,8 +14,8 @@ use crate::{
         self, Answer, Page, Problem, actions, batches, cluster, codec, execution, executions, failures, file,
         namespaces, problem, queues, schedules, sign_in, start_batch,
     },
+    page_request::{PageRequest, cookie_name},
     reply::{Body, Reply},
-    visit::{Visit, kept_name},
 };
 
 /// Handles a request.
@@ -31,7 +31,7 @@ pub(crate) async fn answer(
     }
     // The script sets this header when it refreshes a page.
     let is_update = request.headers().contains_key("perdure-update");
-    let visit = match Visit::read(console, within, acceptor, request).await {
+    let visit = match PageRequest::read(console, within, acceptor, request).await {
         Ok(visit) => visit,
         Err(refusal) => return page::bare(console, &problem::page(&refusal, None)).finish(None),
     };
@@ -47,12 +47,12 @@ pub(crate) async fn answer(
     let reply = if visit.is_known {
         reply
     } else {
-        reply.keep(&kept_name("form", acceptor), &visit.form_token, acceptor.secure)
+        reply.keep(&cookie_name("form", acceptor), &visit.form_token, acceptor.secure)
     };
     reply.finish(visit.codec.as_ref().and_then(Codec::origin))
 }
 
-async fn page_at(console: &Console, visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem> {
+async fn page_at(console: &Console, visit: &PageRequest, acceptor: Acceptor) -> Result<Answer, Problem> {
     let path: Vec<&str> = visit.path.iter().map(String::as_str).collect();
     let page: Page = match path.as_slice() {
         [] => return executions::first(visit).await.map(Answer::Other),

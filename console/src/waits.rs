@@ -29,7 +29,7 @@ const FAILURE_MAX: usize = 160;
 
 /// The severity of a diagnosis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mood {
+pub(crate) enum Severity {
     /// Completed successfully.
     Done,
     /// No problem is visible.
@@ -44,7 +44,7 @@ pub(crate) enum Mood {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Wait {
     pub(crate) text: String,
-    pub(crate) mood: Mood,
+    pub(crate) severity: Severity,
 }
 
 /// A task queue and its pollers.
@@ -70,7 +70,7 @@ pub(crate) struct Situation<'a> {
 }
 
 impl Queue {
-    fn is_forsaken(&self, now: Timestamp) -> bool {
+    fn has_no_pollers(&self, now: Timestamp) -> bool {
         let polls = |poller: &PollerInfo| {
             timestamp(poller.last_access_time.as_ref()).is_some_and(|seen| now.since(seen) < POLL_TIME)
         };
@@ -126,11 +126,11 @@ pub(crate) fn sentence(situation: Situation<'_>) -> Wait {
 }
 
 fn well(text: String) -> Wait {
-    Wait { text, mood: Mood::Well }
+    Wait { text, severity: Severity::Well }
 }
 
 fn stuck(text: String) -> Wait {
-    Wait { text, mood: Mood::Stuck }
+    Wait { text, severity: Severity::Stuck }
 }
 
 fn paused(info: &WorkflowExecutionExtendedInfo) -> Option<Wait> {
@@ -142,7 +142,7 @@ fn paused(info: &WorkflowExecutionExtendedInfo) -> Option<Wait> {
 /// Diagnoses a workflow task that is failing or waiting for a worker.
 fn on_code(task: &PendingWorkflowTaskInfo, queue: &Queue, events: &[HistoryEvent], now: Timestamp) -> Option<Wait> {
     let is_scheduled = task.state() == PendingWorkflowTaskState::Scheduled;
-    if is_scheduled && queue.is_forsaken(now) {
+    if is_scheduled && queue.has_no_pollers(now) {
         return Some(stuck(format!(
             "No worker polls task queue {}, so the workflow cannot make progress.",
             queue.name
@@ -170,14 +170,14 @@ fn on_code(task: &PendingWorkflowTaskInfo, queue: &Queue, events: &[HistoryEvent
             words::duration(since),
             queue.name
         ),
-        mood: Mood::Troubled,
+        severity: Severity::Troubled,
     })
 }
 
 fn on_activity(info: &PendingActivityInfo, count: usize, situation: Situation<'_>) -> Wait {
     let now = situation.now;
     let mut text = format!("Waiting for activity {}", activity(info.activity_type.as_ref()));
-    let mut mood = Mood::Well;
+    let mut severity = Severity::Well;
     if info.attempt > 1 {
         text += &format!(", attempt {}", info.attempt);
         if info.maximum_attempts > 0 {
@@ -186,18 +186,18 @@ fn on_activity(info: &PendingActivityInfo, count: usize, situation: Situation<'_
     }
     if let Some(failure) = &info.last_failure {
         text += &format!(", last failure: {}", failure_in_sentence(failure));
-        mood = Mood::Troubled;
+        severity = Severity::Troubled;
     }
     let next = timestamp(info.next_attempt_schedule_time.as_ref()).filter(|next| *next > now);
     if info.paused || info.state() == PendingActivityState::Paused {
         text += ", which is paused";
-        mood = Mood::Stuck;
+        severity = Severity::Stuck;
     } else if let Some(next) = next {
         text += &format!(", next retry {}", relative(next, now));
     } else if info.state() == PendingActivityState::Scheduled {
-        if situation.activities.is_forsaken(now) {
+        if situation.activities.has_no_pollers(now) {
             text += &format!(", and no worker polls task queue {} for activities", situation.activities.name);
-            mood = Mood::Stuck;
+            severity = Severity::Stuck;
         } else {
             text += ", which no worker has started yet";
         }
@@ -210,7 +210,7 @@ fn on_activity(info: &PendingActivityInfo, count: usize, situation: Situation<'_
     if count > 1 {
         text += &format!("; and for {}", words::many(count as i64 - 1, "other activity", "other activities"));
     }
-    Wait { text: text + ".", mood }
+    Wait { text: text + ".", severity }
 }
 
 fn on_child(child: &PendingChildExecutionInfo, count: usize) -> Wait {
@@ -240,7 +240,7 @@ fn ended(status: WorkflowExecutionStatus, took: Option<String>, events: &[Histor
     };
     let because = failure.map(|failure| format!(": {failure}")).unwrap_or_default();
     match status {
-        WorkflowExecutionStatus::Completed => Wait { text: format!("Completed{after}."), mood: Mood::Done },
+        WorkflowExecutionStatus::Completed => Wait { text: format!("Completed{after}."), severity: Severity::Done },
         WorkflowExecutionStatus::Failed => stuck(format!("Failed{after}{because}.")),
         WorkflowExecutionStatus::Canceled => well(format!("Canceled{after}.")),
         WorkflowExecutionStatus::Terminated => stuck(format!("Terminated{after}{because}.")),

@@ -55,7 +55,7 @@ struct Case<'a> {
     queue: Queue,
 }
 
-fn said(case: &Case<'_>) -> (String, Mood) {
+fn said(case: &Case<'_>) -> (String, Severity) {
     let situation = Situation {
         described: &case.described,
         events: case.events,
@@ -64,11 +64,11 @@ fn said(case: &Case<'_>) -> (String, Mood) {
         activities: &case.queue,
         now: NOW,
     };
-    let Wait { text, mood } = sentence(situation);
-    (text, mood)
+    let Wait { text, severity } = sentence(situation);
+    (text, severity)
 }
 
-fn of(described: DescribeWorkflowExecutionResponse, queue: Queue) -> (String, Mood) {
+fn of(described: DescribeWorkflowExecutionResponse, queue: Queue) -> (String, Severity) {
     said(&Case { described, events: &[], spans: &[], queue })
 }
 
@@ -83,10 +83,10 @@ fn a_failing_activity_shows_its_next_retry() {
             ..charge(7, PendingActivityState::Scheduled)
         },
     ];
-    let (text, mood) = of(described, polled("orders", Some(3)));
+    let (text, severity) = of(described, polled("orders", Some(3)));
     let expected = "Waiting for activity Charge, attempt 7, last failure: card declined, next retry in 12 s; \
      and for 1 other activity.";
-    assert_eq!((text.as_str(), mood), (expected, Mood::Troubled));
+    assert_eq!((text.as_str(), severity), (expected, Severity::Troubled));
 }
 
 #[test]
@@ -94,9 +94,9 @@ fn a_queue_that_nobody_polls_is_named() {
     let mut described = running();
     described.pending_activities = vec![charge(1, PendingActivityState::Scheduled)];
     for ago in [None, Some(300)] {
-        let (text, mood) = of(described.clone(), polled("orders", ago));
+        let (text, severity) = of(described.clone(), polled("orders", ago));
         assert_eq!(text, "Waiting for activity Charge, and no worker polls task queue orders for activities.");
-        assert_eq!(mood, Mood::Stuck);
+        assert_eq!(severity, Severity::Stuck);
     }
     assert_eq!(
         of(described.clone(), polled("orders", Some(30))).0,
@@ -113,9 +113,9 @@ fn a_queue_that_nobody_polls_is_named() {
         ..Default::default()
     };
     described.pending_workflow_task = Some(task);
-    let (text, mood) = of(described.clone(), polled("orders", None));
+    let (text, severity) = of(described.clone(), polled("orders", None));
     assert_eq!(text, "No worker polls task queue orders, so the workflow cannot make progress.");
-    assert_eq!(mood, Mood::Stuck);
+    assert_eq!(severity, Severity::Stuck);
     assert_eq!(
         of(described, polled("orders", Some(1))).0,
         "A workflow task has waited 20 s for a worker on task queue orders."
@@ -134,7 +134,7 @@ fn a_failing_workflow_task_shows_its_failure() {
     let attributes = Some(Attributes::WorkflowTaskFailedEventAttributes(attributes.into()));
     let events = [HistoryEvent { attributes, ..Default::default() }];
     let case = Case { described, events: &events, spans: &[], queue: Queue::default() };
-    assert_eq!(said(&case), ("Workflow task failing, attempt 4: Nondeterminism error.".to_owned(), Mood::Stuck));
+    assert_eq!(said(&case), ("Workflow task failing, attempt 4: Nondeterminism error.".to_owned(), Severity::Stuck));
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn closed_and_paused_workflows_show_the_reason() {
     let events = [HistoryEvent { attributes, ..Default::default() }];
     let described = closed(WorkflowExecutionStatus::Failed);
     let case = Case { described, events: &events, spans: &[], queue: Queue::default() };
-    assert_eq!(said(&case), ("Failed: no stock.".to_owned(), Mood::Stuck));
+    assert_eq!(said(&case), ("Failed: no stock.".to_owned(), Severity::Stuck));
     assert_eq!(of(closed(WorkflowExecutionStatus::Completed), Queue::default()).0, "Completed.");
 
     let mut described = running();
@@ -200,7 +200,7 @@ fn a_started_activity_shows_its_worker() {
         current_retry_interval: Some(span_to_proto(Duration::from_secs(1))),
         ..charge(2, PendingActivityState::Started)
     }];
-    let (text, mood) = of(described, Queue::default());
+    let (text, severity) = of(described, Queue::default());
     assert_eq!(text, "Waiting for activity Charge, attempt 2 of 3, started 3 min ago by 7@host.");
-    assert_eq!(mood, Mood::Well);
+    assert_eq!(severity, Severity::Well);
 }

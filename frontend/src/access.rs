@@ -11,7 +11,7 @@ use perdure_proto::api::command::{Command, command::Attributes};
 use perdure_runtime::panic_text;
 use tonic::{Status, metadata::MetadataMap};
 
-use crate::{refusals::Refusals, status};
+use crate::{rejection_log::RejectionLog, status};
 
 /// Allowed for every caller, with the result filtered to the namespaces that it may read.
 const LIST_NAMESPACES: &str = "/temporal.api.workflowservice.v1.WorkflowService/ListNamespaces";
@@ -46,14 +46,14 @@ pub(crate) enum Pass {
 pub(crate) struct Access {
     guard: Option<Arc<Guard>>,
     clock: Arc<dyn Clock>,
-    refusals: Refusals,
+    refusals: RejectionLog,
     /// Throttles the log of failed TLS handshakes.
-    pub(crate) handshakes: Refusals,
+    pub(crate) handshakes: RejectionLog,
 }
 
 impl Access {
     pub(crate) fn new(guard: Option<Arc<Guard>>, clock: Arc<dyn Clock>) -> Self {
-        Self { guard, clock, refusals: Refusals::default(), handshakes: Refusals::default() }
+        Self { guard, clock, refusals: RejectionLog::default(), handshakes: RejectionLog::default() }
     }
 
     /// Whether authorization is enabled.

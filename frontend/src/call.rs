@@ -35,7 +35,7 @@ use crate::{
     access::{Access, Pass},
     admission::{Gate, Gates, TokenBucket},
     client_version::{self, CheckError, ClientNames},
-    connections::Leaving,
+    connections::Drain,
     operations::Operation,
     scope::{Scope, Scoped},
     status,
@@ -68,7 +68,7 @@ pub(crate) struct Shared {
     pub(crate) gates: Gates,
     pub(crate) host_rate: TokenBucket,
     pub(crate) client_names: ClientNames,
-    pub(crate) leaving: Leaving,
+    pub(crate) leaving: Drain,
     pub(crate) unread: Option<Unread>,
     /// Set on a test server.
     pub(crate) test: Option<TestTime>,
@@ -448,7 +448,7 @@ impl Measure {
                 );
             }
         }
-        let error = if self.operation.is_of_workers() { error } else { without_repeats(error) };
+        let error = if self.operation.is_of_workers() { error } else { non_retryable(error) };
         let status = status::to_status(error, self.message_length_max);
         self.fail(status, type_name)
     }
@@ -502,12 +502,12 @@ fn is_not_stored(kind: &ErrorKind) -> bool {
 
 /// Makes the error for an unwritable database non-retryable. Clients retry a retryable error until their deadline and
 /// then report only the timeout. This failure needs an operator, so the user must see its cause immediately.
-fn without_repeats(error: ServiceError) -> ServiceError {
+fn non_retryable(error: ServiceError) -> ServiceError {
     let ServiceError { kind, message } = error;
     let kind = match kind {
         kind if is_not_stored(&kind) => ErrorKind::FailedPrecondition,
         ErrorKind::MultiOperation { operations } => {
-            let operations = operations.into_iter().map(|error| error.map(without_repeats)).collect();
+            let operations = operations.into_iter().map(|error| error.map(non_retryable)).collect();
             ErrorKind::MultiOperation { operations }
         }
         kind => kind,
@@ -642,14 +642,14 @@ mod tests {
     fn an_unwritable_database_is_not_retryable_for_clients() {
         let refusal = ServiceError::not_stored("no room is left on its disk");
         assert_eq!(refusal.kind.retry(), perdure_kernel::error::Retry::Yes, "the server itself tries again");
-        let told = without_repeats(refusal.clone());
+        let told = non_retryable(refusal.clone());
         assert_eq!(told.kind, ErrorKind::FailedPrecondition);
         assert_eq!(told.message, "the database takes no writes now, nothing changed: no room is left on its disk");
         let both = ServiceError::multi_operation(vec![Some(refusal), Some(ServiceError::operation_aborted())]);
         let expected = ServiceError::multi_operation(vec![Some(told), Some(ServiceError::operation_aborted())]);
-        assert_eq!(without_repeats(both), expected);
+        assert_eq!(non_retryable(both), expected);
         let full = too_many_requests();
-        assert_eq!(without_repeats(full.clone()), full);
+        assert_eq!(non_retryable(full.clone()), full);
     }
 
     #[test]

@@ -21,7 +21,7 @@ mod operations;
 mod operator;
 mod oversize;
 mod reflection;
-mod refusals;
+mod rejection_log;
 mod scope;
 mod server;
 mod service;

@@ -32,7 +32,7 @@ use crate::{
     admission::{Gates, TokenBucket},
     call::{Ids, Shared, no_namespace},
     client_version::ClientNames,
-    connections::{self, ConnectionGuard, Leaving, Served},
+    connections::{self, ConnectionGuard, Drain, Served},
     health::Health,
     http::HttpApi,
     operator::Operator,
@@ -104,7 +104,7 @@ impl Frontend {
     /// Not async, because an async function is recompiled in every crate that awaits it, and this one instantiates the
     /// whole public API.
     fn assemble(parts: FrontendParts, health: Health) -> Self {
-        let (leaving, settings) = (Leaving::new(), Arc::clone(&parts.settings));
+        let (leaving, settings) = (Drain::new(), Arc::clone(&parts.settings));
         let access = Arc::new(Access::new(parts.guard, Arc::clone(&parts.clock)));
         let test = parts.test.as_ref().map(|test| Test { time: test.time.clone(), leaving: leaving.clone() });
         let shared = Arc::new(Shared {
@@ -202,7 +202,7 @@ impl Frontend {
         &self.settings
     }
 
-    pub(crate) fn leaving(&self) -> &Leaving {
+    pub(crate) fn leaving(&self) -> &Drain {
         &self.served.leaving
     }
 

@@ -11,7 +11,7 @@ use perdure_proto::temporal::api::testservice::v1::{
 use perdure_runtime::TimeSkipper;
 use tonic::{Request, Response, Status};
 
-use crate::connections::Leaving;
+use crate::connections::Drain;
 
 /// The search attributes that Temporal's test server has without registration.
 pub(crate) const TEST_ATTRIBUTES: [(&str, IndexedValueType); 7] = [
@@ -37,7 +37,7 @@ pub struct TestTime {
 #[derive(Clone)]
 pub(crate) struct Test {
     pub(crate) time: TimeSkipper,
-    pub(crate) leaving: Leaving,
+    pub(crate) leaving: Drain,
 }
 
 impl Test {

@@ -61,7 +61,7 @@ impl Shared {
         R: Default + Send + 'static,
         MatchingCall: From<Ask<Poll<Q>, Box<R>>>,
     {
-        let nothing = || Task { task: Box::default(), delivery: Delivery::careless() };
+        let nothing = || Task { task: Box::default(), delivery: Delivery::untracked() };
         if self.leaving.has_begun() {
             return Ok(nothing());
         }

@@ -71,8 +71,8 @@ fn a_broken_connection_alone_kills_nobody() {
     let changes = world.changes;
     world.cut_link(0, 1);
     for _ in 0..20 {
-        world.tell(0, Input::InvariantViolation(address(1)));
-        world.tell(1, Input::InvariantViolation(address(0)));
+        world.tell(0, Input::ConnectionBroken(address(1)));
+        world.tell(1, Input::ConnectionBroken(address(0)));
         world.run(secs(3));
     }
     assert_eq!(world.changes, changes, "others could reach both");

@@ -195,9 +195,9 @@ impl Connector {
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 impl Service<Uri> for Connector {
-    type Response = Way;
+    type Response = ProxyStream;
     type Error = Failure;
-    type Future = Pin<Box<dyn Future<Output = Result<Way, Failure>> + Send>>;
+    type Future = Pin<Box<dyn Future<Output = Result<ProxyStream, Failure>> + Send>>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Failure>> {
         self.straight.poll_ready(context).map_err(Into::into)
@@ -206,42 +206,44 @@ impl Service<Uri> for Connector {
     fn call(&mut self, to: Uri) -> Self::Future {
         let (mut straight, proxy) = (self.straight.clone(), self.proxies.of(&to).cloned());
         Box::pin(async move {
-            let Some(proxy) = proxy else { return Ok(Way { stream: straight.call(to).await?, relayed: false }) };
+            let Some(proxy) = proxy else {
+                return Ok(ProxyStream { stream: straight.call(to).await?, relayed: false });
+            };
             if proxy.address.scheme() != Some(&Scheme::HTTP) {
                 let scheme = proxy.address.scheme_str().unwrap_or_default();
                 return Err(io::Error::other(format!("a proxy at {scheme}:// is not used; name one at http://")).into());
             }
             let stream = straight.call(proxy.address.clone()).await?;
             if to.scheme() == Some(&Scheme::HTTP) {
-                return Ok(Way { stream, relayed: true });
+                return Ok(ProxyStream { stream, relayed: true });
             }
             let stream = TokioIo::new(proxy.tunnel(stream.into_inner(), &to).await?);
-            Ok(Way { stream, relayed: false })
+            Ok(ProxyStream { stream, relayed: false })
         })
     }
 }
 
 /// A connection to a destination, or to a proxy that relays requests.
 #[derive(Debug)]
-pub(crate) struct Way {
+pub(crate) struct ProxyStream {
     stream: TokioIo<TcpStream>,
     /// Requests go to the proxy itself, which needs their absolute URI.
     relayed: bool,
 }
 
-impl Connection for Way {
+impl Connection for ProxyStream {
     fn connected(&self) -> Connected {
         self.stream.connected().proxy(self.relayed)
     }
 }
 
-impl Read for Way {
+impl Read for ProxyStream {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, into: ReadBufCursor<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_read(context, into)
     }
 }
 
-impl Write for Way {
+impl Write for ProxyStream {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }

@@ -39,8 +39,8 @@ fn tried<S: Calls>(number: u32, request: &[u8]) -> String {
     let Some(packed) = call.pack(&codec()) else { return format!("{name} has no form") };
     let again = read(packed.request.clone()).ok().and_then(|call| call.pack(&codec()));
     assert_eq!(again.map(|again| again.request).as_ref(), Some(&packed.request), "{name}");
-    // Also use the input as a response, however malformed.
-    packed.remote_caller.answer(Ok(Bytes::copy_from_slice(request)), Delivery::untracked(), &codec());
+    // Whatever it is, an answer that makes no sense is one too.
+    packed.asker.answer(Ok(Bytes::copy_from_slice(request)), Delivery::untracked(), &codec());
     format!("{name} {}", "x".repeat((packed.request.len() + 1).ilog2() as usize))
 }
 

@@ -15,7 +15,7 @@ use crate::{
     Certificate, Renewed, Stream,
     material::Material,
     provider,
-    trust::{Anybody, Servers},
+    trust::{NoVerifier, Servers},
 };
 
 /// A TLS client, configured by a `client` section of `global.tls`.
@@ -104,7 +104,7 @@ impl Policy {
         let wrong = |why: String| Problem { at: client.origin.at, cause: Cause::Contradiction(why) };
         let unusable = |why: String| wrong(format!("{} cannot be used: {why}", client.origin.path));
         let verifier: Arc<dyn ServerCertVerifier> = if *client.disable_host_verification {
-            Arc::new(Anybody(provider()))
+            Arc::new(NoVerifier(provider()))
         } else if authorities.is_empty() {
             Arc::new(Servers::of_system().map_err(unusable)?)
         } else {

@@ -11,7 +11,7 @@ use rustls::{
 use crate::{
     client::name,
     provider,
-    trust::{Anybody, Servers, is_wrong_name},
+    trust::{NoVerifier, Servers, is_wrong_name},
 };
 
 /// TLS options for a database client. Certificates and keys are PEM text.
@@ -46,7 +46,7 @@ impl DatabaseTls {
     /// A certificate, a key or a name cannot be used; the text says which.
     pub fn config(&self) -> Result<Arc<ClientConfig>, String> {
         let verifier: Arc<dyn ServerCertVerifier> = match &self.authorities {
-            None if !self.verify_host => Arc::new(Anybody(provider())),
+            None if !self.verify_host => Arc::new(NoVerifier(provider())),
             authorities => {
                 let given = self.server_name.as_deref().filter(|given| !given.is_empty());
                 let servers = match authorities {

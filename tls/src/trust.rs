@@ -154,9 +154,9 @@ impl ServerCertVerifier for Servers {
 
 /// Accepts any server certificate, for `disableHostVerification`.
 #[derive(Debug)]
-pub(crate) struct Anybody(pub(crate) Arc<rustls::crypto::CryptoProvider>);
+pub(crate) struct NoVerifier(pub(crate) Arc<rustls::crypto::CryptoProvider>);
 
-impl ServerCertVerifier for Anybody {
+impl ServerCertVerifier for NoVerifier {
     fn verify_server_cert(
         &self,
         _server: &CertificateDer<'_>,

@@ -16,7 +16,7 @@ use perdure_runtime::{ActorRef, ActorSystem, Placement, Recipient, Registry, Sup
 use perdure_task_queue::fairness;
 
 use crate::{
-    lines::Lines,
+    poller_counts::PollerCounts,
     queue::{Msg, TaskQueue},
     settings::{Partitions, SettingsSource},
     workers::Workers,
@@ -55,7 +55,7 @@ pub(crate) struct Shared {
     pub(crate) matching: MatchingClient,
     pub(crate) store: Arc<dyn TaskQueueStore>,
     pub(crate) settings: Arc<dyn SettingsSource>,
-    pub(crate) lines: Arc<Lines>,
+    pub(crate) lines: Arc<PollerCounts>,
     random: Mutex<SplitMix>,
 }
 

@@ -7,8 +7,8 @@
 pub mod settings;
 
 mod directory;
-mod lines;
 mod metrics;
+mod poller_counts;
 mod queue;
 mod workers;
 

@@ -72,7 +72,7 @@ pub(crate) enum Msg {
     Packet(Bytes),
     /// The table was read to verify the unknown senders of these packets.
     Checked(Vec<Held>, StoreResult<Vec<Row>>),
-    InvariantViolation(Arc<str>),
+    ConnectionBroken(Arc<str>),
     /// The TLS probe of an address finished.
     Probed(Arc<str>, Option<String>),
     /// The table was read while joining.
@@ -277,7 +277,7 @@ impl MemberActor {
             let address = Arc::clone(&address);
             ctx.spawn_io(probe(Arc::clone(&address)), |reason| Msg::Probed(address, reason));
         }
-        self.tell(Input::InvariantViolation(address), ctx.now());
+        self.tell(Input::ConnectionBroken(address), ctx.now());
         self.has_joined(ctx);
     }
 
@@ -567,7 +567,7 @@ impl Actor for MemberActor {
                 self.senders_checked(packets, rows.as_deref().ok(), ctx);
                 self.has_joined(ctx);
             }
-            Msg::InvariantViolation(address) => self.broken(address, ctx),
+            Msg::ConnectionBroken(address) => self.broken(address, ctx),
             Msg::Probed(address, reason) => self.probed(address, reason, ctx),
             Msg::Watched(rows) => self.watched(rows, ctx),
             Msg::Read(result) => {

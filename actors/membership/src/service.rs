@@ -142,7 +142,7 @@ impl GossipInlet for Inlet {
     fn broken(&self, address: &Arc<str>) {
         if self.0.depth() < PACKETS_MAX {
             // If this hint is lost, the failure is only detected later.
-            let _ = self.0.tell(Msg::InvariantViolation(Arc::clone(address)));
+            let _ = self.0.tell(Msg::ConnectionBroken(Arc::clone(address)));
         }
     }
 }

@@ -232,7 +232,7 @@ impl<D: Destination> SentCall for PendingCall<D> {
         }
         drop(asking);
         let refuse =
-            |packed: Packed<D::Calls>, error| packed.remote_caller.answer(Err(error), Delivery::careless(), &codec);
+            |packed: Packed<D::Calls>, error| packed.remote_caller.answer(Err(error), Delivery::untracked(), &codec);
         let may_have_counted = matches!(end, End::Unknown);
         let owner = match end {
             End::Answered(answer, delivery) => return packed.remote_caller.answer(answer, delivery, &codec),

@@ -95,7 +95,7 @@ impl Delivery {
     }
 
     /// An untracked delivery, for a response that may be lost.
-    pub fn careless() -> Self {
+    pub fn untracked() -> Self {
         Self(None)
     }
 
@@ -182,7 +182,7 @@ impl<T> Reply<T> {
     /// Returns the response if the caller has stopped waiting.
     pub fn offer(mut self, answer: T) -> Result<(), T> {
         match self.route.take() {
-            Some(route) => route.answer(Some(answer), Delivery::careless()).map_or(Ok(()), Err),
+            Some(route) => route.answer(Some(answer), Delivery::untracked()).map_or(Ok(()), Err),
             None => Err(answer),
         }
     }
@@ -285,7 +285,7 @@ impl<T> Route<T> {
 impl<T> Drop for Reply<T> {
     fn drop(&mut self) {
         if let Some(route) = self.route.take() {
-            route.answer(None, Delivery::careless());
+            route.answer(None, Delivery::untracked());
         }
     }
 }
@@ -335,7 +335,7 @@ impl<T> Answer<T> {
         }
         match std::mem::replace(state, State::Closed) {
             State::Answered(answer, delivery) => Some((answer, delivery)),
-            State::Open { .. } | State::Closed => Some((None, Delivery::careless())),
+            State::Open { .. } | State::Closed => Some((None, Delivery::untracked())),
         }
     }
 

@@ -1,6 +1,6 @@
 //! The template lexer: splits a template into literal text and actions between `{{` and `}}`.
 
-use super::Trouble;
+use super::TemplateError;
 
 /// Literal text or an action.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,7 +36,7 @@ const OPEN: &str = "{{";
 const CLOSE: &str = "}}";
 
 /// Splits a template into pieces. A `-` next to a delimiter trims the whitespace on that side.
-pub(super) fn pieces(source: &str) -> Result<Vec<Piece<'_>>, Trouble> {
+pub(super) fn pieces(source: &str) -> Result<Vec<Piece<'_>>, TemplateError> {
     let (mut pieces, mut rest, mut line, mut trim) = (Vec::new(), source, 1, false);
     while let Some(start) = rest.find(OPEN) {
         let (text, action) = (&rest[..start], &rest[start + OPEN.len()..]);
@@ -44,7 +44,7 @@ pub(super) fn pieces(source: &str) -> Result<Vec<Piece<'_>>, Trouble> {
         add_text(&mut pieces, text, line, trim, trims_before);
         line += lines(text);
         let action = if trims_before { &action[1..] } else { action };
-        let end = end_of(action).ok_or_else(|| Trouble::new(line, "an action is not closed; write }}"))?;
+        let end = end_of(action).ok_or_else(|| TemplateError::new(line, "an action is not closed; write }}"))?;
         let inner = &action[..end];
         let trimmed = inner.strip_suffix('-').filter(|rest| rest.ends_with(char::is_whitespace));
         trim = trimmed.is_some();
@@ -95,7 +95,7 @@ fn end_of(action: &str) -> Option<usize> {
     None
 }
 
-fn tokens(action: &str, line: u64) -> Result<Vec<Token>, Trouble> {
+fn tokens(action: &str, line: u64) -> Result<Vec<Token>, TemplateError> {
     let (mut tokens, mut rest) = (Vec::new(), action.trim_start());
     while let Some(first) = rest.chars().next() {
         let (token, length) = match first {
@@ -114,7 +114,8 @@ fn tokens(action: &str, line: u64) -> Result<Vec<Token>, Trouble> {
                 (Token::Dot(rest[..length].to_owned()), length)
             }
             '`' => {
-                let end = rest[1..].find('`').ok_or_else(|| Trouble::new(line, "a string is not closed; write `"))?;
+                let end =
+                    rest[1..].find('`').ok_or_else(|| TemplateError::new(line, "a string is not closed; write `"))?;
                 (Token::Text(rest[1..=end].to_owned()), end + 2)
             }
             '"' => quoted(rest, line)?,
@@ -122,7 +123,7 @@ fn tokens(action: &str, line: u64) -> Result<Vec<Token>, Trouble> {
                 let length = rest[1..].find(|c: char| !is_word(c) && c != '.').map_or(rest.len(), |end| end + 1);
                 let number = &rest[..length];
                 let value = number.parse().map_err(|_| {
-                    Trouble::new(line, format!("{number} is not a whole number; write it as a quoted string"))
+                    TemplateError::new(line, format!("{number} is not a whole number; write it as a quoted string"))
                 })?;
                 (Token::Int(value), length)
             }
@@ -130,7 +131,7 @@ fn tokens(action: &str, line: u64) -> Result<Vec<Token>, Trouble> {
                 let name = word(rest);
                 (Token::Name(name.to_owned()), name.len())
             }
-            _ => return Err(Trouble::new(line, format!("{first:?} is not valid in an action"))),
+            _ => return Err(TemplateError::new(line, format!("{first:?} is not valid in an action"))),
         };
         tokens.push(token);
         rest = rest[length..].trim_start();
@@ -147,7 +148,7 @@ fn word(text: &str) -> &str {
 }
 
 /// Scans a double-quoted string. Returns it and its length, including the quotes.
-fn quoted(text: &str, line: u64) -> Result<(Token, usize), Trouble> {
+fn quoted(text: &str, line: u64) -> Result<(Token, usize), TemplateError> {
     let mut value = String::new();
     let mut characters = text.char_indices().skip(1);
     while let Some((at, character)) = characters.next() {
@@ -160,11 +161,11 @@ fn quoted(text: &str, line: u64) -> Result<(Token, usize), Trouble> {
                 Some(plain @ ('"' | '\\' | '\'')) => value.push(plain),
                 other => {
                     let escape = other.map(String::from).unwrap_or_default();
-                    return Err(Trouble::new(line, format!("\\{escape} is not a supported escape; write `...`")));
+                    return Err(TemplateError::new(line, format!("\\{escape} is not a supported escape; write `...`")));
                 }
             },
             _ => value.push(character),
         }
     }
-    Err(Trouble::new(line, "a string is not closed; write \""))
+    Err(TemplateError::new(line, "a string is not closed; write \""))
 }

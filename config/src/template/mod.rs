@@ -41,7 +41,7 @@ pub struct Rendered {
 
 /// A template error.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Trouble {
+struct TemplateError {
     line: u64,
     text: String,
 }
@@ -61,7 +61,7 @@ pub fn render(source: &str, environment: Environment<'_>) -> Result<Rendered, Pr
     })
 }
 
-fn render_always(source: &str, environment: Environment<'_>) -> Result<Rendered, Trouble> {
+fn render_always(source: &str, environment: Environment<'_>) -> Result<Rendered, TemplateError> {
     let steps = Parser::new(lex::pieces(source)?).template()?;
     let for_dockerize = dockerize_line(source).is_some();
     let mut run =
@@ -125,7 +125,7 @@ impl Rendered {
     }
 }
 
-impl Trouble {
+impl TemplateError {
     fn new(line: u64, text: impl Into<String>) -> Self {
         Self { line, text: text.into() }
     }
@@ -154,9 +154,9 @@ struct Output {
 }
 
 impl Output {
-    fn add(&mut self, text: &str, mut line: u64, moves: bool) -> Result<(), Trouble> {
+    fn add(&mut self, text: &str, mut line: u64, moves: bool) -> Result<(), TemplateError> {
         if self.text.len() + text.len() > RENDERED_MAX {
-            return Err(Trouble::new(line, format!("it renders to more than {RENDERED_MAX} bytes")));
+            return Err(TemplateError::new(line, format!("it renders to more than {RENDERED_MAX} bytes")));
         }
         for character in text.chars() {
             if character == '\n' {
@@ -173,12 +173,12 @@ impl Output {
 
 impl Run<'_> {
     /// Runs steps in a new variable scope.
-    fn all(&mut self, steps: &[Step<'_>]) -> Result<(), Trouble> {
+    fn all(&mut self, steps: &[Step<'_>]) -> Result<(), TemplateError> {
         let outer = self.variables.len();
         for step in steps {
             self.steps += 1;
             if self.steps > STEPS_MAX {
-                return Err(Trouble::new(1, format!("it takes more than {STEPS_MAX} steps")));
+                return Err(TemplateError::new(1, format!("it takes more than {STEPS_MAX} steps")));
             }
             self.step(step)?;
         }
@@ -186,7 +186,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn step(&mut self, step: &Step<'_>) -> Result<(), Trouble> {
+    fn step(&mut self, step: &Step<'_>) -> Result<(), TemplateError> {
         match step {
             Step::Text { line, text } => self.output.add(text, *line, true),
             Step::Print { line, pipeline } => {
@@ -217,14 +217,14 @@ impl Run<'_> {
                 }
                 Value::List(_) | Value::Nil => self.all(otherwise),
                 other @ (Value::Bool(_) | Value::Int(_) | Value::Text(_)) => {
-                    Err(Trouble::new(*line, format!("range takes a list, not {other}")))
+                    Err(TemplateError::new(*line, format!("range takes a list, not {other}")))
                 }
             },
         }
     }
 
     /// Runs steps with `value` bound to `.` and to `name`.
-    fn within(&mut self, name: Option<&str>, value: Value, steps: &[Step<'_>]) -> Result<(), Trouble> {
+    fn within(&mut self, name: Option<&str>, value: Value, steps: &[Step<'_>]) -> Result<(), TemplateError> {
         let outer = self.variables.len();
         if let Some(name) = name {
             self.variables.push((name.to_owned(), value.clone()));
@@ -236,12 +236,12 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn value(&mut self, line: u64, pipeline: &Pipeline) -> Result<Value, Trouble> {
+    fn value(&mut self, line: u64, pipeline: &Pipeline) -> Result<Value, TemplateError> {
         let mut last = None;
         for command in &pipeline.0 {
             last = Some(match command {
                 Command::Value(operand) if last.is_none() => self.operand(line, operand)?,
-                Command::Value(_) => return Err(Trouble::new(line, "after | a function is missing")),
+                Command::Value(_) => return Err(TemplateError::new(line, "after | a function is missing")),
                 Command::Call { function, arguments } => self.call(line, function, arguments, last)?,
             });
         }
@@ -254,7 +254,7 @@ impl Run<'_> {
         function: &str,
         arguments: &[Operand],
         piped: Option<Value>,
-    ) -> Result<Value, Trouble> {
+    ) -> Result<Value, TemplateError> {
         let mut values = Vec::with_capacity(arguments.len() + 1);
         for argument in arguments {
             let value = self.operand(line, argument)?;
@@ -272,12 +272,12 @@ impl Run<'_> {
             ("and" | "or", Some(last)) => Ok(last),
             (_, last) => {
                 values.extend(last);
-                value::call(function, &values, self.environment).map_err(|text| Trouble::new(line, text))
+                value::call(function, &values, self.environment).map_err(|text| TemplateError::new(line, text))
             }
         }
     }
 
-    fn operand(&mut self, line: u64, operand: &Operand) -> Result<Value, Trouble> {
+    fn operand(&mut self, line: u64, operand: &Operand) -> Result<Value, TemplateError> {
         Ok(match operand {
             Operand::Text(text) => Value::Text(text.clone()),
             Operand::Int(value) => Value::Int(*value),
@@ -295,8 +295,8 @@ impl Run<'_> {
     }
 }
 
-fn undeclared(line: u64, name: &str) -> Trouble {
-    Trouble::new(line, format!("there is no variable ${name}; write {{{{ ${name} := ... }}}} before"))
+fn undeclared(line: u64, name: &str) -> TemplateError {
+    TemplateError::new(line, format!("there is no variable ${name}; write {{{{ ${name} := ... }}}} before"))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The template parser: builds a syntax tree from the lexer's pieces.
 
 use super::{
-    ENV_FIELD, Trouble,
+    ENV_FIELD, TemplateError,
     lex::{Piece, Token},
 };
 
@@ -91,15 +91,15 @@ impl<'a> Parser<'a> {
         Self { pieces: pieces.into_iter(), depth: 0 }
     }
 
-    pub(super) fn template(mut self) -> Result<Vec<Step<'a>>, Trouble> {
+    pub(super) fn template(mut self) -> Result<Vec<Step<'a>>, TemplateError> {
         match self.steps()? {
             (steps, End::Template, _) => Ok(steps),
-            (_, End::Block | End::Else(..), line) => Err(Trouble::new(line, "there is no block to end here")),
+            (_, End::Block | End::Else(..), line) => Err(TemplateError::new(line, "there is no block to end here")),
         }
     }
 
     /// Parses steps up to the end of their block. Also returns the terminator and its line.
-    fn steps(&mut self) -> Result<(Vec<Step<'a>>, End, u64), Trouble> {
+    fn steps(&mut self) -> Result<(Vec<Step<'a>>, End, u64), TemplateError> {
         let mut steps = Vec::new();
         let mut last = 1;
         while let Some(piece) = self.pieces.next() {
@@ -114,14 +114,14 @@ impl<'a> Parser<'a> {
             let keyword = match tokens.first() {
                 Some(Token::Name(name)) => name.as_str(),
                 Some(_) => "",
-                None => return Err(Trouble::new(line, "an action is empty")),
+                None => return Err(TemplateError::new(line, "an action is empty")),
             };
             match keyword {
                 "end" => return Ok((steps, End::Block, line)),
                 "else" => return Ok((steps, End::Else(line, tokens[1..].to_vec()), line)),
                 "if" | "with" | "range" => steps.push(self.block(line, &tokens)?),
                 "define" | "template" | "block" | "break" | "continue" => {
-                    return Err(Trouble::new(line, format!("{keyword} is not rendered here")));
+                    return Err(TemplateError::new(line, format!("{keyword} is not rendered here")));
                 }
                 _ => steps.push(self.plain(line, &tokens)?),
             }
@@ -129,7 +129,7 @@ impl<'a> Parser<'a> {
         Ok((steps, End::Template, last))
     }
 
-    fn plain(&mut self, line: u64, tokens: &[Token]) -> Result<Step<'a>, Trouble> {
+    fn plain(&mut self, line: u64, tokens: &[Token]) -> Result<Step<'a>, TemplateError> {
         if let [Token::Variable(name), sign @ (Token::Declare | Token::Assign), value @ ..] = tokens {
             let fresh = *sign == Token::Declare;
             return Ok(Step::Set { line, name: name.clone(), fresh, pipeline: self.pipeline(line, value)? });
@@ -138,11 +138,11 @@ impl<'a> Parser<'a> {
     }
 
     /// `if`, `with` or `range`, up to its end.
-    fn block(&mut self, line: u64, tokens: &[Token]) -> Result<Step<'a>, Trouble> {
+    fn block(&mut self, line: u64, tokens: &[Token]) -> Result<Step<'a>, TemplateError> {
         self.deeper(line)?;
         let (keyword, head) = match tokens {
             [Token::Name(keyword), head @ ..] if matches!(keyword.as_str(), "if" | "with" | "range") => (keyword, head),
-            _ => return Err(Trouble::new(line, "only if or with may follow else")),
+            _ => return Err(TemplateError::new(line, "only if or with may follow else")),
         };
         let (name, head) = match head {
             [Token::Variable(name), Token::Declare, head @ ..] => (Some(name.clone()), head),
@@ -154,14 +154,16 @@ impl<'a> Parser<'a> {
         let head = self.pipeline(line, head)?;
         let (then, end, _) = self.steps()?;
         let otherwise = match end {
-            End::Template => return Err(Trouble::new(line, format!("{keyword} has no end; write {{{{ end }}}}"))),
+            End::Template => {
+                return Err(TemplateError::new(line, format!("{keyword} has no end; write {{{{ end }}}}")));
+            }
             End::Block => Vec::new(),
             // `else if` is a nested block, whose `end` closes both.
             End::Else(line, tokens) if !tokens.is_empty() => vec![self.block(line, &tokens)?],
             End::Else(line, _) => match self.steps()? {
                 (steps, End::Block, _) => steps,
                 (_, End::Template | End::Else(..), _) => {
-                    return Err(Trouble::new(line, "else has no end; write {{ end }}"));
+                    return Err(TemplateError::new(line, "else has no end; write {{ end }}"));
                 }
             },
         };
@@ -173,15 +175,15 @@ impl<'a> Parser<'a> {
         })
     }
 
-    fn deeper(&mut self, line: u64) -> Result<(), Trouble> {
+    fn deeper(&mut self, line: u64) -> Result<(), TemplateError> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(Trouble::new(line, format!("more than {DEPTH_MAX} nested blocks or brackets")));
+            return Err(TemplateError::new(line, format!("more than {DEPTH_MAX} nested blocks or brackets")));
         }
         Ok(())
     }
 
-    fn pipeline(&mut self, line: u64, tokens: &[Token]) -> Result<Pipeline, Trouble> {
+    fn pipeline(&mut self, line: u64, tokens: &[Token]) -> Result<Pipeline, TemplateError> {
         let mut commands = Vec::new();
         let mut rest = tokens;
         loop {
@@ -190,12 +192,12 @@ impl<'a> Parser<'a> {
             match after {
                 [] => return Ok(Pipeline(commands)),
                 [Token::Pipe, after @ ..] => rest = after,
-                [_, ..] => return Err(Trouble::new(line, "a bracket is closed that was not opened")),
+                [_, ..] => return Err(TemplateError::new(line, "a bracket is closed that was not opened")),
             }
         }
     }
 
-    fn command<'t>(&mut self, line: u64, tokens: &'t [Token]) -> Result<(Command, &'t [Token]), Trouble> {
+    fn command<'t>(&mut self, line: u64, tokens: &'t [Token]) -> Result<(Command, &'t [Token]), TemplateError> {
         let (mut operands, mut rest) = (Vec::new(), tokens);
         let function = match rest {
             [Token::Name(name), after @ ..] if literal(name).is_none() => {
@@ -226,7 +228,7 @@ impl<'a> Parser<'a> {
                     continue;
                 }
                 Token::Comma | Token::Declare | Token::Assign => {
-                    return Err(Trouble::new(line, "a variable is set where a value belongs"));
+                    return Err(TemplateError::new(line, "a variable is set where a value belongs"));
                 }
             };
             operands.push(operand);
@@ -235,14 +237,14 @@ impl<'a> Parser<'a> {
         let command = match (function, operands.len()) {
             (Some(function), _) => Command::Call { function, arguments: operands },
             (None, 1) => Command::Value(operands.remove(0)),
-            (None, 0) => return Err(Trouble::new(line, "a value is missing")),
-            (None, _) => return Err(Trouble::new(line, "several values follow each other without a function")),
+            (None, 0) => return Err(TemplateError::new(line, "a value is missing")),
+            (None, _) => return Err(TemplateError::new(line, "several values follow each other without a function")),
         };
         Ok((command, rest))
     }
 
     /// Parses a parenthesized pipeline, and returns the remaining tokens.
-    fn nested<'t>(&mut self, line: u64, tokens: &'t [Token]) -> Result<(Pipeline, &'t [Token]), Trouble> {
+    fn nested<'t>(&mut self, line: u64, tokens: &'t [Token]) -> Result<(Pipeline, &'t [Token]), TemplateError> {
         let mut open = 1_usize;
         let end = tokens.iter().position(|token| {
             match token {
@@ -252,7 +254,7 @@ impl<'a> Parser<'a> {
             }
             open == 0
         });
-        let end = end.ok_or_else(|| Trouble::new(line, "a bracket is not closed"))?;
+        let end = end.ok_or_else(|| TemplateError::new(line, "a bracket is not closed"))?;
         self.deeper(line)?;
         let pipeline = self.pipeline(line, &tokens[..end])?;
         self.depth -= 1;
@@ -270,8 +272,9 @@ fn literal(name: &str) -> Option<Operand> {
 }
 
 /// The only data is the environment, which older templates read as `.Env.NAME`.
-fn field(line: u64, path: &str) -> Result<Operand, Trouble> {
-    let unknown = || Trouble::new(line, format!("there is no {path}; variables of the environment are env \"NAME\""));
+fn field(line: u64, path: &str) -> Result<Operand, TemplateError> {
+    let unknown =
+        || TemplateError::new(line, format!("there is no {path}; variables of the environment are env \"NAME\""));
     let arguments = vec![Operand::Text(path.strip_prefix(ENV_FIELD).ok_or_else(unknown)?.to_owned())];
     Ok(Operand::Nested(Pipeline(vec![Command::Call { function: "env".to_owned(), arguments }])))
 }

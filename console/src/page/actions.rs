@@ -18,12 +18,11 @@ use crate::{
     caller::{IDENTITY, ask},
     events,
     history::{self, EVENTS_MAX, Moment, Run},
+    page_request::PageRequest,
     payload::{self, Extent},
     reply::Reply,
     state::reset_point,
-    values,
-    visit::Visit,
-    words,
+    values, words,
 };
 
 /// An action on an execution.
@@ -74,7 +73,7 @@ enum Outcome {
 
 /// Shows the confirmation page on GET, and performs the action on POST.
 pub(crate) async fn page(
-    visit: &Visit,
+    visit: &PageRequest,
     (namespace, workflow, run_id): (&str, &str, &str),
     path: &str,
 ) -> Result<Answer, Problem> {
@@ -167,7 +166,7 @@ fn consequence(action: Action, workflow: &str, pending: usize) -> Vec<String> {
     }
 }
 
-async fn fields(visit: &Visit, action: Action, run: &Run) -> Result<Markup, Problem> {
+async fn fields(visit: &PageRequest, action: Action, run: &Run) -> Result<Markup, Problem> {
     let name = |label: &str, hint: &str| {
         html! {
             label {
@@ -222,7 +221,7 @@ struct ResetPoints {
 }
 
 /// Finds completed workflow tasks around the event in the URL, or else at the end of the history.
-async fn reset_points(visit: &Visit, run: &Run) -> Result<ResetPoints, Problem> {
+async fn reset_points(visit: &PageRequest, run: &Run) -> Result<ResetPoints, Problem> {
     let named = if visit.is_post { visit.field("event") } else { visit.parameter("event") };
     let named = match named.parse() {
         Ok(event) => history::at(&visit.caller, run, event).await?,
@@ -258,7 +257,7 @@ enum Done {
     Changed(String),
 }
 
-async fn act(visit: &Visit, action: Action, run: &Run) -> Result<Done, Problem> {
+async fn act(visit: &PageRequest, action: Action, run: &Run) -> Result<Done, Problem> {
     let Run { namespace, execution } = run.clone();
     let caller = &visit.caller;
     let input = || parts::input(visit);
@@ -334,7 +333,7 @@ async fn act(visit: &Visit, action: Action, run: &Run) -> Result<Done, Problem> 
 }
 
 async fn query(
-    visit: &Visit,
+    visit: &PageRequest,
     namespace: String,
     execution: Option<WorkflowExecution>,
     query: WorkflowQuery,
@@ -352,7 +351,7 @@ async fn query(
 
 /// Sends an update and waits for its outcome, up to the call's timeout.
 async fn change(
-    visit: &Visit,
+    visit: &PageRequest,
     namespace: String,
     workflow_execution: Option<WorkflowExecution>,
     input: update::Input,

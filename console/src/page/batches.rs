@@ -13,8 +13,8 @@ use super::{
 use crate::{
     address::{Address, token_text},
     caller::{IDENTITY, ask},
+    page_request::PageRequest,
     reply::Reply,
-    visit::Visit,
     words,
 };
 
@@ -24,7 +24,7 @@ const PAGE_SIZE: i32 = 50;
 const DONE: &[(&str, &str)] = &[("stop", "Batch operation stopped. Its changes are not rolled back.")];
 
 /// Lists the batch operations of a namespace.
-pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
     let request = ListBatchOperationsRequest {
         namespace: namespace.to_owned(),
         page_size: PAGE_SIZE,
@@ -87,7 +87,7 @@ fn does(kind: BatchOperationType) -> String {
 }
 
 /// Shows one batch operation, or stops it on POST.
-pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Answer, Problem> {
+pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Result<Answer, Problem> {
     let address = Address::of(namespace, "batch-operations").to(id);
     let caller = &visit.caller;
     if visit.is_post {
@@ -107,7 +107,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Ans
     let (all, done, failed) =
         (batch.total_operation_count, batch.complete_operation_count, batch.failure_operation_count);
     let executions = Address::of(namespace, "workflows").with("query", &batch.query);
-    let mood = match batch.state() {
+    let severity = match batch.state() {
         _ if failed > 0 => "troubled",
         State::Completed => "done",
         State::Failed => "stuck",
@@ -117,7 +117,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Ans
         (parts::done(visit, DONE))
         div #batch data-live {
             div.title { h1 { (does(batch.operation_type())) } (state(batch.state())) }
-            p.wait.(mood) {
+            p.wait.(severity) {
                 "Processed " (words::count(done + failed)) " of " (words::many(all, "workflow", "workflows"))
                 @if failed > 0 { "; " (words::count(failed)) " failed" } "."
             }

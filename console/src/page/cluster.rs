@@ -17,13 +17,13 @@ use super::{
         Column::{Number, Text},
     },
 };
-use crate::{caller::ask, visit::Visit, words};
+use crate::{caller::ask, page_request::PageRequest, words};
 
 /// Maximum shards shown. Each costs a call.
 const SHARDS_MAX: u32 = 64;
 
 /// Renders the cluster as the serving node sees it.
-pub(crate) async fn page(visit: &Visit) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let cluster = async { ask!(caller, admins, describe_cluster, DescribeClusterRequest {}) };
     let node = async { ask!(caller, admins, describe_node, DescribeNodeRequest {}) };
@@ -116,7 +116,7 @@ fn broken(address: &str, breach: &Breach) -> String {
     )
 }
 
-fn nodes(visit: &Visit, nodes: &[ClusterNode], own: &DescribeNodeResponse) -> Markup {
+fn nodes(visit: &PageRequest, nodes: &[ClusterNode], own: &DescribeNodeResponse) -> Markup {
     html! {
         table.list {
             (parts::head(&[
@@ -153,7 +153,7 @@ fn nodes(visit: &Visit, nodes: &[ClusterNode], own: &DescribeNodeResponse) -> Ma
     }
 }
 
-fn shards_table(visit: &Visit, shards: &[Shard]) -> Markup {
+fn shards_table(visit: &PageRequest, shards: &[Shard]) -> Markup {
     html! {
         table.list {
             (parts::head(&[

@@ -6,22 +6,22 @@ use super::{Answer, Page, Problem, Section, parts};
 use crate::{
     codec::Codec,
     connection::Acceptor,
+    page_request::{PageRequest, cookie_name},
     reply::Reply,
-    visit::{Visit, kept_name},
 };
 
 /// Shows the settings, or saves or clears them on POST.
-pub(crate) fn page(visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem> {
+pub(crate) fn page(visit: &PageRequest, acceptor: Acceptor) -> Result<Answer, Problem> {
     let (token, credentials) = (visit.field("takes-token") == "yes", visit.field("takes-credentials") == "yes");
     let mistake = if !visit.is_post {
         None
     } else if visit.field("endpoint").is_empty() {
-        return Ok(Reply::see("/codec").keep(&kept_name("codec", acceptor), "", acceptor.secure).into());
+        return Ok(Reply::see("/codec").keep(&cookie_name("codec", acceptor), "", acceptor.secure).into());
     } else {
         match Codec::typed(visit.field("endpoint"), token, credentials) {
             Ok(codec) => {
                 let reply = Reply::see("/codec?done=kept");
-                return Ok(reply.keep(&kept_name("codec", acceptor), &codec.to_keep(), acceptor.secure).into());
+                return Ok(reply.keep(&cookie_name("codec", acceptor), &codec.to_keep(), acceptor.secure).into());
             }
             Err(mistake) => Some(mistake),
         }

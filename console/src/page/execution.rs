@@ -22,11 +22,11 @@ use crate::{
     caller::{Caller, ask},
     events,
     history::{self, EVENTS_MAX, Events, Run},
+    page_request::PageRequest,
     payload::{self, Extent},
     reply::Reply,
     spans::spans,
     values,
-    visit::Visit,
     waits::{self, Queue, Situation, Wait},
     words,
 };
@@ -58,7 +58,7 @@ pub(crate) async fn describe(caller: &Caller, run: &Run) -> Result<DescribeWorkf
 }
 
 /// Redirects a workflow id to its open run, or else its latest run.
-pub(crate) async fn latest(visit: &Visit, namespace: &str, workflow: &str) -> Result<Answer, Problem> {
+pub(crate) async fn latest(visit: &PageRequest, namespace: &str, workflow: &str) -> Result<Answer, Problem> {
     let described = describe(&visit.caller, &run(namespace, workflow, "")).await?;
     let execution = described.workflow_execution_info.and_then(|info| info.execution).unwrap_or_default();
     if execution.run_id.is_empty() {
@@ -68,14 +68,19 @@ pub(crate) async fn latest(visit: &Visit, namespace: &str, workflow: &str) -> Re
 }
 
 /// Streams the history as a download. The first page is read before responding, so an error gets an error page.
-pub(crate) async fn download(visit: &Visit, namespace: &str, workflow: &str, run_id: &str) -> Result<Reply, Problem> {
+pub(crate) async fn download(
+    visit: &PageRequest,
+    namespace: &str,
+    workflow: &str,
+    run_id: &str,
+) -> Result<Reply, Problem> {
     let mut parts = Box::pin(history::json(visit.caller.clone(), run(namespace, workflow, run_id)));
     let first = parts.try_next().await?;
     Ok(Reply::download(&format!("{workflow}.json"), stream::iter(first.map(Ok)).chain(parts)))
 }
 
 /// The page of a run.
-pub(crate) async fn page(visit: &Visit, namespace: &str, workflow: &str, run_id: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest, namespace: &str, workflow: &str, run_id: &str) -> Result<Page, Problem> {
     let (caller, run) = (&visit.caller, run(namespace, workflow, run_id));
     let described = describe(caller, &run).await?;
     let info = described.workflow_execution_info.clone().unwrap_or_default();
@@ -109,7 +114,7 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, workflow: &str, run_id:
         (parts::done(visit, actions::DONE))
         div #head data-live {
             div.title { h1 { (workflow) } (parts::status(info.status())) }
-            p.wait.(mood(&wait)) { (wait.text) }
+            p.wait.(severity(&wait)) { (wait.text) }
         }
         (actions::links(&address, is_open))
         div #facts data-live {
@@ -124,18 +129,18 @@ pub(crate) async fn page(visit: &Visit, namespace: &str, workflow: &str, run_id:
     Ok(if is_open && is_first && !(is_long && order == Order::Oldest) { page.live() } else { page })
 }
 
-fn mood(wait: &Wait) -> &'static str {
-    match wait.mood {
-        waits::Mood::Done => "done",
-        waits::Mood::Well => "well",
-        waits::Mood::Troubled => "troubled",
-        waits::Mood::Stuck => "stuck",
+fn severity(wait: &Wait) -> &'static str {
+    match wait.severity {
+        waits::Severity::Done => "done",
+        waits::Severity::Well => "well",
+        waits::Severity::Troubled => "troubled",
+        waits::Severity::Stuck => "stuck",
     }
 }
 
 /// Builds the diagnosis. Task queues are described only if it may depend on their pollers.
 async fn wait(
-    visit: &Visit,
+    visit: &PageRequest,
     run: &Run,
     described: &DescribeWorkflowExecutionResponse,
     events: &[HistoryEvent],
@@ -171,7 +176,7 @@ async fn wait(
 }
 
 fn facts(
-    visit: &Visit,
+    visit: &PageRequest,
     namespace: &str,
     info: &WorkflowExecutionInfo,
     described: &DescribeWorkflowExecutionResponse,
@@ -219,7 +224,7 @@ fn facts(
     ])
 }
 
-fn activities(visit: &Visit, pending: &[PendingActivityInfo]) -> Markup {
+fn activities(visit: &PageRequest, pending: &[PendingActivityInfo]) -> Markup {
     html! {
         @if !pending.is_empty() {
             h2 { "Pending activities" }
@@ -329,7 +334,7 @@ fn events_of(
 
 /// The page of one event, with the state after it.
 pub(crate) async fn event(
-    visit: &Visit,
+    visit: &PageRequest,
     (namespace, workflow, run_id): (&str, &str, &str),
     id: &str,
 ) -> Result<Page, Problem> {

@@ -26,9 +26,9 @@ use crate::{
     address::{Address, token_text},
     caller::ask,
     events::workflow,
+    page_request::PageRequest,
     payload,
     reply::Reply,
-    visit::Visit,
     words,
 };
 
@@ -36,14 +36,14 @@ use crate::{
 const PAGE_SIZE: i32 = 50;
 
 /// Redirects `/` to the `default` namespace, or else to the first visible one.
-pub(crate) async fn first(visit: &Visit) -> Result<Reply, Problem> {
+pub(crate) async fn first(visit: &PageRequest) -> Result<Reply, Problem> {
     let names = namespaces::names(&visit.caller).await;
     let usual = names.iter().find(|name| *name == "default").or(names.first()).map_or("default", String::as_str);
     Ok(Reply::see(&Address::of(usual, "workflows").to_string()))
 }
 
 /// Renders the list.
-pub(crate) async fn page(console: &Console, visit: &Visit, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(console: &Console, visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let filter = Filter { text: visit.parameter("query"), status: visit.parameter("status") };
     let page_token = visit.page_token()?;
@@ -126,7 +126,7 @@ fn statuses(namespace: &str, filter: &Filter<'_>, counted: &CountWorkflowExecuti
 }
 
 /// A table of executions.
-pub(crate) fn table(visit: &Visit, namespace: &str, executions: &[WorkflowExecutionInfo]) -> Markup {
+pub(crate) fn table(visit: &PageRequest, namespace: &str, executions: &[WorkflowExecutionInfo]) -> Markup {
     html! {
         table.list {
             (parts::head(&[
@@ -151,7 +151,7 @@ pub(crate) fn table(visit: &Visit, namespace: &str, executions: &[WorkflowExecut
 }
 
 /// The execution's duration, or its age if it is still open.
-pub(crate) fn took(info: &WorkflowExecutionInfo, visit: &Visit) -> String {
+pub(crate) fn took(info: &WorkflowExecutionInfo, visit: &PageRequest) -> String {
     let Some(start) = words::timestamp(info.start_time.as_ref()) else { return String::new() };
     match words::timestamp(info.close_time.as_ref()) {
         Some(close) => words::duration(close.since(start)),

@@ -18,7 +18,7 @@ use crate::{
     caller::{Caller, ask},
     failures::{FailureSource, Tally},
     history,
-    visit::Visit,
+    page_request::PageRequest,
     words,
 };
 
@@ -29,7 +29,7 @@ const EXECUTIONS_MAX: i32 = 200;
 const CALLS_AT_ONCE: usize = 8;
 
 /// Renders the summary.
-pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let filter = Filter { text: visit.parameter("query"), status: "" };
     let request = ListWorkflowExecutionsRequest {

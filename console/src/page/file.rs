@@ -13,12 +13,12 @@ use crate::{
     address::Address,
     events,
     file::{self, EVENTS_MAX, Part, SIZE_MAX},
-    visit::Visit,
+    page_request::PageRequest,
     words,
 };
 
 /// Renders the file picker, and the history if a file was uploaded.
-pub(crate) async fn page(visit: &Visit) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest) -> Result<Page, Problem> {
     let shown = match &visit.file {
         Some(file) => match shown(visit, &file.bytes).await {
             Ok(shown) => shown,
@@ -40,7 +40,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, Problem> {
     Ok(Page::new(Section::Elsewhere, "", "Import history", body))
 }
 
-async fn shown(visit: &Visit, bytes: &[u8]) -> Result<Markup, String> {
+async fn shown(visit: &PageRequest, bytes: &[u8]) -> Result<Markup, String> {
     let text = file::text(bytes).await?;
     if let Ok(id) = visit.parameter("event").parse() {
         let found = file::moment(&text, id).await?.ok_or_else(|| format!("The file has no event {id}."))?;

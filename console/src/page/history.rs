@@ -148,7 +148,7 @@ pub(crate) fn moment(moment: &Moment, source: &Source) -> Markup {
 }
 
 fn stood(state: &State, source: &Source, now: Timestamp) -> Markup {
-    let (mood, code) = match &state.code {
+    let (severity, code) = match &state.code {
         Code::Idle => ("well", "No workflow task was pending.".to_owned()),
         Code::Due(since) if *since == now => ("well", "A workflow task had just been scheduled.".to_owned()),
         Code::Due(since) => {
@@ -159,7 +159,7 @@ fn stood(state: &State, source: &Source, now: Timestamp) -> Markup {
         Code::Ended => ("done", "The workflow was closed.".to_owned()),
     };
     html! {
-        p.wait.(mood) { (code) }
+        p.wait.(severity) { (code) }
         (things("Pending", state.in_flight(), source, now))
         (things("Not yet delivered to the workflow", state.unseen(), source, now))
         @if state.in_flight().len() + state.unseen().len() == 0 { p.quiet { "Nothing else was pending." } }

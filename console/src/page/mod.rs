@@ -22,7 +22,7 @@ mod time_line;
 use http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
-use crate::{Console, address::Address, assets, reply::Reply, visit::Visit};
+use crate::{Console, address::Address, assets, page_request::PageRequest, reply::Reply};
 pub(crate) use problem::Problem;
 
 /// Parts of the console, in the order of the menu.
@@ -85,7 +85,7 @@ pub(crate) enum Answer {
 }
 
 /// A page with the menu.
-pub(crate) fn framed(console: &Console, visit: &Visit, page: &Page, namespaces: &[String]) -> Reply {
+pub(crate) fn framed(console: &Console, visit: &PageRequest, page: &Page, namespaces: &[String]) -> Reply {
     let namespace = if page.namespace.is_empty() { "default" } else { &page.namespace };
     let current = |section| (section == page.section).then_some("page");
     let menu = html! {
@@ -127,7 +127,7 @@ pub(crate) fn bare(console: &Console, page: &Page) -> Reply {
     Reply::page(page.status, document(console, page, None, &html! {}, &html! {}))
 }
 
-fn document(console: &Console, page: &Page, visit: Option<&Visit>, menu: &Markup, foot: &Markup) -> Markup {
+fn document(console: &Console, page: &Page, visit: Option<&PageRequest>, menu: &Markup, foot: &Markup) -> Markup {
     let codec = visit.and_then(|visit| visit.codec.as_ref());
     // The script needs the token but cannot read the HttpOnly cookie.
     let token = codec.filter(|codec| codec.takes_token).and_then(|_| visit?.credential.as_deref());

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     address::Address,
     caller::{Caller, ask},
-    visit::Visit,
+    page_request::PageRequest,
     words,
 };
 
@@ -34,7 +34,7 @@ pub(crate) async fn names(caller: &Caller) -> Vec<String> {
 }
 
 /// All namespaces.
-pub(crate) async fn list(visit: &Visit) -> Result<Page, Problem> {
+pub(crate) async fn list(visit: &PageRequest) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let request = ListNamespacesRequest { page_size: NAMESPACES_MAX, ..Default::default() };
     let mut namespaces = ask!(caller, workflows, list_namespaces, request)?.namespaces;
@@ -78,7 +78,7 @@ fn retention(namespace: &perdure_proto::api::workflowservice::DescribeNamespaceR
 }
 
 /// The page of one namespace.
-pub(crate) async fn page(visit: &Visit, name: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest, name: &str) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let request = DescribeNamespaceRequest { namespace: name.to_owned(), ..Default::default() };
     let (described, attributes) =

@@ -4,15 +4,15 @@ use maud::{Markup, html};
 use perdure_proto::api::{common::Payloads, enums::WorkflowExecutionStatus as Status};
 
 use super::Problem;
-use crate::{address::Address, json, payload, visit::Visit};
+use crate::{address::Address, json, page_request::PageRequest, payload};
 
 /// The hidden field with the CSRF token.
-pub(crate) fn token(visit: &Visit) -> Markup {
+pub(crate) fn token(visit: &PageRequest) -> Markup {
     html! { input type="hidden" name="token" value=(visit.form_token); }
 }
 
 /// The field for an input, which [`input`] reads.
-pub(crate) fn input_field(visit: &Visit) -> Markup {
+pub(crate) fn input_field(visit: &PageRequest) -> Markup {
     html! {
         label {
             "Input (JSON)" textarea name="input" rows="4" spellcheck="false" placeholder="{\"name\": \"value\"}" {
@@ -24,7 +24,7 @@ pub(crate) fn input_field(visit: &Visit) -> Markup {
 }
 
 /// A form's input: the codec server's encoding if present, or else the typed JSON.
-pub(crate) fn input(visit: &Visit) -> Result<Option<Payloads>, Problem> {
+pub(crate) fn input(visit: &PageRequest) -> Result<Option<Payloads>, Problem> {
     match json::payloads_from_json(visit.field("encoded")) {
         Some(encoded) => Ok(Some(encoded)),
         None => payload::typed(visit.field("input")).map_err(Problem::Wrong),
@@ -95,7 +95,7 @@ pub(crate) fn execution(namespace: &str, workflow: &str, run: &str) -> Markup {
 }
 
 /// The confirmation selected by the `done` parameter, which is set by the redirect after a change.
-pub(crate) fn done(visit: &Visit, texts: &[(&str, &str)]) -> Markup {
+pub(crate) fn done(visit: &PageRequest, texts: &[(&str, &str)]) -> Markup {
     let done = visit.parameter("done");
     let text = texts.iter().find(|(name, _)| *name == done).map(|(_, text)| *text);
     html! { @if let Some(text) = text { p.done role="status" { (text) } } }

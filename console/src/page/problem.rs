@@ -5,7 +5,7 @@ use maud::html;
 use tonic::{Code, Status};
 
 use super::{Page, Section, sign_in};
-use crate::visit::Visit;
+use crate::page_request::PageRequest;
 
 /// Why a page or an action failed.
 #[derive(Clone, Debug)]
@@ -59,7 +59,7 @@ fn is_about_the_caller(status: &Status) -> bool {
 }
 
 /// Renders the error page.
-pub(crate) fn page(problem: &Problem, visit: Option<&Visit>) -> Page {
+pub(crate) fn page(problem: &Problem, visit: Option<&PageRequest>) -> Page {
     let (status, title, what, advice) = match problem {
         Problem::Refused(refusal) => refused(refusal),
         Problem::NoPage => (

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     address::Address,
     caller::{Caller, ask},
-    visit::Visit,
+    page_request::PageRequest,
     waits::POLL_TIME,
     words,
 };
@@ -82,7 +82,7 @@ async fn names(caller: &Caller, namespace: &str) -> Result<Vec<String>, Problem>
 }
 
 /// Lists the task queues in use.
-pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
     let caller = &visit.caller;
     let names = names(caller, namespace).await?;
     let described = join_all(names.iter().map(|name| describe(caller, namespace, name))).await;
@@ -177,7 +177,7 @@ fn pollers(sides: &[Side], now: Timestamp) -> String {
 }
 
 /// The page of one task queue.
-pub(crate) async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest, namespace: &str, name: &str) -> Result<Page, Problem> {
     let sides = describe(&visit.caller, namespace, name).await?;
     let troubles: Vec<String> = sides.iter().filter_map(|(kind, side)| trouble(kind, side, visit.now)).collect();
     let query = format!("TaskQueue = \"{}\"", name.replace('\\', "\\\\").replace('"', "\\\""));

@@ -18,11 +18,10 @@ use crate::{
     address::{Address, token_text},
     caller::{IDENTITY, ask},
     events::workflow,
+    page_request::PageRequest,
     payload::Extent,
     reply::Reply,
-    values,
-    visit::Visit,
-    words,
+    values, words,
 };
 
 /// Schedules per page.
@@ -38,7 +37,7 @@ const DONE: &[(&str, &str)] = &[
 ];
 
 /// Lists the schedules of a namespace.
-pub(crate) async fn list(visit: &Visit, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
     let request = ListSchedulesRequest {
         namespace: namespace.to_owned(),
         maximum_page_size: PAGE_SIZE,
@@ -94,7 +93,7 @@ fn state(paused: bool) -> Markup {
 }
 
 /// Shows one schedule, or applies an action on POST.
-pub(crate) async fn page(visit: &Visit, namespace: &str, id: &str) -> Result<Answer, Problem> {
+pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Result<Answer, Problem> {
     let address = Address::of(namespace, "schedules").to(id);
     if visit.is_post {
         let done = act(visit, namespace, id).await?;
@@ -228,7 +227,7 @@ fn calendar_text(calendar: &StructuredCalendarSpec) -> String {
 }
 
 /// The action forms, each with a description of its effect.
-fn hand(visit: &Visit, address: &Address, paused: bool) -> Markup {
+fn hand(visit: &PageRequest, address: &Address, paused: bool) -> Markup {
     let form = |action: &str, name: &str, what: &str, asks: Option<&str>, danger: bool| {
         html! {
             details.act {
@@ -260,7 +259,7 @@ fn hand(visit: &Visit, address: &Address, paused: bool) -> Markup {
     }
 }
 
-async fn act(visit: &Visit, namespace: &str, id: &str) -> Result<&'static str, Problem> {
+async fn act(visit: &PageRequest, namespace: &str, id: &str) -> Result<&'static str, Problem> {
     let caller = &visit.caller;
     let (namespace, schedule_id, identity) = (namespace.to_owned(), id.to_owned(), IDENTITY.to_owned());
     let note = |usual: &str| Some(visit.field("reason")).filter(|text| !text.is_empty()).unwrap_or(usual).to_owned();

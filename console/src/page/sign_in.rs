@@ -5,15 +5,15 @@ use maud::{Markup, html};
 use super::{Answer, Page, Problem, Section, parts};
 use crate::{
     connection::Acceptor,
+    page_request::{PageRequest, cookie_name},
     reply::Reply,
-    visit::{Visit, kept_name},
 };
 
 /// Maximum token length in bytes, to fit in a cookie.
 const TOKEN_MAX: usize = 4000;
 
 /// Shows the form, or stores or clears the token on POST.
-pub(crate) fn page(visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem> {
+pub(crate) fn page(visit: &PageRequest, acceptor: Acceptor) -> Result<Answer, Problem> {
     if !visit.is_post {
         let body = html! {
             section.problem {
@@ -41,7 +41,7 @@ pub(crate) fn page(visit: &Visit, acceptor: Acceptor) -> Result<Answer, Problem>
         )));
     }
     let then = Some(visit.field("then")).filter(|then| is_local_path(then));
-    Ok(Reply::see(then.unwrap_or("/")).keep(&kept_name("token", acceptor), token, acceptor.secure).into())
+    Ok(Reply::see(then.unwrap_or("/")).keep(&cookie_name("token", acceptor), token, acceptor.secure).into())
 }
 
 /// Whether a redirect to `target` stays on this host. Browsers read `//host` as another host, and before that they turn
@@ -51,7 +51,7 @@ fn is_local_path(target: &str) -> bool {
 }
 
 /// The sign-in form, which redirects to `then`.
-pub(crate) fn form(visit: &Visit, then: &str) -> Markup {
+pub(crate) fn form(visit: &PageRequest, then: &str) -> Markup {
     html! {
         form.stacked method="post" action="/sign-in" {
             (parts::token(visit))

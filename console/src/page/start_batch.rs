@@ -13,8 +13,8 @@ use super::{Answer, Page, Problem, Section, filter::Filter, parts};
 use crate::{
     address::Address,
     caller::{IDENTITY, ask},
+    page_request::PageRequest,
     reply::Reply,
-    visit::Visit,
     words,
 };
 
@@ -48,7 +48,7 @@ const ALL: [(BatchAction, &str, &str, &str); 4] = [
 ];
 
 /// Shows the confirmation page on GET, and starts the batch on POST.
-pub(crate) async fn page(visit: &Visit, namespace: &str) -> Result<Answer, Problem> {
+pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Answer, Problem> {
     let given = |name| if visit.is_post { visit.field(name) } else { visit.parameter(name) };
     let filter = Filter { text: given("query"), status: given("status") };
     let (does, path, name, consequence) =
@@ -150,7 +150,12 @@ fn text(label: &str, name: &str, value: &str) -> Markup {
     }
 }
 
-async fn start(visit: &Visit, namespace: &str, does: BatchAction, filter: &Filter<'_>) -> Result<String, Problem> {
+async fn start(
+    visit: &PageRequest,
+    namespace: &str,
+    does: BatchAction,
+    filter: &Filter<'_>,
+) -> Result<String, Problem> {
     let identity = IDENTITY.to_owned();
     let operation = match does {
         BatchAction::Undo if visit.field("build").is_empty() => {

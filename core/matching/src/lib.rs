@@ -21,12 +21,12 @@ mod backlog;
 mod describe;
 mod dispatch;
 mod forward;
-mod line;
 mod machine;
+mod poller_history;
+mod poller_queue;
 mod queries;
 mod rate;
 mod scaling;
-mod seen;
 mod tasks;
 
 pub use describe::Description;
@@ -35,5 +35,5 @@ pub use input::{
     QueryRefusal, QueueConfig, StartId, StartOutcome, StoredTask, TaskSource, Work,
 };
 pub use machine::{QueueMachine, Role};
-pub use seen::PollerNote;
+pub use poller_history::PollerNote;
 pub use settings::Settings;

@@ -11,10 +11,10 @@ use crate::{
     dispatch::Pair,
     fairness::{Fairness, clamp, weight_of},
     forward::Forwards,
-    line::Line,
+    poller_history::PollerHistory,
+    poller_queue::PollerQueue,
     queries::Queries,
     rate::{KeyLimits, Limiter, Meter},
-    seen::Seen,
     settings::{DELIVERY_MAX, LEVELS_MAX},
     tasks::{Entry, Place, Tasks},
 };
@@ -36,7 +36,7 @@ pub struct QueueMachine {
     pub(crate) role: Role,
     pub(crate) settings: Settings,
     pub(crate) draining: bool,
-    pub(crate) line: Line,
+    pub(crate) line: PollerQueue,
     pub(crate) tasks: Tasks,
     /// Tasks whose start failed, keyed by the end of their backoff.
     pub(crate) aside: BTreeMap<(Timestamp, u64), Entry>,
@@ -56,7 +56,7 @@ pub struct QueueMachine {
     pub(crate) weights: BTreeMap<u64, f32>,
     /// Limits how often workers are advised to add pollers.
     pub(crate) scaling: Limiter,
-    pub(crate) seen: Seen,
+    pub(crate) seen: PollerHistory,
     pub(crate) added: [Meter; LEVELS_MAX],
     pub(crate) dispatched: [Meter; LEVELS_MAX],
     /// The number of tasks in memory whose sender waits for the acknowledgement.
@@ -73,7 +73,7 @@ impl QueueMachine {
             role,
             settings,
             draining: false,
-            line: Line::default(),
+            line: PollerQueue::default(),
             tasks: Tasks::default(),
             aside: BTreeMap::new(),
             backlog: Backlog::new(role != Role::Sticky),
@@ -88,7 +88,7 @@ impl QueueMachine {
             fairness: Default::default(),
             weights: BTreeMap::new(),
             scaling: Limiter::default(),
-            seen: Seen::default(),
+            seen: PollerHistory::default(),
             added: Default::default(),
             dispatched: Default::default(),
             unacknowledged: 0,

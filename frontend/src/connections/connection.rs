@@ -22,9 +22,9 @@ use tonic::{Status, service::Routes};
 use tower::Service;
 
 use super::{
+    drain::{ConnectionGuard, Drain},
     flushes::{Flushes, Unflushed},
     last_calls::LastCalls,
-    leaving::{ConnectionGuard, Leaving},
     memory_budget::{Held, Metered},
     sent::Sent,
 };
@@ -57,7 +57,7 @@ pub(crate) struct Served {
     pub(crate) routes: Routes,
     /// Bytes of requests that may be in memory at a time.
     pub(crate) memory_budget: Permits,
-    pub(crate) leaving: Leaving,
+    pub(crate) leaving: Drain,
     pub(crate) access: Arc<Access>,
 }
 
@@ -92,7 +92,7 @@ pub(crate) async fn serve<I>(
     tokio::select! {
         biased;
         result = connection.as_mut() => return ended(result),
-        () = calls.time_to_part(&settings, number, &leaving) => {}
+        () = calls.should_drain(&settings, number, &leaving) => {}
     }
     // Sends GOAWAY without a last stream id, then a ping. Calls that arrive before the ping's ack are still served.
     parting.store(true, Ordering::Relaxed);
@@ -173,7 +173,7 @@ impl Calls {
     }
 
     /// Resolves when the connection reaches its maximum age or idle time, or the server starts draining.
-    pub(super) async fn time_to_part(&self, settings: &ConnectionSettings, number: u64, leaving: &Leaving) {
+    pub(super) async fn should_drain(&self, settings: &ConnectionSettings, number: u64, leaving: &Drain) {
         tokio::select! {
             biased;
             () = sleep(spread(settings.age_max, number)) => {}

@@ -1,16 +1,16 @@
 //! Client connections: accepting them, serving HTTP/2, and draining without losing responses.
 
 mod connection;
+mod drain;
 mod flushes;
 mod last_calls;
-mod leaving;
 mod listener;
 mod memory_budget;
 mod sent;
 mod web;
 
 pub(crate) use connection::{Served, serve};
-pub(crate) use leaving::{ConnectionGuard, Leaving};
+pub(crate) use drain::{ConnectionGuard, Drain};
 pub use listener::ListenerOptions;
 pub(crate) use memory_budget::Held;
 pub(crate) use sent::{arrived, hand_over};

@@ -15,8 +15,8 @@ use tokio::{
 
 use super::{
     connection::{Calls, HEADERS_SIZE_MAX, InFlight, Served},
+    drain::ConnectionGuard,
     flushes::Unflushed,
-    leaving::ConnectionGuard,
     memory_budget::Held,
     sent::Sent,
 };
@@ -58,7 +58,7 @@ pub(crate) async fn serve<I>(
     tokio::select! {
         biased;
         result = connection.as_mut() => return ended(result),
-        () = calls.time_to_part(&settings, number, &leaving) => {}
+        () = calls.should_drain(&settings, number, &leaving) => {}
     }
     connection.as_mut().graceful_shutdown();
     match timeout(settings.age_grace, connection).await {

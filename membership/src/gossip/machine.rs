@@ -10,10 +10,10 @@ use super::{
     Input, Output, Refusal,
     alarms::Alarms,
     clocks::Clocks,
-    packet::{Body, Form, Packet, ProbeStep, Step},
+    packet::{Body, Packet, ProbeStep, Step, SwimCodec},
     peer::Peer,
-    questions::{ANYONE, Question, Questions, Reason},
-    swim::{FocaRandom, HELPERS, News, Swim, config},
+    probes::{ANYONE, Probe, Probes, Reason},
+    swim::{FocaRandom, HELPERS, Swim, SwimEvents, config},
 };
 use crate::Member;
 
@@ -42,7 +42,7 @@ pub struct Gossip {
     foca: Swim,
     random: SplitMix,
     alarms: Alarms<Alarm>,
-    questions: Questions,
+    questions: Probes,
     /// The latest seeds, contacted again after this node is declared dead.
     seeds: Vec<Arc<Member>>,
     returns: Returns,
@@ -58,7 +58,7 @@ pub struct Gossip {
 
 enum Alarm {
     Swim(Timer<Peer>),
-    Question(u32),
+    Probe(u32),
     Return,
 }
 
@@ -93,10 +93,10 @@ impl Gossip {
         let foca_random = FocaRandom(SplitMix::new(random.next_u64()));
         Self {
             cluster,
-            foca: Swim::new(Peer::new(Arc::clone(&me)), config(HELPERS), foca_random, Form::default()),
+            foca: Swim::new(Peer::new(Arc::clone(&me)), config(HELPERS), foca_random, SwimCodec::default()),
             random,
             alarms: Alarms::new(),
-            questions: Questions::default(),
+            questions: Probes::default(),
             seeds: Vec::new(),
             returns: Returns::default(),
             clocks: Clocks::default(),
@@ -115,7 +115,7 @@ impl Gossip {
         }
         self.clock = now;
         let now = self.alarms.wake(now);
-        let mut news = News::default();
+        let mut news = SwimEvents::default();
         match input {
             Input::Tick => self.tick(now, &mut news, out),
             Input::Packet(packet) => self.packet(now, packet, &mut news, out),
@@ -123,7 +123,7 @@ impl Gossip {
                 self.seeds = seeds;
                 self.ask_seeds(&mut news);
             }
-            Input::InvariantViolation(address) => self.broken(now, &address, out),
+            Input::ConnectionBroken(address) => self.broken(now, &address, out),
             Input::Leave => self.leave(&mut news),
             Input::Stop => self.stop(&mut news),
         }
@@ -156,20 +156,20 @@ impl Gossip {
         self.clocks.behind(address)
     }
 
-    fn tick(&mut self, now: Timestamp, news: &mut News, out: &mut Vec<Output>) {
+    fn tick(&mut self, now: Timestamp, news: &mut SwimEvents, out: &mut Vec<Output>) {
         while let Some(alarm) = self.alarms.take_due(now) {
             match alarm {
                 Alarm::Swim(timer) => {
                     let handled = self.foca.handle_timer(timer, &mut *news);
                     debug_assert!(handled.is_ok(), "{handled:?}");
                 }
-                Alarm::Question(number) => self.ask_again(now, number, news, out),
+                Alarm::Probe(number) => self.ask_again(now, number, news, out),
                 Alarm::Return => self.come_back(news),
             }
         }
     }
 
-    fn packet(&mut self, now: Timestamp, packet: Bytes, news: &mut News, out: &mut Vec<Output>) {
+    fn packet(&mut self, now: Timestamp, packet: Bytes, news: &mut SwimEvents, out: &mut Vec<Output>) {
         let Ok(packet) = Packet::read(packet) else {
             out.push(Output::Refused(Refusal::Unreadable));
             return;
@@ -194,7 +194,7 @@ impl Gossip {
         }
     }
 
-    fn ask_seeds(&mut self, news: &mut News) {
+    fn ask_seeds(&mut self, news: &mut SwimEvents) {
         let known: BTreeSet<Arc<str>> =
             self.foca.iter_members().map(|member| Arc::clone(&member.id().member.address)).collect();
         let missing =
@@ -207,7 +207,7 @@ impl Gossip {
 
     /// Handles a SWIM packet. An unknown node is accepted only after it answers a probe at its announced address,
     /// because a node that others cannot reach would flap forever.
-    fn swim(&mut self, now: Timestamp, from: Arc<str>, body: Bytes, news: &mut News, out: &mut Vec<Output>) {
+    fn swim(&mut self, now: Timestamp, from: Arc<str>, body: Bytes, news: &mut SwimEvents, out: &mut Vec<Output>) {
         if self.active(&from).is_some() {
             self.hear(&body, news, out);
         } else if let Some(question) = self.questions.about(&from) {
@@ -219,15 +219,11 @@ impl Gossip {
         } else {
             // A node that has just died or left is probed only once: its last packets may arrive late.
             let until = if self.is_remembered(&from) { now } else { now + ASK_FOR };
-            self.ask(
-                now,
-                Question { target: from, generation: ANYONE, until, reason: Reason::Stranger(vec![body]) },
-                out,
-            );
+            self.ask(now, Probe { target: from, generation: ANYONE, until, reason: Reason::Stranger(vec![body]) }, out);
         }
     }
 
-    fn hear(&mut self, body: &[u8], news: &mut News, out: &mut Vec<Output>) {
+    fn hear(&mut self, body: &[u8], news: &mut SwimEvents, out: &mut Vec<Output>) {
         if self.foca.handle_data(body, news).is_err() {
             out.push(Output::Refused(Refusal::Unreadable));
         }
@@ -238,32 +234,31 @@ impl Gossip {
             && let Some(peer) = self.active(address).cloned()
         {
             let (target, generation) = (Arc::clone(&peer.member.address), peer.member.generation);
-            let question =
-                Question { target, generation, until: now + ASK_FOR, reason: Reason::InvariantViolation(peer) };
+            let question = Probe { target, generation, until: now + ASK_FOR, reason: Reason::ConnectionBroken(peer) };
             self.ask(now, question, out);
         }
     }
 
-    fn ask(&mut self, now: Timestamp, question: Question, out: &mut Vec<Output>) {
+    fn ask(&mut self, now: Timestamp, question: Probe, out: &mut Vec<Output>) {
         if let Some(number) = self.questions.add(question) {
             self.ask_around(now, number, out);
         }
     }
 
-    fn ask_again(&mut self, now: Timestamp, number: u32, news: &mut News, out: &mut Vec<Output>) {
+    fn ask_again(&mut self, now: Timestamp, number: u32, news: &mut SwimEvents, out: &mut Vec<Output>) {
         if self.questions.get(number).is_some_and(|question| now < question.until) {
             return self.ask_around(now, number, out);
         }
         match self.questions.remove(number) {
-            Some(Question { reason: Reason::InvariantViolation(peer), .. }) => {
+            Some(Probe { reason: Reason::ConnectionBroken(peer), .. }) => {
                 let dead = iter::once(foca::Member::down(peer));
                 let applied = self.foca.apply_many(dead, true, &mut *news);
                 debug_assert!(applied.is_ok(), "{applied:?}");
             }
-            Some(Question { reason: Reason::Stranger(_), target: address, .. }) if !self.is_remembered(&address) => {
+            Some(Probe { reason: Reason::Stranger(_), target: address, .. }) if !self.is_remembered(&address) => {
                 self.refuse(Arc::clone(&address), Refusal::OutOfReach { address }, out);
             }
-            Some(Question { reason: Reason::Stranger(_), .. }) | None => {}
+            Some(Probe { reason: Reason::Stranger(_), .. }) | None => {}
         }
     }
 
@@ -276,7 +271,7 @@ impl Gossip {
             Body::ProbeStep(ProbeStep { step, origin, target, generation: question.generation, number })
         };
         let mut helpers: Vec<Arc<str>> = Vec::new();
-        if matches!(question.reason, Reason::InvariantViolation(_)) {
+        if matches!(question.reason, Reason::ConnectionBroken(_)) {
             helpers.extend(self.foca.iter_members().map(|member| Arc::clone(&member.id().member.address)));
             helpers.retain(|address| *address != target);
         }
@@ -286,11 +281,11 @@ impl Gossip {
             let chosen = usize::try_from(self.random.below(helpers.len() as u64)).unwrap_or(0);
             self.send(helpers.swap_remove(chosen), ask.clone(), out);
         }
-        self.alarms.set(now + ASK_EVERY, Alarm::Question(number));
+        self.alarms.set(now + ASK_EVERY, Alarm::Probe(number));
     }
 
     /// Handles a probe message. Probes are forwarded only to members, whatever the packet requests.
-    fn probe_step(&mut self, from: &Arc<str>, probe_step: ProbeStep, news: &mut News, out: &mut Vec<Output>) {
+    fn probe_step(&mut self, from: &Arc<str>, probe_step: ProbeStep, news: &mut SwimEvents, out: &mut Vec<Output>) {
         let me = &self.me;
         match probe_step.step {
             Step::Ask | Step::Look if probe_step.target == me.address => {
@@ -313,13 +308,11 @@ impl Gossip {
         }
     }
 
-    fn answered(&mut self, probe_step: &ProbeStep, news: &mut News, out: &mut Vec<Output>) {
+    fn answered(&mut self, probe_step: &ProbeStep, news: &mut SwimEvents, out: &mut Vec<Output>) {
         if self.questions.get(probe_step.number).is_none_or(|question| question.target != probe_step.target) {
             return;
         }
-        if let Some(Question { reason: Reason::Stranger(knocks), target, .. }) =
-            self.questions.remove(probe_step.number)
-        {
+        if let Some(Probe { reason: Reason::Stranger(knocks), target, .. }) = self.questions.remove(probe_step.number) {
             self.told.remove(&target);
             for knock in knocks {
                 self.hear(&knock, news, out);
@@ -327,14 +320,14 @@ impl Gossip {
         }
     }
 
-    fn leave(&mut self, news: &mut News) {
+    fn leave(&mut self, news: &mut SwimEvents) {
         if !self.foca.identity().leaving {
             self.become_another(Peer { leaving: true, ..self.foca.identity().renewed() }, news);
         }
     }
 
     /// Rejoins after this node was declared dead.
-    fn come_back(&mut self, news: &mut News) {
+    fn come_back(&mut self, news: &mut SwimEvents) {
         self.returns.is_due = false;
         news.came_back = true;
         self.become_another(self.foca.identity().renewed(), news);
@@ -343,7 +336,7 @@ impl Gossip {
 
     /// Switches to a new identity and announces it to every member. They may have changed identity at the same time,
     /// and any other message to their old identity is dropped.
-    fn become_another(&mut self, next: Peer, news: &mut News) {
+    fn become_another(&mut self, next: Peer, news: &mut SwimEvents) {
         let members: Vec<Peer> = self.foca.iter_members().map(|member| member.id().clone()).collect();
         let mut done = self.foca.change_identity(next, &mut *news);
         for member in members {
@@ -356,7 +349,7 @@ impl Gossip {
     }
 
     /// Announces the stop to all members. By default `foca` would tell only a few.
-    fn stop(&mut self, news: &mut News) {
+    fn stop(&mut self, news: &mut SwimEvents) {
         let everyone = config(self.foca.num_members());
         let said = self.foca.set_config(everyone).and_then(|()| self.foca.leave_cluster(&mut *news));
         debug_assert!(said.is_ok(), "{said:?}");
@@ -364,7 +357,7 @@ impl Gossip {
     }
 
     /// Executes the actions that `foca` requested.
-    fn settle(&mut self, now: Timestamp, mut news: News, out: &mut Vec<Output>) {
+    fn settle(&mut self, now: Timestamp, mut news: SwimEvents, out: &mut Vec<Output>) {
         if news.dead && self.returns.is_due {
             // Two nodes that consider each other dead would exchange "you are dead" until one of them rejoins.
             news.packets.clear();

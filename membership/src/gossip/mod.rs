@@ -20,7 +20,7 @@ mod clocks;
 mod machine;
 mod packet;
 mod peer;
-mod questions;
+mod probes;
 mod swim;
 
 use std::sync::Arc;
@@ -42,7 +42,7 @@ pub enum Input {
     /// Expected members, from an external source (the database). This node announces itself to those it does not know.
     Seeds(Vec<Arc<Member>>),
     /// The connection to the member at this address broke or was refused.
-    InvariantViolation(Arc<str>),
+    ConnectionBroken(Arc<str>),
     /// The node owns nothing from now on, but keeps gossiping.
     Leave,
     /// The node stops. The machine produces no output after handling this.

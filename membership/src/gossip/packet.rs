@@ -137,7 +137,7 @@ impl Packet {
 pub fn parties(cluster: &str, packet: &Bytes) -> Option<(Arc<Member>, Arc<Member>)> {
     match Packet::read(packet.clone()).ok().filter(|packet| *packet.cluster == *cluster)?.body {
         Body::Swim(body) => {
-            let header = foca::Codec::decode_header(&mut Form::default(), body).ok()?;
+            let header = foca::Codec::decode_header(&mut SwimCodec::default(), body).ok()?;
             Some((header.src.member, header.dst.member))
         }
         Body::ProbeStep(_) => None,
@@ -146,12 +146,12 @@ pub fn parties(cluster: &str, packet: &Bytes) -> Option<(Arc<Member>, Arc<Member
 
 /// The codec for `foca`'s messages.
 #[derive(Debug, Default)]
-pub(super) struct Form {
+pub(super) struct SwimCodec {
     /// Scratch buffer that holds a value until it is known to fit.
     draft: Vec<u8>,
 }
 
-impl Form {
+impl SwimCodec {
     fn place(&self, mut buf: impl BufMut) -> Result<(), Malformed> {
         if self.draft.len() > buf.remaining_mut() {
             return Err(Malformed);
@@ -161,7 +161,7 @@ impl Form {
     }
 }
 
-impl foca::Codec<Peer> for Form {
+impl foca::Codec<Peer> for SwimCodec {
     type Error = Malformed;
 
     fn encode_header(&mut self, header: &Header<Peer>, buf: impl BufMut) -> Result<(), Malformed> {
@@ -355,8 +355,8 @@ mod tests {
         ] {
             let header = Header { src: one.clone(), src_incarnation: 5, dst: one.renewed(), message };
             let mut written = Vec::new();
-            Form::default().encode_header(&header, &mut written).unwrap();
-            assert_eq!(Form::default().decode_header(&written[..]), Ok(header));
+            SwimCodec::default().encode_header(&header, &mut written).unwrap();
+            assert_eq!(SwimCodec::default().decode_header(&written[..]), Ok(header));
         }
         for step in [Step::Ask, Step::Look, Step::Here] {
             let probe_step =
@@ -371,7 +371,7 @@ mod tests {
     fn a_value_that_does_not_fit_writes_nothing() {
         let mut small = [0_u8; 20];
         let member = foca::Member::alive(someone());
-        assert_eq!(Form::default().encode_member(&member, &mut small[..]), Err(Malformed));
+        assert_eq!(SwimCodec::default().encode_member(&member, &mut small[..]), Err(Malformed));
         assert_eq!(small, [0; 20]);
     }
 
@@ -380,8 +380,8 @@ mod tests {
         fn any_bytes_are_read_or_refused(bytes in vec(any::<u8>(), 0..200), marked in any::<bool>()) {
             let packet = if marked { [&MARK[..], &bytes].concat() } else { bytes.clone() };
             let _ = Packet::read(packet.into());
-            let _ = Form::default().decode_header(&bytes[..]);
-            let _ = Form::default().decode_member(&bytes[..]);
+            let _ = SwimCodec::default().decode_header(&bytes[..]);
+            let _ = SwimCodec::default().decode_member(&bytes[..]);
         }
     }
 }

@@ -11,7 +11,7 @@ use foca::{Config, Foca, NoCustomBroadcast, Notification, PeriodicParams, Timer}
 use perdure_kernel::{Random, random::SplitMix};
 
 use super::{
-    packet::{Form, SWIM_MAX},
+    packet::{SWIM_MAX, SwimCodec},
     peer::Peer,
 };
 
@@ -40,7 +40,7 @@ const COMPARE_EVERY: Duration = Duration::from_secs(30);
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 
 /// `foca` with our identity, codec and random source.
-pub(super) type Swim = Foca<Peer, Form, FocaRandom, NoCustomBroadcast>;
+pub(super) type Swim = Foca<Peer, SwimCodec, FocaRandom, NoCustomBroadcast>;
 
 /// Builds the configuration. `told` is the fanout of messages sent outside the periodic rounds.
 pub(super) fn config(told: usize) -> Config {
@@ -63,7 +63,7 @@ pub(super) fn config(told: usize) -> Config {
 
 /// The actions that `foca` requested, buffered until its call returns.
 #[derive(Default)]
-pub(super) struct News {
+pub(super) struct SwimEvents {
     pub(super) packets: Vec<(Peer, Bytes)>,
     pub(super) timers: Vec<(Duration, Timer<Peer>)>,
     /// The member list may have changed.
@@ -74,7 +74,7 @@ pub(super) struct News {
     pub(super) came_back: bool,
 }
 
-impl foca::Runtime<Peer> for News {
+impl foca::Runtime<Peer> for SwimEvents {
     fn notify(&mut self, notification: Notification<'_, Peer>) {
         match notification {
             Notification::MemberUp(_) | Notification::MemberDown(_) | Notification::Rename(..) => self.changed = true,

@@ -139,7 +139,7 @@ impl World {
         self.vanish(node);
         self.refusing.insert(address(node));
         for other in self.nodes.keys().cloned().collect::<Vec<_>>() {
-            self.later(Duration::from_millis(1), Event::Told(other, Input::InvariantViolation(address(node))));
+            self.later(Duration::from_millis(1), Event::Told(other, Input::ConnectionBroken(address(node))));
         }
     }
 
@@ -301,7 +301,7 @@ impl World {
         self.sent += 1;
         *self.sent_to.entry(Arc::clone(&to)).or_default() += 1;
         if self.refusing.contains(&to) {
-            return self.later(Duration::from_millis(1), Event::Told(Arc::clone(from), Input::InvariantViolation(to)));
+            return self.later(Duration::from_millis(1), Event::Told(Arc::clone(from), Input::ConnectionBroken(to)));
         }
         let parted = self.part.contains(from) != self.part.contains(&to);
         let cut = self.ways_cut.contains(&(Arc::clone(from), Arc::clone(&to)));

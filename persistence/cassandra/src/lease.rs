@@ -5,7 +5,7 @@ use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult};
 use crate::{
     place::{HEAD_END, LEASE},
     pool::Pool,
-    rows::{Cells, Change, If, Row, Sees},
+    rows::{Cells, Change, If, ReadConsistency, Row},
 };
 
 /// Maximum attempts under contention.
@@ -23,7 +23,7 @@ pub(crate) async fn take(
 ) -> StoreResult<(i64, Vec<Row>)> {
     for _ in 0..TRIES {
         // The condition of the transaction decides, not this read.
-        let held = pool.row(operation, place, LEASE, Sees::Notes).await?.map(|row| row.version);
+        let held = pool.row(operation, place, LEASE, ReadConsistency::Notes).await?.map(|row| row.version);
         let range_id = held.unwrap_or(0) + 1;
         let mut cells = Cells::version(range_id);
         let value = if held.is_none() { Some(new) } else { always };
@@ -32,7 +32,10 @@ pub(crate) async fn take(
         }
         let change = Change::PutIf(LEASE.to_vec(), If::Version(held), cells);
         if pool.change(operation, place, vec![change]).await? {
-            return Ok((range_id, pool.read(operation, place, (LEASE, HEAD_END), usize::MAX, Sees::Answered).await?));
+            return Ok((
+                range_id,
+                pool.read(operation, place, (LEASE, HEAD_END), usize::MAX, ReadConsistency::Answered).await?,
+            ));
         }
     }
     let words = "other nodes keep acquiring the lease";
@@ -46,7 +49,7 @@ pub(crate) fn version(head: &[Row], key: &[u8]) -> Option<i64> {
 
 /// The partition's current range id, or 0 if it was never acquired.
 pub(crate) async fn held(pool: &Pool, operation: Operation, place: &[u8]) -> StoreResult<i64> {
-    Ok(pool.row(operation, place, LEASE, Sees::Decided).await?.map_or(0, |row| row.version))
+    Ok(pool.row(operation, place, LEASE, ReadConsistency::Decided).await?.map_or(0, |row| row.version))
 }
 
 /// The condition that a lease is still held.

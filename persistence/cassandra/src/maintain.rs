@@ -4,7 +4,7 @@ use perdure_kernel::ShardId;
 use perdure_persistence::{Operation, StoreResult, maintenance::Remains};
 use scylla::response::PagingState;
 
-use crate::{place, pool::Pool, rows::Sees};
+use crate::{place, pool::Pool, rows::ReadConsistency};
 
 /// A history younger than this, in microseconds, may still be referenced by a transaction.
 const YOUNG: i64 = 3600 * 1_000_000;
@@ -18,7 +18,7 @@ pub(crate) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains
         page = next;
         for run in runs {
             let Some(shard) = run.first_chunk::<4>().map(|shard| ShardId(u32::from_be_bytes(*shard))) else { continue };
-            let record = pool.row(operation, &place::shard(shard), &place::run(&run), Sees::Decided).await?;
+            let record = pool.row(operation, &place::shard(shard), &place::run(&run), ReadConsistency::Decided).await?;
             if record.is_some() || pool.history_written(operation, &run).await?.is_none_or(|written| written > old) {
                 continue;
             }

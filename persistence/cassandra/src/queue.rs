@@ -15,7 +15,7 @@ use crate::{
     lease::{held, is_held, take},
     place::{self, LEASE},
     pool::Pool,
-    rows::{Cells, Change, If, PAGE_ROWS, Row, Sees},
+    rows::{Cells, Change, If, PAGE_ROWS, ReadConsistency, Row},
 };
 
 /// Maximum attempts to delete a queue that others are changing.
@@ -24,7 +24,7 @@ const TRIES: usize = 20;
 pub(crate) async fn acquire(pool: &Pool, key: &QueueKey) -> StoreResult<QueueLease> {
     let operation = Operation::AcquireQueue;
     let place = place::queue(key);
-    let is_new = pool.row(operation, &place, LEASE, Sees::Notes).await?.is_none();
+    let is_new = pool.row(operation, &place, LEASE, ReadConsistency::Notes).await?.is_none();
     if is_new {
         name(pool, key).await?;
     }
@@ -41,7 +41,7 @@ pub(crate) async fn acquire(pool: &Pool, key: &QueueKey) -> StoreResult<QueueLea
 async fn name(pool: &Pool, key: &QueueKey) -> StoreResult<()> {
     let operation = Operation::AcquireQueue;
     let (place, name) = (place::queue_names(&key.namespace_id), key::queue(key));
-    if pool.row(operation, &place, &name, Sees::Notes).await?.is_none() {
+    if pool.row(operation, &place, &name, ReadConsistency::Notes).await?.is_none() {
         // If the condition fails, another node has already added the name.
         pool.change(operation, &place, vec![Change::PutIf(name, If::Version(None), Cells::version(1))]).await?;
     }
@@ -91,7 +91,7 @@ pub(crate) async fn tasks(
         None => place::tasks().1,
     };
     let range = (&*place::after(&place::task(after)), &*end);
-    let rows = pool.read(operation, &place::queue(key), range, limit, Sees::Answered).await?;
+    let rows = pool.read(operation, &place::queue(key), range, limit, ReadConsistency::Answered).await?;
     let decode = |row: Row| {
         let [fair_key, created_at, expires_at] = note(&row)?;
         Some(BacklogTask {
@@ -112,7 +112,7 @@ pub(crate) async fn summary(pool: &Pool, key: &QueueKey, keys_max: usize) -> Sto
     let page = usize::try_from(PAGE_ROWS).unwrap_or(usize::MAX);
     let mut levels: BTreeMap<i32, Vec<BacklogNote>> = BTreeMap::new();
     loop {
-        let rows = pool.read(operation, &place, (&from, &until), page, Sees::Notes).await?;
+        let rows = pool.read(operation, &place, (&from, &until), page, ReadConsistency::Notes).await?;
         for row in &rows {
             let position = place::task_of(&row.key).ok_or_else(|| corrupt(operation, "task"))?;
             let [fair_key, created_at, _] = note(row).ok_or_else(|| corrupt(operation, "task"))?;
@@ -146,7 +146,7 @@ pub(crate) async fn queues(pool: &Pool, namespace_id: &NamespaceId) -> StoreResu
     let place = place::queue_names(namespace_id);
     let prefix = key::queue_prefix(namespace_id);
     let until = key::after_prefix(prefix.clone());
-    let rows = pool.read(operation, &place, (&prefix, &until), usize::MAX, Sees::Decided).await?;
+    let rows = pool.read(operation, &place, (&prefix, &until), usize::MAX, ReadConsistency::Decided).await?;
     rows.iter().map(|row| key::decode_queue(&row.key).ok_or_else(|| corrupt(operation, "queue name"))).collect()
 }
 
@@ -156,7 +156,7 @@ pub(crate) async fn delete(pool: &Pool, key: &QueueKey) -> StoreResult<()> {
     let place = place::queue(key);
     for _ in 0..TRIES {
         // Delete the name first: a node that recreates the queue meanwhile adds it again.
-        if pool.row(operation, &names, &name, Sees::Decided).await?.is_some() {
+        if pool.row(operation, &names, &name, ReadConsistency::Decided).await?.is_some() {
             pool.change(operation, &names, vec![Change::DeleteIf(name.clone(), If::Version(Some(1)))]).await?;
         }
         let range_id = held(pool, operation, &place).await?;

@@ -9,7 +9,7 @@ use crate::{
     error::corrupt,
     place::{self, NAMESPACES, RECORDS},
     pool::Pool,
-    rows::{Cells, Change, If, Row, Sees},
+    rows::{Cells, Change, If, ReadConsistency, Row},
 };
 
 /// Maximum attempts to delete a namespace that others are changing.
@@ -56,13 +56,13 @@ pub(crate) async fn namespace_by_id(
     operation: Operation,
     id: &NamespaceId,
 ) -> StoreResult<Option<NamespaceRow>> {
-    let row = pool.row(operation, NAMESPACES, &place::namespace_id(id.as_str()), Sees::Decided).await?;
+    let row = pool.row(operation, NAMESPACES, &place::namespace_id(id.as_str()), ReadConsistency::Decided).await?;
     row.map(|row| namespace(operation, row)).transpose()
 }
 
 pub(crate) async fn namespace_by_name(pool: &Pool, name: &str) -> StoreResult<Option<NamespaceRow>> {
     let operation = Operation::NamespaceByName;
-    let holder = pool.row(operation, NAMESPACES, &place::namespace_name(name), Sees::Decided).await?;
+    let holder = pool.row(operation, NAMESPACES, &place::namespace_name(name), ReadConsistency::Decided).await?;
     let Some(holder) = holder else { return Ok(None) };
     let id = String::from_utf8(holder.value).map_err(|_| corrupt(operation, "namespace id"))?;
     // It may have been renamed since.
@@ -106,7 +106,7 @@ pub(crate) async fn list_namespaces(
     let operation = Operation::ListNamespaces;
     let from = after.map_or_else(|| place::namespace_id(""), |id| place::after(&place::namespace_id(id.as_str())));
     let range = (&*from, &*place::namespace_ids_end());
-    let rows = pool.read(operation, NAMESPACES, range, limit, Sees::Decided).await?;
+    let rows = pool.read(operation, NAMESPACES, range, limit, ReadConsistency::Decided).await?;
     rows.into_iter().map(|row| namespace(operation, row)).collect()
 }
 
@@ -125,7 +125,7 @@ pub(crate) async fn delete_namespace(pool: &Pool, id: &NamespaceId) -> StoreResu
 // ---------------------------------------------------------------- cluster records
 
 pub(crate) async fn cluster_record(pool: &Pool, operation: Operation, name: &str) -> StoreResult<Option<(i64, Bytes)>> {
-    let row = pool.row(operation, RECORDS, &place::record(name), Sees::Decided).await?;
+    let row = pool.row(operation, RECORDS, &place::record(name), ReadConsistency::Decided).await?;
     Ok(row.map(|row| (row.version, Bytes::from(row.value))))
 }
 
@@ -147,7 +147,7 @@ pub(crate) async fn put_cluster_record(
 pub(crate) async fn cluster_records(pool: &Pool, prefix: &str) -> StoreResult<Vec<ClusterRecord>> {
     let operation = Operation::ClusterRecords;
     let range = (&*place::record(prefix), &*place::records_end(prefix));
-    let rows = pool.read(operation, RECORDS, range, usize::MAX, Sees::Decided).await?;
+    let rows = pool.read(operation, RECORDS, range, usize::MAX, ReadConsistency::Decided).await?;
     let decode = |row: Row| {
         let name = place::text(&row.key).ok_or_else(|| corrupt(operation, "record name"))?;
         Ok(ClusterRecord { name, version: row.version, record: Bytes::from(row.value) })

@@ -205,7 +205,7 @@ impl<'a> Change<'a> {
 
 /// The consistency that a read needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sees {
+pub(crate) enum ReadConsistency {
     /// Sees every acknowledged transaction.
     Answered,
     /// The same, without the rows' values.
@@ -245,13 +245,13 @@ impl Pool {
         place: &[u8],
         (from, until): (&[u8], &[u8]),
         limit: usize,
-        sees: Sees,
+        sees: ReadConsistency,
     ) -> Result<Vec<Row>, ReadError> {
         let call = self.begin(operation)?;
         let statement = match sees {
-            Sees::Answered => &call.statements.state.read,
-            Sees::Notes => &call.statements.state.read_notes,
-            Sees::Decided => &call.statements.state.decide,
+            ReadConsistency::Answered => &call.statements.state.read,
+            ReadConsistency::Notes => &call.statements.state.read_notes,
+            ReadConsistency::Decided => &call.statements.state.decide,
         };
         let limit = i32::try_from(limit).unwrap_or(i32::MAX);
         if limit == 0 || from >= until {
@@ -292,7 +292,7 @@ impl Pool {
         let answer = call.session.execute_unpaged(&call.statements.state.read, values).await;
         let answer = answer.map_err(|error| error::of_read(operation, &error))?;
         let mut rows = Vec::new();
-        decode(operation, answer, Sees::Answered, &mut rows)?;
+        decode(operation, answer, ReadConsistency::Answered, &mut rows)?;
         Ok(rows)
     }
 
@@ -302,7 +302,7 @@ impl Pool {
         operation: Operation,
         place: &[u8],
         key: &[u8],
-        sees: Sees,
+        sees: ReadConsistency,
     ) -> StoreResult<Option<Row>> {
         let rows = self.read(operation, place, (key, &crate::place::after(key)), 1, sees).await?;
         Ok(rows.into_iter().next())
@@ -320,7 +320,7 @@ fn applied(operation: Operation, answer: QueryResult) -> StoreResult<bool> {
     }
 }
 
-fn decode(operation: Operation, answer: QueryResult, sees: Sees, rows: &mut Vec<Row>) -> StoreResult<()> {
+fn decode(operation: Operation, answer: QueryResult, sees: ReadConsistency, rows: &mut Vec<Row>) -> StoreResult<()> {
     type Optional = Option<Vec<u8>>;
     let answer = answer.into_rows_result().map_err(|error| error::unreadable(operation, &error))?;
     let row = |(key, version, note, value): (Vec<u8>, Option<i64>, Optional, Optional)| Row {
@@ -329,7 +329,7 @@ fn decode(operation: Operation, answer: QueryResult, sees: Sees, rows: &mut Vec<
         note: note.unwrap_or_default(),
         value: value.unwrap_or_default(),
     };
-    if sees == Sees::Notes {
+    if sees == ReadConsistency::Notes {
         let found = answer.rows::<(Vec<u8>, Option<i64>, Optional)>();
         for found in found.map_err(|error| error::unreadable(operation, &error))? {
             let (key, version, note) = found.map_err(|error| error::unreadable(operation, &error))?;

@@ -94,7 +94,7 @@ impl Links {
 
     /// Takes calls of other nodes, and joins them.
     pub(super) async fn join(&self, owners: Owners) -> Result<(), StartError> {
-        self.peers.give_calls_to(owners);
+        self.peers.set_owners(owners);
         self.membership.join().await.map_err(|error| failed("this node cannot join others", &error))
     }
 

@@ -43,7 +43,7 @@ const LOSS_DELAY: Duration = Duration::from_millis(250);
 const LOSS_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// A lease held for this long was uncontended, so the backoff resets.
-const PEACE: Duration = Duration::from_secs(60);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(60);
 
 /// Decides when the lease may be acquired.
 ///
@@ -140,7 +140,7 @@ impl Claim {
         if !self.shared {
             return;
         }
-        if now.since(self.last_loss) > PEACE {
+        if now.since(self.last_loss) > BACKOFF_RESET_AFTER {
             self.losses = 0;
         }
         let delay = LOSS_DELAY.saturating_mul(1_u32.checked_shl(self.losses).unwrap_or(u32::MAX)).min(LOSS_DELAY_MAX);
@@ -347,7 +347,11 @@ mod tests {
         }
         assert_eq!(waits[..3], [LOSS_DELAY, LOSS_DELAY * 2, LOSS_DELAY * 4]);
         assert_eq!(waits[39], LOSS_DELAY_MAX);
-        assert_eq!(lose(&mut claim, now + PEACE * 2), LOSS_DELAY, "the backoff resets after an uncontended period");
+        assert_eq!(
+            lose(&mut claim, now + BACKOFF_RESET_AFTER * 2),
+            LOSS_DELAY,
+            "the backoff resets after an uncontended period"
+        );
     }
 
     #[test]

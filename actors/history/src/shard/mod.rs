@@ -7,7 +7,7 @@
 //! | cached executions, their queued jobs and their visibility records | `memory`, `listed` |
 //! | the write batcher: pending writes, and the rows that are still needed | `batcher` |
 //! | the actor's messages | `message` |
-//! | job dispatch; reads and writes; the lease, its handover and read-only mode; time skipping | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `without_writes`, `refusals`, `time_skipping` |
+//! | job dispatch; reads and writes; the lease, its handover and read-only mode; time skipping | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `without_writes`, `rejections`, `time_skipping` |
 //! | trace spans | `spans` |
 //! | calls to executions, and the tasks and timers that they create | `calls`, `archetypes`, `immediate`, `timers`, `archives`, `visibility` |
 //! | the actor | here |
@@ -27,7 +27,7 @@ mod listed;
 mod load;
 mod memory;
 mod message;
-mod refusals;
+mod rejections;
 mod spans;
 mod time_skipping;
 mod timers;
@@ -55,8 +55,8 @@ use self::{
     immediate::{BatchTasks, Deliveries},
     lease::Claim,
     memory::{Memory, cache::Cache, job::Job, seeded},
-    refusals::Refusals,
-    time_skipping::News,
+    rejections::HeldRejections,
+    time_skipping::ClockReport,
     without_writes::only_reads,
 };
 use crate::{
@@ -122,9 +122,9 @@ pub(crate) struct Shard {
     watchers: Watchers,
     waits: Waits,
     update_waiters: UpdateWaiters,
-    refusals: Refusals,
+    refusals: HeldRejections,
     /// Pending reports to a time-skipping clock; `None` for any other clock.
-    news: Option<News>,
+    news: Option<ClockReport>,
     /// The reason why the store is read-only, if it is.
     no_writes: Option<String>,
     /// Whether the shard stays on this node.
@@ -149,8 +149,8 @@ impl Shard {
             watchers: Watchers::default(),
             waits: Waits::default(),
             update_waiters: UpdateWaiters::default(),
-            refusals: Refusals::default(),
-            news: parts.time.clone().map(News::new),
+            refusals: HeldRejections::default(),
+            news: parts.time.clone().map(ClockReport::new),
             no_writes: None,
             ownership: Ownership::Owned,
             epoch: 0,

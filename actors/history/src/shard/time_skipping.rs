@@ -10,7 +10,7 @@ use super::{Shard, memory::executions::Executions};
 
 /// Changes since the last report to the clock. All effects of a message are reported together, because the shard may
 /// look idle between them.
-pub(super) struct News {
+pub(super) struct ClockReport {
     time: TimeSkipper,
     changed: Vec<(Party, Pending)>,
     /// Whether the clock waits for tasks between executions. Initially true, because a previous incarnation may have
@@ -18,7 +18,7 @@ pub(super) struct News {
     has_internal_tasks: bool,
 }
 
-impl News {
+impl ClockReport {
     pub(super) fn new(time: TimeSkipper) -> Self {
         Self { time, changed: Vec::new(), has_internal_tasks: true }
     }

@@ -44,7 +44,7 @@ impl Cluster {
         let node = Node::start_with(&self.world, seed, |system, shards| {
             let identity = Identity { cluster_id: "tests".to_owned(), address: address.into() };
             let peers = Peers::start(system, identity, transport);
-            peers.give_calls_to(Owners {
+            peers.set_owners(Owners {
                 history: Some(Arc::clone(shards) as _),
                 matching: None,
                 namespaces,

@@ -115,7 +115,7 @@ impl TaskQueue {
             self.share_rate();
         }
         self.polls.insert(poll, Waiting { ask, since: now });
-        self.call_roll(now, ctx);
+        self.probe_partitions(now, ctx);
         self.feed(Input::PollArrived { poll, deadline }, ctx);
         self.watch_poll(poll, ctx);
     }

@@ -63,13 +63,13 @@ impl TaskQueue {
     pub(super) fn cluster_changed(&mut self, ctx: &mut Ctx<Self>) {
         self.roll_call_at = self.roll_call_at.map(|_| Timestamp::EPOCH);
         if self.machine.waiting_polls() > 0 {
-            self.call_roll(ctx.now(), ctx);
+            self.probe_partitions(ctx.now(), ctx);
         }
     }
 
     /// Probes all partitions if a roll call is due. Polls trigger this instead of a timer: without polls no worker
     /// misses a task, and the queues of a deleted namespace must not be loaded again.
-    pub(super) fn call_roll(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
+    pub(super) fn probe_partitions(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
         let Some(due) = self.roll_call_at.as_mut().filter(|due| **due <= now) else { return };
         *due = now + self.settings.lease_check_interval;
         self.verify_lease(ctx);

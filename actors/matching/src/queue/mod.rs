@@ -36,8 +36,8 @@ use tokio::sync::oneshot;
 
 use crate::{
     directory::Shared,
-    lines::Line,
     metrics::QueueMetrics,
+    poller_counts::PollerCount,
     settings::{Partitions, QueueSettings},
 };
 use asks::{PollAsk, Waiting};
@@ -97,7 +97,7 @@ impl From<MatchingCall> for Msg {
 pub(crate) struct TaskQueue {
     name: QueueName,
     key: QueueKey,
-    line: Line,
+    line: PollerCount,
     shared: Arc<Shared>,
     machine: QueueMachine,
     /// Distinguishes this incarnation's ids from those of others.

@@ -138,7 +138,7 @@ impl TaskQueue {
                 // Update the state machine first, because the delivery outcome may arrive immediately.
                 self.feed(Input::Started { start, outcome: StartOutcome::Delivered }, ctx);
                 ask.reply
-                    .deliver(Ok(response), task.map_or_else(Delivery::careless, |given| given.delivery(start, ctx)));
+                    .deliver(Ok(response), task.map_or_else(Delivery::untracked, |given| given.delivery(start, ctx)));
             }
             Err(ask) => {
                 let started = Started { poll, waiting: Waiting { ask: *ask, since }, task, query };

@@ -92,7 +92,7 @@ fn start(network: &Network, me: &str, store: &Arc<dyn TaskQueueStore>) -> (Node,
         told = Some(peers.clone());
         Some(PeerClient::new(system, peers, views, Arc::clone(&archetypes), 0))
     });
-    told.unwrap().give_calls_to(Owners {
+    told.unwrap().set_owners(Owners {
         history: None,
         matching: Some(Arc::new(node.matching.clone())),
         namespaces: Arc::new(OneNamespace(Arc::clone(&node.namespace))),

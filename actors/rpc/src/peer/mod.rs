@@ -77,7 +77,7 @@ enum PeerError {
     /// No connection could be made.
     Unreachable(String),
     /// The connection broke.
-    InvariantViolation(String),
+    Broken(String),
     /// The wrong node answered: it belongs to another cluster or has another address.
     Stranger(String),
 }
@@ -87,7 +87,7 @@ impl PeerError {
         match self {
             // Unreachable nodes are normal. Gossip detects failures and logs its conclusion.
             Self::Unreachable(why) => tracing::debug!(peer, why, "another node cannot be reached"),
-            Self::InvariantViolation(why) => tracing::debug!(peer, why, "the connection to another node broke"),
+            Self::Broken(why) => tracing::debug!(peer, why, "the connection to another node broke"),
             Self::Stranger(why) => tracing::warn!(peer, why, "a different node answered at a peer's address"),
         }
     }
@@ -159,7 +159,7 @@ impl Peers {
     }
 
     /// Routes incoming calls to `owners`. Earlier callers were told to retry. Only the first call has an effect.
-    pub fn give_calls_to(&self, owners: Owners) {
+    pub fn set_owners(&self, owners: Owners) {
         if let Some(place) = self.0.owners.upgrade() {
             let _ = place.set(owners);
         }
@@ -312,7 +312,7 @@ async fn talk(
             heard = answers.message() => match heard {
                 Ok(Some(message)) => peer_connection.hear(message),
                 Ok(None) => return Ok(()),
-                Err(status) => return Err(PeerError::InvariantViolation(status.to_string())),
+                Err(status) => return Err(PeerError::Broken(status.to_string())),
             },
         }
     }

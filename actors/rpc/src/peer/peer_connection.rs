@@ -50,7 +50,7 @@ pub(crate) enum End {
 impl End {
     /// A rejection by the local node.
     pub(super) fn refused(error: ServiceError) -> Self {
-        Self::Answered(Err(error), Delivery::careless())
+        Self::Answered(Err(error), Delivery::untracked())
     }
 }
 
@@ -168,7 +168,7 @@ impl PeerConnection {
         match message.message {
             Some(from_owner::Message::Answer(Answer { id, outcome, must_arrive })) => {
                 // Dropped, and so reported as lost, if the caller no longer waits for the response.
-                let delivery = if must_arrive { self.delivery(id) } else { Delivery::careless() };
+                let delivery = if must_arrive { self.delivery(id) } else { Delivery::untracked() };
                 let sent_call = self.change(|state| {
                     state.unreported += usize::from(must_arrive);
                     state.sent_calls.remove(&id)

@@ -316,7 +316,7 @@ impl Peers {
             }
             Err(error) => Outcome::Refused(refusal::to_wire(error)),
         };
-        (outcome, Delivery::careless())
+        (outcome, Delivery::untracked())
     }
 
     async fn carry_out(&self, call: Call) -> ServiceResult<Done> {
@@ -361,9 +361,9 @@ impl Peers {
                 let route = owners.changes.as_ref().map_or(Route::Nowhere, |changes| changes.owner(&name));
                 hand_over(route, asked, |call: NamespaceCall| call).await
             }
-            Some(To::Facts(_)) => Ok(Done::Answered((owners.facts)().encode_to_vec().into(), Delivery::careless())),
+            Some(To::Facts(_)) => Ok(Done::Answered((owners.facts)().encode_to_vec().into(), Delivery::untracked())),
             // The namespace was refreshed above.
-            Some(To::NamespaceChanged(_)) => Ok(Done::Answered(Bytes::new(), Delivery::careless())),
+            Some(To::NamespaceChanged(_)) => Ok(Done::Answered(Bytes::new(), Delivery::untracked())),
             None => Err(ServiceError::unimplemented("The call's target requires a later release")),
         }
     }

@@ -106,7 +106,7 @@ impl Node {
             peer_client: peer_client.clone(),
         });
         let namespaces = Arc::new(Namespaces::default());
-        peers.give_calls_to(Owners {
+        peers.set_owners(Owners {
             history: Some(Arc::clone(&directory) as _),
             matching: Some(Arc::clone(&directory) as _),
             namespaces: Arc::clone(&namespaces) as _,

@@ -21,7 +21,7 @@ const LOOKS_MAX: usize = 5;
 const BATCHES: usize = 256;
 
 /// The result of checking a run.
-enum Look {
+enum RunCheck {
     /// The run is consistent or gone.
     Well,
     /// The run changed during every attempt.
@@ -60,13 +60,13 @@ impl Check {
         tally.summary.runs += 1;
         metrics::counter!("scavenger_validation_requests").increment(1);
         let problems = match self.look(shard, key, Some(tasks)).await? {
-            Look::Well => return Ok(()),
-            Look::Unsettled => {
+            RunCheck::Well => return Ok(()),
+            RunCheck::Unsettled => {
                 tally.summary.unsettled += 1;
                 metrics::counter!("scavenger_validation_skips").increment(1);
                 return Ok(());
             }
-            Look::Wrong(problems) => problems,
+            RunCheck::Wrong(problems) => problems,
         };
         let repairable = problems.iter().any(Problem::is_repairable);
         let repaired = match &self.repairer {
@@ -92,31 +92,36 @@ impl Check {
     async fn repair(&self, shard: ShardId, key: &ExecutionKey, repairer: &dyn super::Repairer) -> Result<(), String> {
         repairer.repair(key).await.map_err(|error| error.message.to_string())?;
         match self.look(shard, key, None).await {
-            Ok(Look::Well | Look::Unsettled) => Ok(()),
-            Ok(Look::Wrong(problems)) if !problems.iter().any(Problem::is_repairable) => Ok(()),
-            Ok(Look::Wrong(_)) => Err("the problem remains after its shard rewrote it".to_owned()),
+            Ok(RunCheck::Well | RunCheck::Unsettled) => Ok(()),
+            Ok(RunCheck::Wrong(problems)) if !problems.iter().any(Problem::is_repairable) => Ok(()),
+            Ok(RunCheck::Wrong(_)) => Err("the problem remains after its shard rewrote it".to_owned()),
             Err(error) => Err(error.message),
         }
     }
 
     /// Checks a run, and retries if it changes during the check.
-    async fn look(&self, shard: ShardId, key: &ExecutionKey, mut tasks: Option<&mut TaskSearch>) -> StoreResult<Look> {
+    async fn look(
+        &self,
+        shard: ShardId,
+        key: &ExecutionKey,
+        mut tasks: Option<&mut TaskSearch>,
+    ) -> StoreResult<RunCheck> {
         for _ in 0..LOOKS_MAX {
-            let Some(stored) = self.store.load_execution(shard, key).await? else { return Ok(Look::Well) };
+            let Some(stored) = self.store.load_execution(shard, key).await? else { return Ok(RunCheck::Well) };
             if let Some(tasks) = tasks.take() {
                 self.note_tasks(tasks, shard, key, &stored);
             }
             let version = stored.version;
             let problems = self.compare(shard, key, stored).await?;
             if problems.is_empty() {
-                return Ok(Look::Well);
+                return Ok(RunCheck::Well);
             }
             let again = self.store.load_execution(shard, key).await?;
             if again.is_some_and(|again| again.version == version) {
-                return Ok(Look::Wrong(problems));
+                return Ok(RunCheck::Wrong(problems));
             }
         }
-        Ok(Look::Unsettled)
+        Ok(RunCheck::Unsettled)
     }
 
     async fn compare(&self, shard: ShardId, key: &ExecutionKey, stored: StoredExecution) -> StoreResult<Vec<Problem>> {

@@ -49,7 +49,7 @@ impl std::fmt::Debug for VisibilityCheck {
 type Suspect = (ExecutionKey, Option<i64>);
 
 /// The result of checking a run.
-struct Look {
+struct RecordCheck {
     /// The run's record version; `None` if the run does not exist.
     version: Option<i64>,
     wrong: Option<Wrong>,
@@ -132,7 +132,8 @@ impl VisibilityCheck {
             tokio::time::sleep(LATE).await;
             for (key, before) in mem::take(&mut left) {
                 let row = self.lists.load_visibility(std::slice::from_ref(&key)).await?.pop().flatten();
-                let Look { version, wrong: Some(Wrong { problem, text }) } = self.compare(&key, row).await? else {
+                let RecordCheck { version, wrong: Some(Wrong { problem, text }) } = self.compare(&key, row).await?
+                else {
                     continue;
                 };
                 if version == before {
@@ -147,13 +148,17 @@ impl VisibilityCheck {
     }
 
     /// Compares a run with its visibility record, which was read first.
-    async fn compare(&self, key: &ExecutionKey, shown: Option<perdure_kernel::VisibilityRecord>) -> StoreResult<Look> {
+    async fn compare(
+        &self,
+        key: &ExecutionKey,
+        shown: Option<perdure_kernel::VisibilityRecord>,
+    ) -> StoreResult<RecordCheck> {
         let Some(run) = self.store.load_execution(self.shard_map.shard_of(&key.business), key).await? else {
             let wrong = shown.map(|_| Wrong {
                 problem: "row_without_run",
                 text: "it has a visibility record, but does not exist".to_owned(),
             });
-            return Ok(Look { version: None, wrong });
+            return Ok(RecordCheck { version: None, wrong });
         };
         let version = Some(run.version);
         let found = Found { current: None, history: None, shown, wake_is_there: true };
@@ -171,6 +176,6 @@ impl VisibilityCheck {
             | Problem::NotWoken => false,
         });
         let wrong = of_lists.map(|problem| Wrong { problem: problem.name(), text: problem.to_string() });
-        Ok(Look { version, wrong })
+        Ok(RecordCheck { version, wrong })
     }
 }

@@ -28,7 +28,7 @@ struct Choice {
 impl Step<'_, '_> {
     /// Starts the buffered actions that the overlap policies allow.
     pub(super) fn start_what_may(&mut self) {
-        self.drop_without_leave();
+        self.drop_disallowed();
         let is_running = self.state.running().is_some();
         let mut choice = Choice::default();
         let waiting: Vec<_> = self.state.waiting().cloned().collect();
@@ -54,7 +54,7 @@ impl Step<'_, '_> {
     }
 
     /// Drops spec-triggered starts whose turn comes while the schedule is paused or has no remaining actions.
-    fn drop_without_leave(&mut self) {
+    fn drop_disallowed(&mut self) {
         let switches = self.state.switches();
         let (paused, limited) = (switches.paused, switches.limited_actions);
         let mut left = usize::try_from(switches.remaining_actions).unwrap_or(0);

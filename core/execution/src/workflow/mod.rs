@@ -52,8 +52,8 @@ pub use deadline::Deadline;
 pub use server_attributes::search_attributes;
 pub use start::{NewRun, Signal};
 pub use state::{Volatile, WorkflowState};
-pub use updates::{PendingUpdate, Standing, UpdateEnd, UpdateNotice};
-pub use visibility::{shown_otherwise, visibility_record};
+pub use updates::{PendingUpdate, UpdateEnd, UpdateNotice, UpdateStatus};
+pub use visibility::{visibility_change, visibility_record};
 
 /// A decision: a transition, and the response to send once it is durable.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use perdure_proto::api::common::Priority;
 const FAIRNESS_KEY_LENGTH_MAX: usize = 64;
 
 /// The validation error for a command's priority, if any.
-pub(crate) fn flaw(priority: Option<&Priority>) -> Option<&'static str> {
+pub(crate) fn validation_error(priority: Option<&Priority>) -> Option<&'static str> {
     let priority = priority?;
     if priority.priority_key < 0 {
         Some("priority key can't be negative")

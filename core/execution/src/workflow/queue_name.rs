@@ -11,7 +11,7 @@ const WORKER_CONTROLLER: &str = "temporal-sys-worker-controller-per-ns-tq";
 
 /// The validation error for a queue name, if any. `parent` is the calling workflow's queue: only a workflow on an
 /// internal queue may use internal queues.
-pub(crate) fn flaw(name: &str, parent: &str, limits: &Limits) -> Option<String> {
+pub(crate) fn validation_error(name: &str, parent: &str, limits: &Limits) -> Option<String> {
     let internal = |name: &str| name.starts_with(PER_NAMESPACE_PREFIX) || name == WORKER_CONTROLLER;
     if name.is_empty() {
         Some("missing task queue name".to_owned())
@@ -46,8 +46,8 @@ mod tests {
             ("temporal-sys-per-ns-tq", internal("temporal-sys-per-ns-tq")),
             (WORKER_CONTROLLER, internal(WORKER_CONTROLLER)),
         ] {
-            assert_eq!(flaw(name, "orders", &limits), expected, "{name}");
+            assert_eq!(validation_error(name, "orders", &limits), expected, "{name}");
         }
-        assert_eq!(flaw(WORKER_CONTROLLER, "temporal-sys-per-ns-tq", &limits), None);
+        assert_eq!(validation_error(WORKER_CONTROLLER, "temporal-sys-per-ns-tq", &limits), None);
     }
 }

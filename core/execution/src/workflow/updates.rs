@@ -49,7 +49,7 @@ pub enum PendingStage {
 
 /// The status of an update in a run.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Standing {
+pub enum UpdateStatus {
     /// The run has no such update.
     Unknown,
     /// It awaits a worker's acceptance or rejection.
@@ -87,22 +87,22 @@ pub enum UpdateEnd {
 
 impl WorkflowState {
     /// The status of an update.
-    pub fn find_update(&self, id: &str) -> Standing {
+    pub fn find_update(&self, id: &str) -> UpdateStatus {
         if let Some(pending) = self.volatile.updates.iter().find(|pending| pending.id == id) {
             return match &pending.stage {
-                PendingStage::Admitted | PendingStage::Sent => Standing::Admitted,
-                PendingStage::Rejected(failure) => Standing::Rejected(failure.clone()),
-                PendingStage::Aborted => Standing::Aborted,
+                PendingStage::Admitted | PendingStage::Sent => UpdateStatus::Admitted,
+                PendingStage::Rejected(failure) => UpdateStatus::Rejected(failure.clone()),
+                PendingStage::Aborted => UpdateStatus::Aborted,
             };
         }
         match self.updates.get(id) {
-            None => Standing::Unknown,
+            None => UpdateStatus::Unknown,
             Some(update) if update.completed_event_id != 0 => {
-                Standing::Completed { event_id: update.completed_event_id }
+                UpdateStatus::Completed { event_id: update.completed_event_id }
             }
-            Some(update) if update.accepted_event_id != 0 => Standing::Accepted,
-            Some(_) if self.is_open() => Standing::Admitted,
-            Some(_) => Standing::Aborted,
+            Some(update) if update.accepted_event_id != 0 => UpdateStatus::Accepted,
+            Some(_) if self.is_open() => UpdateStatus::Admitted,
+            Some(_) => UpdateStatus::Aborted,
         }
     }
 

@@ -8,7 +8,7 @@ use perdure_proto::api::common::SearchAttributes;
 use super::{server_attributes, state::WorkflowState};
 
 /// Builds the visibility record. It is written when the run starts and when its memo, search attributes or status
-/// change: see [`shown_otherwise`].
+/// change: see [`visibility_change`].
 pub fn visibility_record(state: &WorkflowState) -> VisibilityRecord {
     let record = &state.record;
     let (close_time, execution_time) =
@@ -57,7 +57,7 @@ fn tells_of_external_payloads(state: &WorkflowState) -> bool {
 
 /// `None` if the visibility record is unchanged; otherwise whether its search attributes changed. No other change to a
 /// run writes a visibility record.
-pub fn shown_otherwise(before: &WorkflowState, after: &WorkflowState) -> Option<bool> {
+pub fn visibility_change(before: &WorkflowState, after: &WorkflowState) -> Option<bool> {
     let attributes = !Arc::ptr_eq(&before.search_attributes, &after.search_attributes)
         || server_attributes::is_news(before, after)
         || tells_of_external_payloads(before) != tells_of_external_payloads(after);

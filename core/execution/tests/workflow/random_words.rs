@@ -1,6 +1,6 @@
 //! Random update protocol messages for [`crate::random_runs`].
 
-use perdure_execution::workflow::{Standing, calls};
+use perdure_execution::workflow::{UpdateStatus, calls};
 use perdure_proto::api::{
     command::Command,
     enums::{EventType, UpdateAdmittedEventOrigin},
@@ -38,7 +38,7 @@ pub(crate) fn any_words() -> impl Strategy<Value = Vec<(Word, u8)>> {
 pub(crate) fn reapply(kit: &mut Kit, id: u8) {
     let id = id.to_string();
     let waits = kit.state.volatile.buffered.iter().filter_map(|waiting| waiting.event.as_ref());
-    if kit.state.find_update(&id) == Standing::Unknown
+    if kit.state.find_update(&id) == UpdateStatus::Unknown
         && !waits.into_iter().any(|event| event.event_type() == EventType::WorkflowExecutionUpdateAdmitted)
     {
         let (request, origin) = (update_request(&id), UpdateAdmittedEventOrigin::Reapply);
@@ -47,16 +47,16 @@ pub(crate) fn reapply(kit: &mut Kit, id: u8) {
 }
 
 /// Builds the worker's update messages and the commands that reference them.
-pub(crate) fn words_of(kit: &Kit, words: &[(Word, u8)], careless: bool) -> (Vec<Message>, Vec<Command>) {
+pub(crate) fn words_of(kit: &Kit, words: &[(Word, u8)], untracked: bool) -> (Vec<Message>, Vec<Command>) {
     let (mut messages, mut places) = (Vec::new(), Vec::new());
     let fits = |kit: &Kit, id: &str, word: Word| match word {
-        Word::Accept | Word::AcceptAsIs | Word::Reject => kit.state.find_update(id) == Standing::Admitted,
-        Word::Respond => kit.state.find_update(id) == Standing::Accepted,
+        Word::Accept | Word::AcceptAsIs | Word::Reject => kit.state.find_update(id) == UpdateStatus::Admitted,
+        Word::Respond => kit.state.find_update(id) == UpdateStatus::Accepted,
         Word::Place => true,
     };
     for (index, (word, id)) in words.iter().enumerate() {
         let id = id.to_string();
-        let odd = careless || *word as usize == 2;
+        let odd = untracked || *word as usize == 2;
         if !odd && !fits(kit, &id, *word) {
             continue;
         }

@@ -1,6 +1,6 @@
 //! Rejected update requests and invalid update protocol messages.
 
-use perdure_execution::workflow::{Standing, UpdateEnd};
+use perdure_execution::workflow::{UpdateEnd, UpdateStatus};
 use perdure_kernel::{ErrorKind, Namespace, NamespaceId};
 use perdure_proto::api::{
     enums::{EventType, ResourceExhaustedCause, ResourceExhaustedScope, WorkflowTaskFailedCause},
@@ -135,7 +135,7 @@ fn invalid_messages_fail_the_task() {
         );
         assert_eq!(last!(kit, WorkflowTaskFailedEventAttributes).identity, "worker");
         // The worker saw the update, so it may have caused the failure.
-        assert_eq!(kit.state.find_update("u"), Standing::Unknown);
+        assert_eq!(kit.state.find_update("u"), UpdateStatus::Unknown);
         let [notice] = &kit.notices[..] else { panic!("{:?}", kit.notices) };
         let UpdateEnd::Refused(error) = &notice.end else { panic!("{notice:?}") };
         assert_eq!(error.kind, ErrorKind::WorkflowNotReady);

@@ -1,6 +1,6 @@
 //! Updates, and the speculative workflow tasks that carry them.
 
-use perdure_execution::workflow::{NewTask, Standing, UpdateEnd, updates::failed};
+use perdure_execution::workflow::{NewTask, UpdateEnd, UpdateStatus, updates::failed};
 use perdure_proto::api::{
     enums::{EventType, TimeoutType, UpdateAdmittedEventOrigin, WorkflowTaskFailedCause},
     protocol::message::SequencingId,
@@ -24,7 +24,7 @@ fn an_update_is_admitted_in_memory_and_its_task_goes_out() {
     kit.update("u").unwrap();
     assert_eq!(kit.news(), []);
     assert_eq!(kit.stored, stored);
-    assert_eq!(kit.state.find_update("u"), Standing::Admitted);
+    assert_eq!(kit.state.find_update("u"), UpdateStatus::Admitted);
     let tasks = kit.new_tasks();
     let [NewTask::Workflow(task)] = &tasks[..] else { panic!("{tasks:?}") };
     assert_eq!((task.scheduled_event_id, task.attempt, task.schedule_to_start), (5, 1, 5_000_000_000));
@@ -60,7 +60,7 @@ fn accepted_and_completed_in_one_task_it_is_four_events_and_two_more() {
     assert_eq!(accepted.accepted_request, Some(update_request("u")));
     assert_eq!(accepted.accepted_request_message_id, "u/request");
     assert_eq!(last!(kit, WorkflowExecutionUpdateCompletedEventAttributes).accepted_event_id, 8);
-    assert_eq!(kit.state.find_update("u"), Standing::Completed { event_id: 9 });
+    assert_eq!(kit.state.find_update("u"), UpdateStatus::Completed { event_id: 9 });
     assert_eq!((kit.state.updates_in_flight(), kit.state.updates_total()), (0, 1));
 }
 
@@ -74,7 +74,7 @@ fn a_rejection_leaves_nothing_behind() {
     assert_eq!(answer.reset_history_event_id, 3);
     assert_eq!((kit.events.len(), &kit.stored), (events, &stored));
     assert_eq!(kit.state.task(), None);
-    assert_eq!(kit.state.find_update("u"), Standing::Unknown);
+    assert_eq!(kit.state.find_update("u"), UpdateStatus::Unknown);
     let [notice] = &kit.notices[..] else { panic!("{:?}", kit.notices) };
     assert_eq!(notice.end, UpdateEnd::Rejected(Box::new(failure("Rejected"))));
     assert_eq!(kit.state.updates_total(), 0);
@@ -268,7 +268,7 @@ fn a_lost_update_is_recovered_from_the_worker() {
     kit.start_task();
     kit.say(vec![accept_as("u", Some(update_request("u")))]);
     assert_eq!(last!(kit, WorkflowExecutionUpdateAcceptedEventAttributes).accepted_request, Some(update_request("u")));
-    assert_eq!(kit.state.find_update("u"), Standing::Accepted);
+    assert_eq!(kit.state.find_update("u"), UpdateStatus::Accepted);
 }
 
 #[test]
@@ -289,12 +289,12 @@ fn a_reset_admits_by_an_event() {
     })
     .unwrap();
     assert_eq!(kit.news(), [EventType::WorkflowExecutionUpdateAdmitted, EventType::WorkflowTaskScheduled]);
-    assert_eq!((kit.state.find_update("u"), kit.state.updates_in_flight()), (Standing::Admitted, 1));
+    assert_eq!((kit.state.find_update("u"), kit.state.updates_in_flight()), (UpdateStatus::Admitted, 1));
     kit.start_task();
     assert_eq!(kit.messages, [], "the worker reads it in the history");
     kit.say(vec![accept("u"), respond("u")]);
     assert_eq!(last!(kit, WorkflowExecutionUpdateAcceptedEventAttributes).accepted_request, None);
-    assert!(matches!(kit.state.find_update("u"), Standing::Completed { .. }));
+    assert!(matches!(kit.state.find_update("u"), UpdateStatus::Completed { .. }));
 }
 
 #[test]

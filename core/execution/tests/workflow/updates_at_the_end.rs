@@ -1,6 +1,6 @@
 //! Updates of a run that closes.
 
-use perdure_execution::workflow::{Standing, updates::abandoned};
+use perdure_execution::workflow::{UpdateStatus, updates::abandoned};
 use perdure_proto::api::{enums::EventType, failure::failure::FailureInfo, update::outcome};
 
 use crate::kit::{Kit, last, make::*};
@@ -20,7 +20,7 @@ fn busy() -> Kit {
     kit
 }
 
-fn standings(kit: &Kit) -> [Standing; 4] {
+fn standings(kit: &Kit) -> [UpdateStatus; 4] {
     ["completed", "accepted", "sent", "admitted"].map(|id| kit.state.find_update(id))
 }
 
@@ -38,8 +38,12 @@ fn updates_end_with_the_run() {
         end(&mut kit);
         assert!(!kit.state.is_open(), "{name}");
         let [completed, accepted, sent, admitted] = standings(&kit);
-        assert!(matches!(completed, Standing::Completed { .. }), "{name}");
-        assert_eq!((accepted, sent, admitted), (Standing::Accepted, Standing::Aborted, Standing::Aborted), "{name}");
+        assert!(matches!(completed, UpdateStatus::Completed { .. }), "{name}");
+        assert_eq!(
+            (accepted, sent, admitted),
+            (UpdateStatus::Accepted, UpdateStatus::Aborted, UpdateStatus::Aborted),
+            "{name}"
+        );
         // Retries of known updates succeed; a new update is rejected.
         for id in ["completed", "accepted", "sent", "admitted"] {
             kit.update(id).unwrap();
@@ -63,8 +67,8 @@ fn a_run_that_continues_leaves_its_updates_to_the_next() {
     let mut kit = busy();
     kit.complete(vec![continue_with(|_| {})]).unwrap();
     let [completed, accepted, sent, admitted] = standings(&kit);
-    assert!(matches!(completed, Standing::Completed { .. }));
-    assert_eq!((accepted, sent, admitted), (Standing::Accepted, Standing::Unknown, Standing::Unknown));
+    assert!(matches!(completed, UpdateStatus::Completed { .. }));
+    assert_eq!((accepted, sent, admitted), (UpdateStatus::Accepted, UpdateStatus::Unknown, UpdateStatus::Unknown));
     assert_eq!(kit.next().state.updates_total(), 0);
 }
 
@@ -74,8 +78,8 @@ fn update_messages_in_the_closing_task_apply_only_before_the_close() {
     let commands = vec![place("sent/Acceptance"), complete("result")];
     kit.complete_with(commands, |request| request.messages = vec![accept("sent"), respond("accepted")]).unwrap();
     assert_eq!(kit.news()[3..], [EventType::WorkflowExecutionUpdateAccepted, EventType::WorkflowExecutionCompleted]);
-    assert_eq!(kit.state.find_update("accepted"), Standing::Accepted);
-    assert_eq!(kit.state.find_update("sent"), Standing::Accepted);
+    assert_eq!(kit.state.find_update("accepted"), UpdateStatus::Accepted);
+    assert_eq!(kit.state.find_update("sent"), UpdateStatus::Accepted);
 }
 
 #[test]
@@ -119,5 +123,5 @@ fn an_update_may_come_with_the_start() {
     kit.start_task();
     assert_eq!(kit.messages.len(), 1);
     kit.say(vec![accept("u"), respond("u")]);
-    assert!(matches!(kit.state.find_update("u"), Standing::Completed { .. }));
+    assert!(matches!(kit.state.find_update("u"), UpdateStatus::Completed { .. }));
 }

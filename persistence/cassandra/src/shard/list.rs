@@ -14,7 +14,7 @@ use crate::{
     error::{ReadError, corrupt},
     place,
     pool::Pool,
-    rows::{PAGE_ROWS, Sees},
+    rows::{PAGE_ROWS, ReadConsistency},
 };
 
 pub(crate) async fn executions(
@@ -33,7 +33,7 @@ pub(crate) async fn executions(
     loop {
         let until = stride.until(&next, &end);
         // Epoch and item rows are interleaved with the records.
-        let rows = match pool.read(operation, &partition, (&next, &until), page, Sees::Notes).await {
+        let rows = match pool.read(operation, &partition, (&next, &until), page, ReadConsistency::Notes).await {
             Err(ReadError::GaveUp(error)) => {
                 if !stride.shorten(&next) {
                     return Err(error);

@@ -14,7 +14,7 @@ use crate::{
     history::stretches,
     place,
     pool::Pool,
-    rows::{Row, Sees},
+    rows::{ReadConsistency, Row},
 };
 
 /// Maximum attempts to read a run that keeps changing.
@@ -38,7 +38,7 @@ pub(super) async fn load(pool: &Pool, place: &[u8], run: &[u8]) -> StoreResult<O
         } else {
             let (from, until) = (place::items(run, generation), place::items(run, generation + 1));
             let items = pool.read_at_once(operation, place, (&from, &until)).await?;
-            let now = pool.row(operation, place, &record, Sees::Notes).await?;
+            let now = pool.row(operation, place, &record, ReadConsistency::Notes).await?;
             if now.is_none_or(|now| now.version != head.version) {
                 continue;
             }
@@ -58,7 +58,7 @@ pub(super) async fn load(pool: &Pool, place: &[u8], run: &[u8]) -> StoreResult<O
 pub(crate) async fn current_run(pool: &Pool, id: ShardId, key: &BusinessKey) -> StoreResult<Option<String>> {
     let operation = Operation::CurrentRun;
     let pointer = place::pointer(&key::business(id, key));
-    let row = pool.row(operation, &place::shard(id), &pointer, Sees::Answered).await?;
+    let row = pool.row(operation, &place::shard(id), &pointer, ReadConsistency::Answered).await?;
     row.map(|row| key::decode_run_id(&row.value).ok_or_else(|| corrupt(operation, "run id"))).transpose()
 }
 
@@ -75,7 +75,7 @@ pub(crate) async fn history(
     let run = key.run();
     let record = place::run(run);
     let named = (&*record, &*place::epochs_end(run));
-    let rows = pool.read(operation, &place::shard(id), named, usize::MAX, Sees::Notes).await?;
+    let rows = pool.read(operation, &place::shard(id), named, usize::MAX, ReadConsistency::Notes).await?;
     let Some((head, epochs)) = rows.split_first().filter(|(head, _)| head.key == record) else {
         return Ok(Vec::new());
     };
@@ -94,7 +94,7 @@ pub(crate) async fn immediate(
 ) -> StoreResult<Vec<ImmediateBatch>> {
     let operation = Operation::ReadImmediate;
     let range = (&*place::immediate(from_id), &*place::immediate_end());
-    let rows = pool.read(operation, &place::shard(id), range, limit, Sees::Answered).await?;
+    let rows = pool.read(operation, &place::shard(id), range, limit, ReadConsistency::Answered).await?;
     let decode = |row: Row| {
         let last_id = place::immediate_id(&row.key).ok_or_else(|| corrupt(operation, "task id"))?;
         Ok(ImmediateBatch { first_id: row.version, last_id, tasks: Bytes::from(row.value) })
@@ -114,7 +114,7 @@ pub(crate) async fn timers(
     let floor = place::timer(shards.timer_floor(id), i64::MIN);
     let from = place::after(&place::timer(from.0.as_nanos(), from.1)).max(floor);
     let until = place::timer(until.as_nanos(), i64::MIN);
-    let rows = pool.read(operation, &place::shard(id), (&from, &until), limit, Sees::Answered).await?;
+    let rows = pool.read(operation, &place::shard(id), (&from, &until), limit, ReadConsistency::Answered).await?;
     let decode = |row: Row| {
         let (fire_at, id) = place::timer_of(&row.key).ok_or_else(|| corrupt(operation, "timer"))?;
         Ok(TimerRow { fire_at: Timestamp::from_nanos(fire_at), id, task: Bytes::from(row.value) })

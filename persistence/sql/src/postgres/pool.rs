@@ -37,7 +37,7 @@ impl Pool {
 
     async fn call(
         &self,
-        mut lent: pool::Lent<PgConnection>,
+        mut lent: pool::PooledConnection<PgConnection>,
         operation: Operation,
         statement: Statement,
         kind: impl Fn(&sqlx::Error) -> StoreErrorKind,

@@ -33,11 +33,11 @@ pub(crate) trait LookUp: Send + Sync + 'static {
     fn pointers(&self, keys: &[Vec<u8>]) -> impl Future<Output = StoreResult<Pointers>> + Send;
 }
 
-type Question = (Vec<u8>, oneshot::Sender<StoreResult<Option<Bytes>>>);
+type Lookup = (Vec<u8>, oneshot::Sender<StoreResult<Option<Bytes>>>);
 
 /// The handle for submitting lookups.
 #[derive(Debug)]
-pub(crate) struct Lookups(mpsc::Sender<Question>);
+pub(crate) struct Lookups(mpsc::Sender<Lookup>);
 
 impl Lookups {
     /// Spawns the lookup task on the current tokio runtime. The task ends when the handle is dropped.
@@ -59,7 +59,7 @@ impl Lookups {
     }
 }
 
-async fn answer(database: &impl LookUp, questions: Vec<Question>) {
+async fn answer(database: &impl LookUp, questions: Vec<Lookup>) {
     let (keys, replies): (Vec<_>, Vec<_>) = questions.into_iter().unzip();
     let found = database.pointers(&keys).await;
     for (key, reply) in keys.iter().zip(replies) {

@@ -74,7 +74,7 @@ struct Shared<C: Connect> {
     /// Idle connections, most recently used last.
     resting: Mutex<Vec<Resting<C::Connection>>>,
     /// The pool's generation. A connection failure increments it, and older connections are not reused.
-    era: AtomicU64,
+    generation: AtomicU64,
     closed: watch::Sender<bool>,
 }
 
@@ -88,11 +88,11 @@ struct Resting<T> {
 #[derive(Clone, Copy, Debug)]
 struct Life {
     born: Instant,
-    era: u64,
+    generation: u64,
 }
 
 /// A checked-out connection. It is closed unless returned, which cancels an abandoned call.
-pub(crate) struct Lent<T> {
+pub(crate) struct PooledConnection<T> {
     pub(crate) conn: T,
     life: Life,
     slot: Slot,
@@ -127,7 +127,7 @@ impl<C: Connect> Pool<C> {
             writes: Arc::new(Semaphore::new(size as usize - 1)),
             unanswered: Unanswered::default(),
             resting: Mutex::new(Vec::new()),
-            era: AtomicU64::new(0),
+            generation: AtomicU64::new(0),
             closed: watch::Sender::new(false),
         };
         Self { shared: Arc::new(shared) }
@@ -137,13 +137,13 @@ impl<C: Connect> Pool<C> {
         &self.shared.connector
     }
 
-    pub(crate) async fn lend(&self, operation: Operation) -> StoreResult<Lent<C::Connection>> {
+    pub(crate) async fn lend(&self, operation: Operation) -> StoreResult<PooledConnection<C::Connection>> {
         self.is_stalled(operation).await?;
         self.connection(operation).await
     }
 
     /// A connection for a write. Fails while an earlier write is stuck on the server.
-    pub(crate) async fn lend_to_write(&self, operation: Operation) -> StoreResult<Lent<C::Connection>> {
+    pub(crate) async fn lend_to_write(&self, operation: Operation) -> StoreResult<PooledConnection<C::Connection>> {
         if self.is_stalled(operation).await? {
             return Err(unavailable(operation, "commits wait for a synchronous standby that does not answer"));
         }
@@ -177,23 +177,23 @@ impl<C: Connect> Pool<C> {
         permit.await.map_err(|_| busy(operation, self.shared.size))?.map_err(|_| closed())
     }
 
-    async fn connection(&self, operation: Operation) -> StoreResult<Lent<C::Connection>> {
+    async fn connection(&self, operation: Operation) -> StoreResult<PooledConnection<C::Connection>> {
         let slot = Slot { permit: Some(self.permit(operation, &self.shared.permits).await?), write: None };
         if let Some(Resting { conn, life, .. }) = self.shared.rested().await {
-            return Ok(Lent { conn, life, slot });
+            return Ok(PooledConnection { conn, life, slot });
         }
-        let life = Life { born: Instant::now(), era: self.shared.era.load(Ordering::Acquire) };
+        let life = Life { born: Instant::now(), generation: self.shared.generation.load(Ordering::Acquire) };
         let session = self.shared.connector.session_to_read().await;
         let conn = session.map_err(|error| unavailable(operation, error.to_string()))?;
-        Ok(Lent { conn, life, slot })
+        Ok(PooledConnection { conn, life, slot })
     }
 
     /// Returns a connection to the pool. If it failed, discards it and all older connections.
-    pub(crate) fn settle(&self, lent: Lent<C::Connection>, is_good: bool) {
+    pub(crate) fn settle(&self, lent: PooledConnection<C::Connection>, is_good: bool) {
         if is_good {
             self.shared.take_back(lent);
         } else {
-            self.shared.begin_era(lent.life.era);
+            self.shared.begin_era(lent.life.generation);
         }
     }
 
@@ -269,13 +269,13 @@ impl<C: Connect> Shared<C> {
             }
             match timeout(GRACE, found.conn.ping()).await {
                 Ok(Ok(())) => return Some(found),
-                Ok(Err(_)) | Err(_) => self.begin_era(found.life.era),
+                Ok(Err(_)) | Err(_) => self.begin_era(found.life.generation),
             }
         }
     }
 
-    fn take_back(&self, lent: Lent<C::Connection>) {
-        let Lent { conn, life, mut slot } = lent;
+    fn take_back(&self, lent: PooledConnection<C::Connection>) {
+        let PooledConnection { conn, life, mut slot } = lent;
         slot.write = None;
         let mut resting = self.resting();
         if self.is_good(life) && resting.len() < self.connector.options().max_idle_connections as usize {
@@ -285,12 +285,13 @@ impl<C: Connect> Shared<C> {
 
     fn is_good(&self, life: Life) -> bool {
         let lifetime = self.connector.options().max_connection_lifetime;
-        life.era == self.era.load(Ordering::Acquire) && lifetime.is_none_or(|lifetime| life.born.elapsed() < lifetime)
+        life.generation == self.generation.load(Ordering::Acquire)
+            && lifetime.is_none_or(|lifetime| life.born.elapsed() < lifetime)
     }
 
     /// Starts a new generation after a connection of generation `failed` broke. Concurrent failures increment it once.
     fn begin_era(&self, failed: u64) {
-        if self.era.compare_exchange(failed, failed + 1, Ordering::AcqRel, Ordering::Acquire).is_ok() {
+        if self.generation.compare_exchange(failed, failed + 1, Ordering::AcqRel, Ordering::Acquire).is_ok() {
             self.resting().clear();
         }
     }

@@ -21,7 +21,7 @@ use super::error::read_failed;
 const STEPS_PER_LOOK: i32 = 10_000;
 
 #[derive(Clone, Debug)]
-pub(super) struct Lists {
+pub(super) struct ScanPool {
     connections: SqlitePool,
     closing: Arc<AtomicBool>,
 }
@@ -38,7 +38,7 @@ impl Drop for Caller {
     }
 }
 
-impl Lists {
+impl ScanPool {
     pub(super) fn new(connections: SqlitePool) -> Self {
         Self { connections, closing: Arc::default() }
     }
@@ -98,7 +98,7 @@ mod tests {
     async fn a_read_ends_with_its_caller_and_with_the_store() {
         let connector = Connector::new(SqliteOptions { readers: 1, ..SqliteOptions::memory() }).unwrap();
         let _database = connector.writer().await.unwrap();
-        let lists = Lists::new(connector.readers());
+        let lists = ScanPool::new(connector.readers());
         for _ in 0..3 {
             timeout(BEGINNING, lists.read(OPERATION, sqlx::query(ENDLESS))).await.unwrap_err();
         }

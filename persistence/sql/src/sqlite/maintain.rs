@@ -3,7 +3,7 @@
 use perdure_persistence::{Operation, StoreResult, maintenance::Remains};
 use sqlx::{AssertSqlSafe, Row, SqliteConnection};
 
-use super::{error::read_failed, lists::Lists};
+use super::{error::read_failed, lists::ScanPool};
 
 /// Maximum lines reported from SQLite's integrity check.
 const DAMAGES_MAX: u32 = 20;
@@ -78,7 +78,7 @@ pub(super) static KINDS: &[Kind] = &[
 ];
 
 /// Counts the inconsistent rows of a kind.
-async fn count(lists: &Lists, kind: &Kind) -> StoreResult<i64> {
+async fn count(lists: &ScanPool, kind: &Kind) -> StoreResult<i64> {
     let count = sqlx::query(AssertSqlSafe(format!("SELECT count(*){}", kind.rows)));
     let rows = lists.read(Operation::Verify, count).await?;
     rows.first().map_or(Ok(0), |row| row.try_get(0)).map_err(read_failed(Operation::Verify))
@@ -95,7 +95,7 @@ pub(super) async fn repair(conn: &mut SqliteConnection, kind: &Kind) -> sqlx::Re
 }
 
 /// Returns all findings with `removed` false. Repairable findings come with their kind.
-pub(super) async fn look(lists: &Lists) -> StoreResult<Vec<(Option<&'static Kind>, Remains)>> {
+pub(super) async fn look(lists: &ScanPool) -> StoreResult<Vec<(Option<&'static Kind>, Remains)>> {
     let mut found = Vec::new();
     for kind in KINDS {
         let count = count(lists, kind).await?;

@@ -27,7 +27,7 @@ use tracing::{error, warn};
 
 use super::{
     SqliteLocation, SqliteOpenError, SqliteOptions, SqliteSchema,
-    lists::Lists,
+    lists::ScanPool,
     lock::{FileLock, Holder},
     maintain,
     open::Connector,
@@ -47,7 +47,7 @@ const READS_END: Duration = Duration::from_secs(5);
 pub struct SqliteStore {
     requests: mpsc::Sender<Request>,
     readers: SqlitePool,
-    lists: Lists,
+    lists: ScanPool,
     /// The writer task. Taken by the first call to `close`.
     writer: Mutex<Option<JoinHandle<()>>>,
 }
@@ -62,7 +62,7 @@ impl SqliteStore {
         let lock = lock(&options).await?;
         let connector = Connector::new(options)?;
         let conn = connector.writer().await?;
-        let (readers, lists) = (connector.readers(), Lists::new(connector.readers()));
+        let (readers, lists) = (connector.readers(), ScanPool::new(connector.readers()));
         let (requests, receiver) = mpsc::channel(QUEUE_CAPACITY);
         let writer = tokio::spawn(async move {
             Writer::new(connector, conn, receiver).run().await;

@@ -31,7 +31,7 @@ pub(in crate::shard) enum Needs {
     /// The full history.
     Everything,
     /// The events since the worker's last task. It has the rest in its cache.
-    News,
+    ClockReport,
 }
 
 impl TaskAnswer {
@@ -70,7 +70,7 @@ impl TaskAnswer {
             messages,
             ..about_run(state)
         };
-        let first = if needs == Needs::News { previous + 1 } else { 1 };
+        let first = if needs == Needs::ClockReport { previous + 1 } else { 1 };
         let (events, tail) = first_page(run, first, page_max, &mut response);
         for query in &run.queries {
             let asked = query.ask.request.query.clone().unwrap_or_default();
@@ -85,7 +85,7 @@ impl TaskAnswer {
         let previous = run.state.record.last_completed_started_event_id;
         let mut response =
             PollWorkflowTaskQueueResponse { previous_started_event_id: previous, attempt: 1, ..about_run(&run.state) };
-        let first = if needs == Needs::News { run.durable_end() } else { 1 };
+        let first = if needs == Needs::ClockReport { run.durable_end() } else { 1 };
         let (events, tail) = first_page(run, first, page_max, &mut response);
         Self { response: Box::new(response), events, tail }
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use perdure_execution::{
     Env,
     workflow::{
-        Durability, Standing, Transition, UpdateEnd, UpdateNotice, WorkflowState,
+        Durability, Transition, UpdateEnd, UpdateNotice, UpdateStatus, WorkflowState,
         calls::update,
         updates::{abandoned, aborted_by_closing, aborted_by_server, failed, workflow_is_closing},
     },
@@ -108,7 +108,7 @@ impl Shard {
         let Some((Target { executions, index, asked, .. }, ask)) = at.run_for(ask) else { return };
         let of = asked.clone();
         let id = ask.request.update_ref.as_ref().map_or("", |update| &update.update_id);
-        if executions.runs[index].state.find_update(id) == Standing::Unknown {
+        if executions.runs[index].state.find_update(id) == UpdateStatus::Unknown {
             let error = ServiceError::not_found(format!("update {id:?} not found"));
             return ask.refuse(error);
         }
@@ -285,15 +285,15 @@ fn judge(state: &WorkflowState, ended: &[UpdateNotice], asked: &Asked, expired: 
         };
     }
     let stage = match state.find_update(id) {
-        Standing::Completed { event_id } => return Verdict::Answered(event_id),
-        Standing::Rejected(failure) => return completed(failed(*failure)),
-        Standing::Accepted if !state.is_open() => return completed(abandoned()),
-        Standing::Aborted => return Verdict::Failed(aborted_by_closing()),
-        Standing::Unknown if state.is_open() => return Verdict::Again,
-        Standing::Unknown if state.is_continued() => return Verdict::Failed(workflow_is_closing()),
-        Standing::Unknown => return Verdict::Failed(aborted_by_closing()),
-        Standing::Accepted => Stage::Accepted,
-        Standing::Admitted => Stage::Admitted,
+        UpdateStatus::Completed { event_id } => return Verdict::Answered(event_id),
+        UpdateStatus::Rejected(failure) => return completed(failed(*failure)),
+        UpdateStatus::Accepted if !state.is_open() => return completed(abandoned()),
+        UpdateStatus::Aborted => return Verdict::Failed(aborted_by_closing()),
+        UpdateStatus::Unknown if state.is_open() => return Verdict::Again,
+        UpdateStatus::Unknown if state.is_continued() => return Verdict::Failed(workflow_is_closing()),
+        UpdateStatus::Unknown => return Verdict::Failed(aborted_by_closing()),
+        UpdateStatus::Accepted => Stage::Accepted,
+        UpdateStatus::Admitted => Stage::Admitted,
     };
     match expired {
         _ if asked.stage() <= stage => Verdict::Reached(Status { stage, outcome: None }),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use perdure_execution::{
     Env,
     workflow::{
-        NewRun, Standing,
+        NewRun, UpdateStatus,
         calls::update,
         id_policy::{IdPolicies, Resolution, resolve},
     },
@@ -36,9 +36,9 @@ impl Shard {
         if let Some(index) = found {
             let state = &executions.runs[index].state;
             let standing = state.find_update(update::id_of(&request.update));
-            let answered = matches!(standing, Standing::Completed { .. });
+            let answered = matches!(standing, UpdateStatus::Completed { .. });
             let joins = state.is_open()
-                && (standing != Standing::Unknown
+                && (standing != UpdateStatus::Unknown
                     || request.start.request_id == state.volatile.run.create_request_id
                     || policies.conflict == WorkflowIdConflictPolicy::UseExisting);
             if answered || joins {

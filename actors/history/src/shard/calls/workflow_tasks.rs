@@ -80,7 +80,14 @@ impl Shard {
         let messages = std::mem::take(&mut answer.messages);
         let task = if answer.new_task {
             // The responding worker still has the workflow in memory, whether or not it keeps a cache.
-            TaskAnswer::of_task(run, Needs::News, messages, page_max, namespace.id.as_str(), self.random.next_u64())
+            TaskAnswer::of_task(
+                run,
+                Needs::ClockReport,
+                messages,
+                page_max,
+                namespace.id.as_str(),
+                self.random.next_u64(),
+            )
         } else {
             None
         };
@@ -183,7 +190,7 @@ impl Shard {
             }
             None => {}
         }
-        let needs = if sticky_queue.is_some() { Needs::News } else { Needs::Everything };
+        let needs = if sticky_queue.is_some() { Needs::ClockReport } else { Needs::Everything };
         let page_max = namespace.limits.history_page_size_max;
         let run = &mut executions.runs[index];
         let run_key = run.state.key.clone();
@@ -212,7 +219,7 @@ impl Shard {
     ) {
         let Some((target, Ask { caller, request, reply, .. })) = at.run_for(ask) else { return };
         let run = &target.executions.runs[target.index];
-        let needs = if request.sticky { Needs::News } else { Needs::Everything };
+        let needs = if request.sticky { Needs::ClockReport } else { Needs::Everything };
         let answer = TaskAnswer::of_query(run, needs, caller.namespace.limits.history_page_size_max);
         answer.send(self, &run.state.key, ctx, move |answer| reply.send(answer));
     }

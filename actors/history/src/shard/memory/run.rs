@@ -7,7 +7,7 @@ use std::{
 
 use perdure_execution::{
     items::WorkflowItem,
-    workflow::{Durability, Transition, UpdateNotice, WorkflowState, shown_otherwise},
+    workflow::{Durability, Transition, UpdateNotice, WorkflowState, visibility_change},
 };
 use perdure_kernel::Timestamp;
 use perdure_proto::api::{history::HistoryEvent, workflowservice as ws};
@@ -99,7 +99,7 @@ impl Run {
             self.unsaved.events.push(Arc::clone(event));
             self.tail.push(Arc::clone(event));
         }
-        if let Some(attributes_changed) = shown_otherwise(&self.state, &transition.state) {
+        if let Some(attributes_changed) = visibility_change(&self.state, &transition.state) {
             self.unsaved.shown = Some(attributes_changed || self.unsaved.shown == Some(true));
         }
         self.unsaved.since.get_or_insert(now);

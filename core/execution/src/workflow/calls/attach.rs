@@ -30,7 +30,7 @@ pub struct Attachment {
 /// Records the attachment.
 pub fn decide(state: &WorkflowState, attachment: Attachment, env: &mut Env<'_>) -> ServiceResult<Decision<()>> {
     require_open(state)?;
-    check_link_limit(state, attachment.callbacks.len(), env.limits().callbacks_per_execution_max)?;
+    check_callback_limit(state, attachment.callbacks.len(), env.limits().callbacks_per_execution_max)?;
     let mut draft = Draft::new(state, env);
     let attributes = WorkflowExecutionOptionsUpdatedEventAttributes {
         attached_request_id: attachment.request_id,
@@ -44,7 +44,7 @@ pub fn decide(state: &WorkflowState, attachment: Attachment, env: &mut Env<'_>) 
 }
 
 /// Rejects callbacks over the per-run limit, which includes update callbacks.
-pub(crate) fn check_link_limit(state: &WorkflowState, more: usize, max: usize) -> ServiceResult<()> {
+pub(crate) fn check_callback_limit(state: &WorkflowState, more: usize, max: usize) -> ServiceResult<()> {
     let present = state.callbacks.len();
     if more == 0 || present + more <= max {
         return Ok(());

@@ -58,7 +58,7 @@ pub fn require_task(state: &WorkflowState, token: &tokens::WorkflowTask) -> Serv
 /// Rebuilds the response for a retried completion. A retry means that the first response was lost, and without it the
 /// eager activities and inline task would wait for their timeouts. A different worker that was given the same task gets
 /// `None`: its completion is too late, and the response belongs to the first worker.
-fn told_before(state: &WorkflowState, token: &tokens::WorkflowTask) -> Option<Answer> {
+fn retried_response(state: &WorkflowState, token: &tokens::WorkflowTask) -> Option<Answer> {
     let completed = state.record.last_completed_started_event_id;
     let same_task = token.started_event_id != 0 && token.started_event_id == completed;
     if !state.is_open() || !same_task || token.given != state.volatile.run.told {
@@ -83,7 +83,7 @@ pub fn decide(
     env: &mut Env<'_>,
 ) -> ServiceResult<Decision<Answer>> {
     if let Err(error) = require_task(state, token) {
-        return told_before(state, token).map(Decision::nothing).ok_or(error);
+        return retried_response(state, token).map(Decision::nothing).ok_or(error);
     }
     let Some(task) = state.started_task().cloned() else {
         return Err(ServiceError::not_found("Workflow task not found."));

@@ -12,7 +12,7 @@ use super::{require_chain, require_open};
 use crate::{
     Env,
     workflow::{
-        Decision, Standing, WorkflowState,
+        Decision, UpdateStatus, WorkflowState,
         change::Durability,
         draft::Draft,
         task::Delivery,
@@ -34,7 +34,7 @@ pub fn decide(
 ) -> ServiceResult<Decision<()>> {
     require_chain(state, &request.first_execution_run_id)?;
     let id = id_of(request);
-    let known = state.find_update(id) != Standing::Unknown;
+    let known = state.find_update(id) != UpdateStatus::Unknown;
     if !state.is_open() {
         return if known {
             Ok(Decision::nothing(()))
@@ -55,7 +55,7 @@ pub fn decide(
         return Ok(Decision::nothing(()));
     }
     let request = request.request.clone().unwrap_or_default();
-    check_link_limit(state, id, &request, env)?;
+    check_update_limits(state, id, &request, env)?;
     let mut draft = Draft::new(state, env);
     draft.push_update(admitted(id, request));
     if state.task().is_some() {
@@ -89,7 +89,7 @@ pub(crate) fn admitted(id: &str, request: Request) -> PendingUpdate {
 }
 
 /// Checks the run's update limits.
-fn check_link_limit(state: &WorkflowState, id: &str, request: &Request, env: &Env<'_>) -> ServiceResult<()> {
+fn check_update_limits(state: &WorkflowState, id: &str, request: &Request, env: &Env<'_>) -> ServiceResult<()> {
     let limits = env.limits();
     let exhausted = |message: String| {
         let (cause, scope) = (ResourceExhaustedCause::ConcurrentLimit, ResourceExhaustedScope::Namespace);

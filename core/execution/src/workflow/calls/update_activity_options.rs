@@ -157,8 +157,8 @@ fn adjust(
 ) -> ServiceResult<()> {
     let invalid = |text: String| ServiceError::invalid_argument(text);
     let queue = options.task_queue.get_or_insert_default();
-    if let Some(flaw) = queue_name::flaw(&queue.name, workflow_queue, limits) {
-        return Err(invalid(flaw));
+    if let Some(validation_error) = queue_name::validation_error(&queue.name, workflow_queue, limits) {
+        return Err(invalid(validation_error));
     }
     queue.kind = TaskQueueKind::Normal.into();
     let timeouts = Timeouts::checked(

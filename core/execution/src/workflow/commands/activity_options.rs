@@ -25,8 +25,8 @@ pub(super) fn scheduled_event(
     limits: &Limits,
 ) -> Result<ActivityTaskScheduledEventAttributes, String> {
     let Some(mut queue) = command.task_queue else { return Err("taskQueue is not set".to_owned()) };
-    if let Some(flaw) = queue_name::flaw(&queue.name, workflow_queue, limits) {
-        return Err(flaw);
+    if let Some(validation_error) = queue_name::validation_error(&queue.name, workflow_queue, limits) {
+        return Err(validation_error);
     }
     if queue.kind == i32::from(TaskQueueKind::Unspecified) {
         queue.kind = TaskQueueKind::Normal.into();
@@ -44,8 +44,8 @@ pub(super) fn scheduled_event(
     if let Some((field, value)) = names.iter().find(|(_, value)| value.len() > max) {
         return Err(format!("{field} exceeds length limit. Length={} Limit={max}", value.len()));
     }
-    if let Some(flaw) = priority::flaw(command.priority.as_ref()) {
-        return Err(format!("invalid priorities: {flaw}"));
+    if let Some(validation_error) = priority::validation_error(command.priority.as_ref()) {
+        return Err(format!("invalid priorities: {validation_error}"));
     }
     let given = [
         command.schedule_to_close_timeout.as_ref(),

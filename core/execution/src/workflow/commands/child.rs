@@ -51,7 +51,7 @@ impl Commands<'_, '_, '_, '_> {
         let attributes = command.search_attributes.as_ref();
         perdure_kernel::search_attributes::check_sizes(attributes, target)
             .map_err(|error| CommandFailure::EndRun { cause: CAUSE, text: error.message.into_owned() })?;
-        self.check_link_limit(
+        self.check_pending_limit(
             WorkflowTaskFailedCause::PendingChildWorkflowsLimitExceeded,
             "pending child workflow executions",
             self.draft.state.children.len(),

@@ -75,8 +75,8 @@ pub(super) fn fill_and_validate(
         let text = format!("invalid SearchAttributes on StartChildWorkflowCommand: {error}. {names}");
         CommandFailure::fail(WorkflowTaskFailedCause::BadSearchAttributes, text)
     })?;
-    if let Some(flaw) = priority::flaw(command.priority.as_ref()) {
-        return Err(refused(flaw.to_owned()));
+    if let Some(validation_error) = priority::validation_error(command.priority.as_ref()) {
+        return Err(refused(validation_error.to_owned()));
     }
     fill_queue(command, parent_queue, limits)
         .map_err(|(why, queue)| refused(format!("invalid TaskQueue on {what}: {why}. {names} TaskQueue={queue}")))?;
@@ -104,7 +104,7 @@ fn fill_queue(
 ) -> Result<(), (String, String)> {
     let given = command.task_queue.take().unwrap_or_default();
     let name = if given.name.is_empty() { parent_queue.to_owned() } else { given.name };
-    if let Some(why) = queue_name::flaw(&name, parent_queue, limits) {
+    if let Some(why) = queue_name::validation_error(&name, parent_queue, limits) {
         return Err((why, format!("name:{name:?} kind:TASK_QUEUE_KIND_NORMAL")));
     }
     let kind = if given.kind == 0 { TaskQueueKind::Normal.into() } else { given.kind };

@@ -98,10 +98,11 @@ impl Commands<'_, '_, '_, '_> {
         self.require_length(CAUSE, "WorkflowType", COMMAND, &type_name)?;
         let queue = command.task_queue.as_ref().map_or("", |queue| &queue.name);
         let queue = if queue.is_empty() { self.draft.state.task_queue() } else { queue }.to_owned();
-        if let Some(flaw) = queue_name::flaw(&queue, self.draft.state.task_queue(), &limits) {
+        if let Some(validation_error) = queue_name::validation_error(&queue, self.draft.state.task_queue(), &limits) {
             let shown = format!("name:{queue:?} kind:TASK_QUEUE_KIND_NORMAL");
-            let text =
-                format!("error validating {COMMAND} TaskQueue: {flaw}. WorkflowType={type_name} TaskQueue={shown}");
+            let text = format!(
+                "error validating {COMMAND} TaskQueue: {validation_error}. WorkflowType={type_name} TaskQueue={shown}"
+            );
             return Err(CommandFailure::fail(CAUSE, text));
         }
         let kind = TaskQueueKind::Normal.into();

@@ -52,7 +52,7 @@ impl Commands<'_, '_, '_, '_> {
                 "Start and RequestCancel for child workflow is not allowed in same workflow task. WorkflowId={id} RunId={run} Namespace={namespace}"
             ));
         }
-        self.check_link_limit(
+        self.check_pending_limit(
             WorkflowTaskFailedCause::PendingRequestCancelLimitExceeded,
             "pending requests to cancel external workflows",
             self.draft.state.external_cancels.len(),

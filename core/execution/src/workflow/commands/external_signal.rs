@@ -61,7 +61,7 @@ impl Commands<'_, '_, '_, '_> {
                 "SignalName is not set on {what}. WorkflowId={id} Namespace={namespace} RunId={run}"
             ));
         }
-        self.check_link_limit(
+        self.check_pending_limit(
             WorkflowTaskFailedCause::PendingSignalsLimitExceeded,
             "pending signals to external workflows",
             self.draft.state.external_signals.len(),

@@ -52,13 +52,13 @@ impl Messages {
 }
 
 /// The body of an update protocol message.
-enum Word {
+enum MessageBody {
     Accepts(Acceptance),
     Rejects(Rejection),
     Answers(Response),
 }
 
-impl Word {
+impl MessageBody {
     /// The message's type as error texts show it.
     fn name(&self) -> &'static str {
         match self {
@@ -136,13 +136,13 @@ impl Commands<'_, '_, '_, '_> {
             None => self.resurrect(&id, word.as_ref().ok())?,
         };
         let word = word.map_err(|text| CommandFailure::fail(CAUSE, text))?;
-        if !self.draft.state.is_open() && !matches!(word, Word::Rejects(_)) {
+        if !self.draft.state.is_open() && !matches!(word, MessageBody::Rejects(_)) {
             // A command has closed the run: the update is aborted with it.
             return Ok(());
         }
         let fits = match word {
-            Word::Accepts(_) | Word::Rejects(_) => matches!(state, State::Admitted | State::Sent),
-            Word::Answers(_) => matches!(state, State::ProvisionallyAccepted | State::Accepted),
+            MessageBody::Accepts(_) | MessageBody::Rejects(_) => matches!(state, State::Admitted | State::Sent),
+            MessageBody::Answers(_) => matches!(state, State::ProvisionallyAccepted | State::Accepted),
         };
         if !fits {
             let name = word.name();
@@ -154,12 +154,12 @@ impl Commands<'_, '_, '_, '_> {
             ));
         }
         match word {
-            Word::Accepts(acceptance) => self.accept(&id, acceptance),
-            Word::Rejects(rejection) => {
+            MessageBody::Accepts(acceptance) => self.accept(&id, acceptance),
+            MessageBody::Rejects(rejection) => {
                 self.draft.reject_update(&id, rejection.failure.unwrap_or_default());
                 Ok(())
             }
-            Word::Answers(response) => self.answer(&id, response),
+            MessageBody::Answers(response) => self.answer(&id, response),
         }
     }
 
@@ -190,9 +190,9 @@ impl Commands<'_, '_, '_, '_> {
     }
 
     /// Recovers an update that the server lost, from the worker's copy of the request.
-    fn resurrect(&mut self, id: &str, word: Option<&Word>) -> Result<State, CommandFailure> {
+    fn resurrect(&mut self, id: &str, word: Option<&MessageBody>) -> Result<State, CommandFailure> {
         require_total(&self.draft.state, self.draft.env.limits().updates_total_max).map_err(CommandFailure::Reject)?;
-        match word.and_then(Word::request) {
+        match word.and_then(MessageBody::request) {
             Some(request) => {
                 self.draft.push_update(admitted(id, request.clone()));
                 Ok(State::Admitted)
@@ -261,12 +261,12 @@ impl Draft<'_, '_> {
 }
 
 /// Decodes a message body by its type name.
-fn word(kind: &str, body: &[u8]) -> Result<Word, String> {
+fn word(kind: &str, body: &[u8]) -> Result<MessageBody, String> {
     let unreadable = |error: prost::DecodeError| format!("unable to unmarshal request: {error}");
     match kind {
-        "Acceptance" => Acceptance::decode(body).map(Word::Accepts).map_err(unreadable),
-        "Rejection" => Rejection::decode(body).map(Word::Rejects).map_err(unreadable),
-        "Response" => Response::decode(body).map(Word::Answers).map_err(unreadable),
+        "Acceptance" => Acceptance::decode(body).map(MessageBody::Accepts).map_err(unreadable),
+        "Rejection" => Rejection::decode(body).map(MessageBody::Rejects).map_err(unreadable),
+        "Response" => Response::decode(body).map(MessageBody::Answers).map_err(unreadable),
         other => Err(format!("Message type *update.{other} not supported")),
     }
 }

@@ -186,7 +186,7 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
     }
 
     /// Checks a limit on pending items. A limit of 0 means unlimited.
-    fn check_link_limit(&self, cause: WorkflowTaskFailedCause, what: &str, count: usize, limit: usize) -> Outcome {
+    fn check_pending_limit(&self, cause: WorkflowTaskFailedCause, what: &str, count: usize, limit: usize) -> Outcome {
         if limit == 0 || count < limit {
             return Ok(());
         }

@@ -6,8 +6,8 @@ use imbl::OrdSet;
 use perdure_execution::{
     items::{self, WorkflowItem, encode_record},
     workflow::{
-        Change, Durability, NewTask, Standing, Transition, WorkflowState, deadline, shown_otherwise,
-        time_skipping::begins_ahead, visibility_record,
+        Change, Durability, NewTask, Transition, UpdateStatus, WorkflowState, deadline, time_skipping::begins_ahead,
+        visibility_change, visibility_record,
     },
 };
 use perdure_kernel::{Timestamp, VisibilityRecord};
@@ -409,7 +409,7 @@ fn remembered(state: &WorkflowState) {
     assert!(ids.windows(2).all(|pair| pair[0] != pair[1]), "{ids:?}");
     for pending in &state.volatile.updates {
         assert!(pending.request.is_none() || !state.updates.contains_key(&pending.id), "{pending:?}");
-        if state.is_open() && state.find_update(&pending.id) == Standing::Admitted {
+        if state.is_open() && state.find_update(&pending.id) == UpdateStatus::Admitted {
             assert!(state.task().is_some() || state.is_paused(), "nothing takes {pending:?} along");
         }
     }
@@ -448,7 +448,7 @@ pub(crate) fn check_stored(kit: &Kit) {
 
 /// The visibility record, and its search attributes, change only if the transition reports that they did.
 pub(super) fn check_shown(before: &WorkflowState, after: &WorkflowState) {
-    let shown = shown_otherwise(before, after);
+    let shown = visibility_change(before, after);
     let (before, after) = (visibility_record(before), visibility_record(after));
     if shown != Some(true) {
         assert_eq!(before.search_attributes, after.search_attributes);

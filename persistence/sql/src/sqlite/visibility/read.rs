@@ -11,7 +11,7 @@ use sqlx::{
 };
 
 use super::{
-    super::{error::read_failed, lists::Lists},
+    super::{error::read_failed, lists::ScanPool},
     counted,
 };
 use crate::visibility::{
@@ -22,7 +22,7 @@ use crate::visibility::{
     sql::{Bind, Sql},
 };
 
-impl Database for Lists {
+impl Database for ScanPool {
     type Row = SqliteRow;
 
     const DIALECT: Dialect = Dialect::Sqlite;
@@ -76,7 +76,7 @@ impl Columns for SqliteRow {
     }
 }
 
-pub(in crate::sqlite) async fn count(lists: &Lists, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {
+pub(in crate::sqlite) async fn count(lists: &ScanPool, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {
     let sql = match counted::rows(namespace, query) {
         Some(counted) => {
             let mut sql = Sql::default();
@@ -89,7 +89,7 @@ pub(in crate::sqlite) async fn count(lists: &Lists, namespace: &NamespaceId, que
 }
 
 pub(in crate::sqlite) async fn groups(
-    lists: &Lists,
+    lists: &ScanPool,
     namespace: &NamespaceId,
     query: &Query,
     by: &GroupBy,
@@ -103,7 +103,7 @@ pub(in crate::sqlite) async fn groups(
 }
 
 /// Groups by status using the materialized counts.
-async fn by_counted_status(lists: &Lists, counted: Sql) -> StoreResult<Vec<(String, u64)>> {
+async fn by_counted_status(lists: &ScanPool, counted: Sql) -> StoreResult<Vec<(String, u64)>> {
     let operation = Operation::CountVisibilityGroups;
     let mut sql = Sql::default();
     sql.push("SELECT v.status, sum(v.number) AS held").append(counted);

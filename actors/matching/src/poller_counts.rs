@@ -12,23 +12,23 @@ use perdure_rpc::QueueName;
 
 /// The number of waiting polls in each local partition. The counts may be slightly stale.
 #[derive(Debug, Default)]
-pub(crate) struct Lines(RwLock<HashMap<QueueName, Arc<AtomicUsize>>>);
+pub(crate) struct PollerCounts(RwLock<HashMap<QueueName, Arc<AtomicUsize>>>);
 
 /// A loaded partition's count of waiting polls.
 #[derive(Debug)]
-pub(crate) struct Line {
-    lines: Arc<Lines>,
+pub(crate) struct PollerCount {
+    lines: Arc<PollerCounts>,
     queue: QueueName,
     polls: Arc<AtomicUsize>,
 }
 
-impl Lines {
+impl PollerCounts {
     /// Registers a partition with no waiting polls.
-    pub(crate) fn open(self: &Arc<Self>, queue: &QueueName) -> Line {
+    pub(crate) fn open(self: &Arc<Self>, queue: &QueueName) -> PollerCount {
         let polls = Arc::<AtomicUsize>::default();
         let mut lines = self.0.write().unwrap_or_else(PoisonError::into_inner);
         lines.insert(queue.clone(), Arc::clone(&polls));
-        Line { lines: Arc::clone(self), queue: queue.clone(), polls }
+        PollerCount { lines: Arc::clone(self), queue: queue.clone(), polls }
     }
 
     /// Finds a partition of a queue with a waiting poll, searching from `first`, and decrements its count.
@@ -41,14 +41,14 @@ impl Lines {
     }
 }
 
-impl Line {
+impl PollerCount {
     /// Sets the number of waiting polls.
     pub(crate) fn set(&self, polls: usize) {
         self.polls.store(polls, Ordering::Relaxed);
     }
 }
 
-impl Drop for Line {
+impl Drop for PollerCount {
     fn drop(&mut self) {
         let mut lines = self.lines.0.write().unwrap_or_else(PoisonError::into_inner);
         if lines.get(&self.queue).is_some_and(|polls| Arc::ptr_eq(polls, &self.polls)) {
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn each_poll_is_taken_once() {
-        let lines = Arc::<Lines>::default();
+        let lines = Arc::<PollerCounts>::default();
         let queue = QueueName::normal(&NamespaceId::from("n"), "orders", TaskType::Activity);
         let (first, third) = (lines.open(&queue), lines.open(&queue.with_partition(2)));
         assert_eq!(lines.take(&queue, 4, 1), None);

@@ -42,7 +42,7 @@ const FIELDS_MAX: usize = 64;
 const SEGMENTS_MAX: usize = 16;
 
 /// One request from a browser, with the user's credentials.
-pub(crate) struct Visit {
+pub(crate) struct PageRequest {
     /// Calls the services as the user.
     pub(crate) caller: Caller,
     /// The decoded path segments.
@@ -76,7 +76,7 @@ pub(crate) struct File {
 }
 
 /// A cookie name. It includes the port, because cookies are shared between the ports of a host.
-pub(crate) fn kept_name(what: &str, acceptor: Acceptor) -> String {
+pub(crate) fn cookie_name(what: &str, acceptor: Acceptor) -> String {
     format!("perdure-{what}-{}", acceptor.address.port())
 }
 
@@ -86,7 +86,7 @@ fn kept<'a>(parts: &'a Parts, name: &str) -> Option<&'a str> {
     pairs.find(|(key, _)| *key == name).map(|(_, value)| value).filter(|value| !value.is_empty())
 }
 
-impl Visit {
+impl PageRequest {
     /// Parses a request. Rejects it if the `Host` or CSRF check fails.
     pub(crate) async fn read(
         console: &Console,
@@ -102,7 +102,7 @@ impl Visit {
         if !is_post && parts.method != Method::GET && parts.method != Method::HEAD {
             return Err(Problem::Wrong("Use GET to read a page and POST to make a change.".to_owned()));
         }
-        let form_token = kept(&parts, &kept_name("form", acceptor));
+        let form_token = kept(&parts, &cookie_name("form", acceptor));
         let is_ours = |brought: &str| crate::access::is_our_form(&parts.headers, form_token, Some(brought));
         let (mut form, mut sent) = (Vec::new(), None);
         if let Some(shown) = parts.headers.get(TOKEN_HEADER).filter(|_| is_post) {
@@ -116,7 +116,7 @@ impl Visit {
                 return Err(Problem::NotOurForm);
             }
         }
-        let token = kept(&parts, &kept_name("token", acceptor)).map(|token| decode(token, false));
+        let token = kept(&parts, &cookie_name("token", acceptor)).map(|token| decode(token, false));
         let path = parts.uri.path().split('/').filter(|segment| !segment.is_empty()).take(SEGMENTS_MAX);
         Ok(Self {
             caller: Caller::new(within, &parts.headers, token.as_deref()),
@@ -127,7 +127,9 @@ impl Visit {
             form_token: form_token.map_or_else(|| format!("{:032x}", (console.secrets)()), str::to_owned),
             request_id: format!("console-{:032x}", (console.secrets)()),
             credential: token,
-            codec: kept(&parts, &kept_name("codec", acceptor)).and_then(Codec::kept).or_else(|| console.codec.clone()),
+            codec: kept(&parts, &cookie_name("codec", acceptor))
+                .and_then(Codec::kept)
+                .or_else(|| console.codec.clone()),
             address: parts.uri.path_and_query().map(ToString::to_string).unwrap_or_default(),
             file: sent,
             parameters: parameters(parts.uri.query().unwrap_or_default(), FIELDS_MAX),

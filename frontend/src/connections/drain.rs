@@ -7,17 +7,17 @@ use tokio::sync::watch;
 
 /// Signals connections and long polls that the server is draining, and counts those still open.
 #[derive(Clone, Debug)]
-pub(crate) struct Leaving {
+pub(crate) struct Drain {
     begun: Arc<StopSignal>,
     /// Every [`ConnectionGuard`] holds a receiver.
     connection_guards: Arc<watch::Sender<()>>,
 }
 
-/// Keeps [`Leaving::ended`] pending until dropped.
+/// Keeps [`Drain::ended`] pending until dropped.
 #[derive(Debug)]
 pub(crate) struct ConnectionGuard(#[expect(dead_code, reason = "counted, not read")] watch::Receiver<()>);
 
-impl Leaving {
+impl Drain {
     pub(crate) fn new() -> Self {
         Self { begun: Arc::default(), connection_guards: Arc::new(watch::Sender::new(())) }
     }

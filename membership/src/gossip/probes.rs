@@ -1,4 +1,4 @@
-//! The liveness probes in flight. A probe is a [`Question`].
+//! The liveness probes in flight. A probe is a [`Probe`].
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -15,13 +15,13 @@ const QUESTIONS_MAX: usize = 1024;
 
 /// Probes in flight by id, at most one per address.
 #[derive(Debug, Default)]
-pub(super) struct Questions {
-    open: BTreeMap<u32, Question>,
+pub(super) struct Probes {
+    open: BTreeMap<u32, Probe>,
     last: u32,
 }
 
 #[derive(Debug)]
-pub(super) struct Question {
+pub(super) struct Probe {
     /// The address being probed.
     pub(super) target: Arc<str>,
     /// The generation that must answer.
@@ -34,14 +34,14 @@ pub(super) struct Question {
 #[derive(Debug)]
 pub(super) enum Reason {
     /// The connection to a member broke. If it does not answer, it is declared dead.
-    InvariantViolation(Peer),
+    ConnectionBroken(Peer),
     /// An unknown node sent these packets. They are handled once it answers.
     Stranger(Vec<Bytes>),
 }
 
-impl Questions {
+impl Probes {
     /// Adds a probe and returns its id; `None` if there are too many.
-    pub(super) fn add(&mut self, question: Question) -> Option<u32> {
+    pub(super) fn add(&mut self, question: Probe) -> Option<u32> {
         if self.open.len() >= QUESTIONS_MAX {
             return None;
         }
@@ -50,15 +50,15 @@ impl Questions {
         Some(self.last)
     }
 
-    pub(super) fn get(&self, number: u32) -> Option<&Question> {
+    pub(super) fn get(&self, number: u32) -> Option<&Probe> {
         self.open.get(&number)
     }
 
-    pub(super) fn remove(&mut self, number: u32) -> Option<Question> {
+    pub(super) fn remove(&mut self, number: u32) -> Option<Probe> {
         self.open.remove(&number)
     }
 
-    pub(super) fn about(&mut self, address: &str) -> Option<&mut Question> {
+    pub(super) fn about(&mut self, address: &str) -> Option<&mut Probe> {
         self.open.values_mut().find(|question| *question.target == *address)
     }
 }

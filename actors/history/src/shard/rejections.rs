@@ -14,18 +14,18 @@ use perdure_runtime::{Ctx, lock};
 use super::{Shard, commit::AfterCommit, handover::Ownership, message::ShardMsg};
 
 /// An error and the callback that sends it.
-type Refusal = (ServiceError, Refuse);
+type HeldRejection = (ServiceError, Refuse);
 
 /// Rejections that wait for a lease check. `None` after the handover, when rejections come from other nodes.
-pub(super) struct Refusals(Arc<Mutex<Option<Vec<Refusal>>>>);
+pub(super) struct HeldRejections(Arc<Mutex<Option<Vec<HeldRejection>>>>);
 
-impl Default for Refusals {
+impl Default for HeldRejections {
     fn default() -> Self {
         Self(Arc::new(Mutex::new(Some(Vec::new()))))
     }
 }
 
-impl Refusals {
+impl HeldRejections {
     /// Sends the held rejections and stops holding new ones.
     pub(super) fn close(&self) {
         let left = lock(&self.0).take();
@@ -33,7 +33,7 @@ impl Refusals {
     }
 }
 
-impl Drop for Refusals {
+impl Drop for HeldRejections {
     fn drop(&mut self) {
         // Holders of this shard's calls still share this list. The callers must not wait for those holders.
         drop(lock(&self.0).take());

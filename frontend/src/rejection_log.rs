@@ -13,7 +13,7 @@ const ADDRESSES_MAX: usize = 1_000;
 
 /// Records when each address was last logged.
 #[derive(Debug, Default)]
-pub(crate) struct Refusals(Mutex<HashMap<Option<IpAddr>, Named>>);
+pub(crate) struct RejectionLog(Mutex<HashMap<Option<IpAddr>, Named>>);
 
 #[derive(Debug)]
 struct Named {
@@ -22,7 +22,7 @@ struct Named {
     more: u32,
 }
 
-impl Refusals {
+impl RejectionLog {
     /// If a rejection of `address` should be logged now, returns the number suppressed since the last line.
     pub(crate) fn worth_a_line(&self, address: Option<IpAddr>) -> Option<u32> {
         let now = Instant::now();
@@ -52,7 +52,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_address_is_named_once_a_minute() {
-        let refusals = Refusals::default();
+        let refusals = RejectionLog::default();
         let address = |last| Some(IpAddr::from([10, 0, 0, last]));
         assert_eq!(refusals.worth_a_line(address(1)), Some(0));
         assert_eq!((refusals.worth_a_line(address(1)), refusals.worth_a_line(address(1))), (None, None));

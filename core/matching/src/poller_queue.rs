@@ -8,12 +8,12 @@ use crate::PollId;
 
 /// Waiting polls, oldest first. A requeued poll keeps its original position.
 #[derive(Debug, Default)]
-pub(crate) struct Line {
+pub(crate) struct PollerQueue {
     waiting: BTreeMap<PollId, Timestamp>,
     deadlines: BTreeSet<(Timestamp, PollId)>,
 }
 
-impl Line {
+impl PollerQueue {
     pub(crate) fn insert(&mut self, poll: PollId, deadline: Timestamp) {
         self.waiting.insert(poll, deadline);
         self.deadlines.insert((deadline, poll));

@@ -26,7 +26,7 @@ pub struct PollerNote<'a> {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct PollerHistory {
     pollers: BTreeMap<String, Poller>,
 }
 
@@ -38,7 +38,7 @@ struct Poller {
     deployment: Option<WorkerDeploymentOptions>,
 }
 
-impl Seen {
+impl PollerHistory {
     pub(crate) fn note(&mut self, now: Timestamp, note: PollerNote<'_>) {
         if let Some(poller) = self.pollers.get_mut(note.identity) {
             poller.last_access = now;
