@@ -2,52 +2,17 @@
 
 use std::{fmt::Write, time::Duration};
 
-/// Units and their length in nanoseconds. A name comes before any shorter name that is its prefix.
-const UNITS: [(&str, u128); 9] = [
-    ("ns", 1),
-    ("us", 1_000),
-    ("µs", 1_000),
-    ("μs", 1_000),
-    ("ms", 1_000_000),
-    ("s", 1_000_000_000),
-    ("m", 60_000_000_000),
-    ("h", 3_600_000_000_000),
-    ("d", 86_400_000_000_000),
-];
-
-/// The longest duration that Temporal can hold (a signed 64-bit count of nanoseconds, about 292 years).
-const NANOS_MAX: u128 = i64::MAX as u128;
+use perdure_kernel::go_duration;
 
 /// Parses a duration: a sequence of numbers with units (`1h30m`; units `ns us µs ms s m h d`, where a day is 24 hours),
 /// or a bare number of seconds. Negative durations are rejected, because no setting uses them.
 pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
-    const FORM: &str = "a duration such as 10s, 1m30s, 250ms or 14d, or a number of seconds";
+    const FORM: &str = "a duration such as 10s, 1m30s, 250ms or 14d, or a number of seconds, of at most 292 years";
     if !text.is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.') {
         return parse_duration(&format!("{text}s"));
     }
-    let mut rest = text.strip_prefix('+').unwrap_or(text);
-    if rest.is_empty() {
-        return Err(FORM);
-    }
-    let mut total: u128 = 0;
-    while !rest.is_empty() {
-        let (whole, tail) = digits(rest);
-        let (fraction, tail) = match tail.strip_prefix('.') {
-            Some(tail) => digits(tail),
-            None => ("", tail),
-        };
-        if whole.is_empty() && fraction.is_empty() {
-            return Err(FORM);
-        }
-        let (unit, tail) =
-            UNITS.iter().find_map(|(name, nanos)| tail.strip_prefix(name).map(|tail| (*nanos, tail))).ok_or(FORM)?;
-        total = total.saturating_add(scaled(whole, fraction, unit).ok_or("a duration of at most 292 years")?);
-        rest = tail;
-    }
-    if total > NANOS_MAX {
-        return Err("a duration of at most 292 years");
-    }
-    Ok(from_nanos(total))
+    let nanos = go_duration::parse_with_days(text).filter(|_| !text.starts_with('-')).ok_or(FORM)?;
+    Ok(Duration::from_nanos(nanos.unsigned_abs()))
 }
 
 /// Writes a duration so that [`parse_duration`] reads the same one back.
@@ -68,25 +33,6 @@ pub fn format_duration(duration: Duration) -> String {
         let _ = write!(text, "{nanos}ns");
     }
     if text.is_empty() { "0s".to_owned() } else { text }
-}
-
-fn digits(text: &str) -> (&str, &str) {
-    text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
-}
-
-/// `whole.fraction` times `unit`, truncated to whole nanoseconds.
-fn scaled(whole: &str, fraction: &str, unit: u128) -> Option<u128> {
-    // Digits past the fifteenth are below a nanosecond for every unit.
-    let fraction = &fraction[..fraction.len().min(15)];
-    let whole: u128 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
-    let part: u128 = if fraction.is_empty() { 0 } else { fraction.parse().ok()? };
-    let scale = 10u128.pow(u32::try_from(fraction.len()).ok()?);
-    whole.checked_mul(unit)?.checked_add(part * unit / scale)
-}
-
-fn from_nanos(nanos: u128) -> Duration {
-    // Both fit: the caller has checked that nanos is within an i64.
-    Duration::new((nanos / 1_000_000_000) as u64, (nanos % 1_000_000_000) as u32)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use perdure_kernel::go_duration;
 use sqlx::{
     AssertSqlSafe, ConnectOptions, MySqlConnection, Row,
     mysql::{MySqlConnectOptions, MySqlSslMode},
@@ -257,14 +258,5 @@ impl Connector {
 
 /// Parses a duration as Temporal's driver does: `10s`, `500ms`, `1m`.
 fn duration(text: &str) -> Option<Duration> {
-    let unit = text.find(|c: char| c.is_ascii_alphabetic())?;
-    let (number, unit) = text.split_at(unit);
-    let number: u32 = number.parse().ok()?;
-    let unit = match unit {
-        "ms" => Duration::from_millis(1),
-        "s" => Duration::from_secs(1),
-        "m" => Duration::from_secs(60),
-        _ => return None,
-    };
-    unit.checked_mul(number)
+    u64::try_from(go_duration::parse(text)?).ok().map(Duration::from_nanos)
 }
