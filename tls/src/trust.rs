@@ -23,6 +23,35 @@ use crate::{
     provider,
 };
 
+/// Implements the methods that check handshake signatures by delegating to a field. They are the same in rustls's
+/// client and server traits.
+macro_rules! verify_signatures_with {
+    ($($field:ident).+) => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            peer: &CertificateDer<'_>,
+            signed: &rustls::DigitallySignedStruct,
+        ) -> Result<rustls::client::danger::HandshakeSignatureValid, Error> {
+            self.$($field).+.verify_tls12_signature(message, &crate::masked::readable(peer), signed)
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            peer: &CertificateDer<'_>,
+            signed: &rustls::DigitallySignedStruct,
+        ) -> Result<rustls::client::danger::HandshakeSignatureValid, Error> {
+            self.$($field).+.verify_tls13_signature(message, &crate::masked::readable(peer), signed)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
+            self.$($field).+.supported_verify_schemes()
+        }
+    };
+}
+pub(crate) use verify_signatures_with;
+
 /// The text by which `rustls` reports a CA certificate used as a leaf. It has no error variant for this.
 const MARKED_AS_AUTHORITY: &str = "CaUsedAsEndEntity";
 
@@ -68,7 +97,7 @@ fn roots(certificates: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
 /// Verifies server certificates.
 #[derive(Debug)]
 pub(crate) struct Servers {
-    usual: Arc<WebPkiServerVerifier>,
+    pub(crate) usual: Arc<WebPkiServerVerifier>,
     trusted: Trusted,
     /// Empty for the system's CAs, whose certificates all meet the rules of rustls.
     chains: Chains,
@@ -129,27 +158,7 @@ impl ServerCertVerifier for Servers {
         }
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        server: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls12_signature(message, &readable(server), signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        server: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, &readable(server), signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.supported_verify_schemes()
-    }
+    verify_signatures_with!(usual);
 }
 
 /// Accepts any server certificate, for `disableHostVerification`.
@@ -227,27 +236,7 @@ impl ClientCertVerifier for Clients {
         Ok(ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        client: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls12_signature(message, &readable(client), signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        client: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, &readable(client), signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.supported_verify_schemes()
-    }
+    verify_signatures_with!(usual);
 }
 
 #[cfg(test)]
