@@ -26,6 +26,7 @@ pub mod time;
 pub mod time_skipping;
 pub mod time_zones;
 pub mod visibility;
+pub mod where_clause;
 
 pub use callback_url::{AddressRule, AllowedAddresses, CallbackUrl};
 pub use circuit_breaker::CircuitBreaker;

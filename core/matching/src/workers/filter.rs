@@ -1,12 +1,13 @@
 //! Evaluates `ListWorkers` filters.
 
-use perdure_kernel::Timestamp;
+use perdure_kernel::{
+    Timestamp,
+    where_clause::{Comparison, Expr, Operand, QueryError, parse},
+};
 use perdure_proto::api::{
     enums::WorkerStatus,
     worker::{WorkerHeartbeat, WorkerHostInfo},
 };
-
-use super::query::{Comparison, Expr, Operand, QueryError, parse};
 
 /// A filter over worker heartbeats.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,8 +30,8 @@ impl Filter {
 
 fn answer(expr: &Expr, worker: &WorkerHeartbeat) -> Result<bool, Unanswerable> {
     match expr {
-        Expr::And(left, right) => Ok(answer(left, worker)? && answer(right, worker)?),
-        Expr::Or(left, right) => Ok(answer(left, worker)? || answer(right, worker)?),
+        Expr::All(parts) => parts.iter().try_fold(true, |all, part| Ok(all && answer(part, worker)?)),
+        Expr::Any(parts) => parts.iter().try_fold(false, |any, part| Ok(any || answer(part, worker)?)),
         Expr::Compare { left, comparison, right } => match column(left, worker)? {
             Column::Text(found) => {
                 let Operand::Text(wanted) = right else { return Err(Unanswerable) };

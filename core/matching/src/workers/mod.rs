@@ -5,7 +5,6 @@
 //! [`OVERSHOOT_MAX`] times the capacity, new workers are ignored.
 
 mod filter;
-mod query;
 
 use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 
@@ -14,7 +13,7 @@ use perdure_proto::api::{enums::WorkerStatus, worker::WorkerHeartbeat};
 
 pub use filter::Filter;
 pub use perdure_kernel::settings::RegistrySettings;
-pub use query::QueryError;
+pub use perdure_kernel::where_clause::QueryError;
 
 /// Task queue name prefixes of the server's system workers.
 const SYSTEM_QUEUE_PREFIXES: [&str; 2] = ["temporal-sys-", "temporal-archival-tq"];

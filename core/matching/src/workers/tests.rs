@@ -167,3 +167,12 @@ fn lru_eviction_spares_recent_workers() {
     assert_eq!(registry.len(), 3);
     assert!(registry.get(&ns("b"), "k9").is_some());
 }
+
+#[test]
+fn a_long_filter_does_not_overflow_the_stack() {
+    let worker = WorkerHeartbeat { sdk_name: "go".to_owned(), ..Default::default() };
+    for word in [" and ", " or "] {
+        let filter = Filter::parse(&vec!["SdkName='go'"; 100_000].join(word));
+        assert!(filter.is_ok_and(|filter| filter.matches(&worker)));
+    }
+}

@@ -1,7 +1,8 @@
-//! Parses `ListWorkers` filters: the conditions of an SQL `where` clause.
+//! Parses the conditions of an SQL `where` clause, as `ListWorkers` filters and workflow rules write them. Visibility
+//! queries have a richer language, in `perdure-visibility`.
 //!
-//! Valid syntax that the filter cannot evaluate (`in`, `like`, functions, arithmetic on columns) is parsed as
-//! [`Expr::Unsupported`]. As in Temporal, such a condition matches no worker.
+//! Valid syntax that neither can evaluate (`in`, `like`, functions, arithmetic on columns) is parsed as
+//! [`Expr::Unsupported`].
 
 use std::fmt;
 
@@ -87,38 +88,60 @@ impl fmt::Display for QueryError {
     }
 }
 
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Comparison {
+pub enum Comparison {
+    /// `=`
     Equal,
+    /// `!=` or `<>`
     NotEqual,
+    /// `<`
     Less,
+    /// `<=`
     LessOrEqual,
+    /// `>`
     Greater,
+    /// `>=`
     GreaterOrEqual,
+    /// `starts_with`
     StartsWith,
+    /// `not starts_with`
     NotStartsWith,
 }
 
+/// One side of a condition.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Operand {
+pub enum Operand {
+    /// A column name.
     Column(String),
+    /// A string literal, unescaped.
     Text(String),
+    /// A number, as written.
     Number(String),
+    /// A constant, function call, tuple or arithmetic expression.
     Other,
 }
 
+/// A parsed clause. A chain of `and` or `or` is one flat node, so that its length does not affect recursion depth.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Expr {
-    And(Box<Expr>, Box<Expr>),
-    Or(Box<Expr>, Box<Expr>),
+#[expect(missing_docs, reason = "the variants' comments name their fields")]
+pub enum Expr {
+    /// Conditions joined by `and`.
+    All(Vec<Expr>),
+    /// Conditions joined by `or`.
+    Any(Vec<Expr>),
+    /// `left comparison right`
     Compare { left: Operand, comparison: Comparison, right: Operand },
+    /// `left [not] between from and to`
     Between { left: Operand, negated: bool, from: Operand, to: Operand },
+    /// `left is [not] null`
     IsNull { left: Operand, negated: bool },
+    /// Any other valid condition.
     Unsupported,
 }
 
 /// Parses a non-empty filter.
-pub(super) fn parse(query: &str) -> Result<Expr, QueryError> {
+pub fn parse(query: &str) -> Result<Expr, QueryError> {
     let query = query.trim();
     let lower = query.to_lowercase();
     if lower.starts_with("where ") || lower.starts_with("select ") {
@@ -251,19 +274,19 @@ impl Parser<'_> {
     }
 
     fn disjunction(&mut self, depth: usize) -> Result<Expr, QueryError> {
-        let mut expr = self.conjunction(depth)?;
+        let mut parts = vec![self.conjunction(depth)?];
         while self.take_word("or") {
-            expr = Expr::Or(Box::new(expr), Box::new(self.conjunction(depth)?));
+            parts.push(self.conjunction(depth)?);
         }
-        Ok(expr)
+        Ok(if parts.len() == 1 { parts.remove(0) } else { Expr::Any(parts) })
     }
 
     fn conjunction(&mut self, depth: usize) -> Result<Expr, QueryError> {
-        let mut expr = self.negation(depth)?;
+        let mut parts = vec![self.negation(depth)?];
         while self.take_word("and") {
-            expr = Expr::And(Box::new(expr), Box::new(self.negation(depth)?));
+            parts.push(self.negation(depth)?);
         }
-        Ok(expr)
+        Ok(if parts.len() == 1 { parts.remove(0) } else { Expr::All(parts) })
     }
 
     fn negation(&mut self, depth: usize) -> Result<Expr, QueryError> {
@@ -397,7 +420,8 @@ impl Parser<'_> {
         let mut name = if !quoted && word.eq_ignore_ascii_case("status") { "status".into() } else { word.to_owned() };
         while self.take_symbol(".") {
             let Token::Word(part, _) = self.advance() else { return Err(self.malformed()) };
-            name = format!("{name}.{part}");
+            name.push('.');
+            name.push_str(&part);
         }
         Ok(Operand::Column(name))
     }
