@@ -1,12 +1,15 @@
 //! API messages as JSON, for SDK replay, codec servers and history files.
 
+use std::sync::LazyLock;
+
+use perdure_json::{Schema, Takes, schema::MessageId};
 use perdure_proto::api::{
     common::{Payload, Payloads},
     history::HistoryEvent,
 };
-use prost_reflect::{DeserializeOptions, DynamicMessage, Kind, MessageDescriptor};
+use prost::Message;
 
-use crate::values::{descriptor, dynamic, prefix};
+static SCHEMA: LazyLock<Option<Schema>> = LazyLock::new(|| Schema::new().ok());
 
 const EVENT: &str = "temporal.api.history.v1.HistoryEvent";
 
@@ -31,22 +34,17 @@ pub(crate) fn values(json: &str) -> usize {
 
 /// An event as JSON, in the form that SDKs replay.
 pub(crate) fn event_json(event: &HistoryEvent) -> Option<Vec<u8>> {
-    serde_json::to_vec(&dynamic(EVENT, event)?).ok()
+    write(EVENT, event)
 }
 
 /// A payload as JSON, in the form that codec servers take.
 pub(crate) fn payload_json(payload: &Payload) -> Option<String> {
-    serde_json::to_string(&dynamic("temporal.api.common.v1.Payload", payload)?).ok()
+    String::from_utf8(write("temporal.api.common.v1.Payload", payload)?).ok()
 }
 
 /// Parses payloads from a codec server's JSON; `None` if it is invalid.
 pub(crate) fn payloads_from_json(json: &str) -> Option<Payloads> {
-    if values(json) > VALUES_MAX {
-        return None;
-    }
-    let descriptor = descriptor("temporal.api.common.v1.Payloads")?;
-    let value = serde_json::from_str::<serde_json::Value>(json).ok()?;
-    DynamicMessage::deserialize(descriptor, value).ok()?.transcode_to().ok()
+    read("temporal.api.common.v1.Payloads", Takes::default(), json).ok()
 }
 
 /// Parses an event, ignoring unknown fields. Enum values may use their short names, such as `ActivityTaskFailed`.
@@ -55,46 +53,28 @@ pub(crate) fn payloads_from_json(json: &str) -> Option<Payloads> {
 ///
 /// The JSON is not a valid event.
 pub(crate) fn event_from_json(json: &str) -> Result<HistoryEvent, String> {
+    read(EVENT, Takes { unknown_fields: true, ..Takes::default() }, json)
+}
+
+fn message_type(name: &str) -> Option<(&'static Schema, MessageId)> {
+    let schema = SCHEMA.as_ref()?;
+    Some((schema, schema.find(name)?))
+}
+
+fn write(name: &str, message: &impl Message) -> Option<Vec<u8>> {
+    let (schema, id) = message_type(name)?;
+    perdure_json::write(schema, id, false, &message.encode_to_vec()).ok()
+}
+
+fn read<M: Message + Default>(name: &str, takes: Takes, json: &str) -> Result<M, String> {
     if values(json) > VALUES_MAX {
         return Err(format!("it has more than {VALUES_MAX} values"));
     }
-    let descriptor = descriptor(EVENT).ok_or("the HistoryEvent descriptor is missing")?;
-    let mut value: serde_json::Value = serde_json::from_str(json).map_err(|error| error.to_string())?;
-    with_whole_names(&mut value, &descriptor);
-    let options = DeserializeOptions::new().deny_unknown_fields(false);
-    let event =
-        DynamicMessage::deserialize_with_options(descriptor, value, &options).map_err(|error| error.to_string())?;
-    event.transcode_to().map_err(|error| error.to_string())
-}
-
-/// Expands short enum names to their protobuf names. The JSON parser's depth limit bounds the recursion.
-fn with_whole_names(value: &mut serde_json::Value, of: &MessageDescriptor) {
-    let Some(object) = value.as_object_mut() else { return };
-    for (name, value) in object {
-        let Some(field) = of.get_field_by_json_name(name).or_else(|| of.get_field_by_name(name)) else { continue };
-        let kind = match field.kind() {
-            Kind::Message(message) if message.is_map_entry() => message.map_entry_value_field().kind(),
-            kind => kind,
-        };
-        let values: Vec<&mut serde_json::Value> = match value {
-            serde_json::Value::Array(values) => values.iter_mut().collect(),
-            serde_json::Value::Object(entries) if field.is_map() => entries.values_mut().collect(),
-            value => vec![value],
-        };
-        for value in values {
-            match &kind {
-                Kind::Message(message) => with_whole_names(value, message),
-                Kind::Enum(of) => {
-                    let short = value.as_str().filter(|name| of.get_value_by_name(name).is_none());
-                    let whole = short.map(|name| prefix(of.name()) + prefix(name).trim_end_matches('_'));
-                    if let Some(whole) = whole.filter(|name| of.get_value_by_name(name).is_some()) {
-                        *value = whole.into();
-                    }
-                }
-                _ => {}
-            }
-        }
-    }
+    // The reader alone would accept empty input, and ignore text after the value.
+    serde_json::from_str::<serde::de::IgnoredAny>(json).map_err(|error| error.to_string())?;
+    let (schema, id) = message_type(name).ok_or_else(|| format!("the descriptor of {name} is missing"))?;
+    let bytes = perdure_json::read(schema, id, takes, json.as_bytes()).map_err(|error| error.to_string())?;
+    M::decode(bytes.as_slice()).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

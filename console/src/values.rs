@@ -38,7 +38,7 @@ static DESCRIPTORS: LazyLock<Option<DescriptorPool>> = LazyLock::new(|| {
 });
 
 /// The descriptor of a message type.
-pub(crate) fn descriptor(name: &str) -> Option<MessageDescriptor> {
+fn descriptor(name: &str) -> Option<MessageDescriptor> {
     DESCRIPTORS.as_ref()?.get_message_by_name(name)
 }
 
@@ -143,7 +143,7 @@ fn key_text(key: &MapKey) -> String {
 }
 
 /// `RetryState` prefixes its values with `RETRY_STATE_`.
-pub(crate) fn prefix(name: &str) -> String {
+fn prefix(name: &str) -> String {
     let mut prefix = String::new();
     for letter in name.chars() {
         if letter.is_ascii_uppercase() && !prefix.is_empty() {
