@@ -1,7 +1,7 @@
-//! What one commit of a workflow costs in the machine: decide, encode what it touched, encode the record.
+//! Measures one workflow commit in the state machine: decide, encode the changed items, encode the record.
 //!
-//! Each step runs on a workflow with 2 and with 2,000 pending activities: the cost must not grow with what
-//! is pending. `cargo bench -p perdure-bench --bench execution`.
+//! Each step runs with 2 and with 2,000 pending activities: the cost must not grow with their number. Run with `cargo
+//! bench -p perdure-bench --bench execution`.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on has failed")]
 #![allow(missing_docs, reason = "criterion's macros")]
@@ -39,10 +39,10 @@ use perdure_proto::{
 };
 use prost::Message;
 
-/// Pending activities of the workflows that are compared.
+/// The numbers of pending activities to compare.
 const PENDING: [usize; 2] = [2, 2_000];
 
-/// A namespace and a time to decide in.
+/// The namespace and time that decisions use.
 struct World {
     namespace: Namespace,
     now: Timestamp,
@@ -117,7 +117,7 @@ fn ping() -> Signal {
     Signal { attributes, request_id: "signal-id".to_owned(), links: Vec::new() }
 }
 
-/// A started run without a workflow task that a worker has.
+/// A started run with no workflow task in flight.
 fn begin(world: &World) -> WorkflowState {
     let request = StartWorkflowExecutionRequest {
         workflow_id: "workflow".to_owned(),
@@ -130,7 +130,7 @@ fn begin(world: &World) -> WorkflowState {
     world.decide(|env| NewRun::from_request(key, request, env).begin(env).state)
 }
 
-/// A worker takes the pending workflow task.
+/// Starts the pending workflow task.
 fn take_task(world: &World, state: &WorkflowState) -> WorkflowState {
     let task = state.task().unwrap();
     let matched = start_task::Match {
@@ -160,7 +160,7 @@ fn complete(world: &World, state: &WorkflowState, commands: Vec<Command>) -> Tra
         .unwrap()
 }
 
-/// A run with `pending` activities, the first of them started. Returns it with the first one's task.
+/// Returns a run with `pending` activities, the first of them started, and that activity's task.
 fn with_pending(world: &World, pending: usize) -> (WorkflowState, records::QueuedTask) {
     let scheduled = complete(world, &take_task(world, &begin(world)), (0..pending).map(schedule).collect());
     let first = scheduled.tasks.iter().find_map(|task| match task {
@@ -176,7 +176,7 @@ fn with_pending(world: &World, pending: usize) -> (WorkflowState, records::Queue
     (scheduled.state, task)
 }
 
-/// What a shard does with a transition before it is sent to the store.
+/// Encodes a transition as a shard does before storing it.
 fn write(transition: &Transition) -> usize {
     let items = transition.touched_items();
     let items: usize = items.iter().filter_map(|item| item.encode(&transition.state)).map(|bytes| bytes.len()).sum();

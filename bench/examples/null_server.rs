@@ -1,6 +1,5 @@
-//! A server that keeps nothing: it answers the calls of the scenarios `empty` and `one-activity`
-//! from canned messages, pairing starts with polls in memory. What the load tool reaches against it
-//! is the most that the load tool and the gRPC stack allow.
+//! A server that stores nothing. It answers the `empty` and `one-activity` scenarios with canned messages, matching
+//! starts with polls in memory. Throughput against it is the upper bound set by the load generator and the gRPC stack.
 //!
 //! `cargo run --release -p perdure-bench --example null_server -- --port 7233`
 
@@ -43,17 +42,17 @@ use tonic_prost::ProstCodec;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Streams of one connection, so that the load tool never waits for one.
+/// Streams per connection: enough that the load generator never waits.
 const MAX_STREAMS: u32 = 10_000;
 
-/// Answers `empty` and `one-activity` load and keeps nothing.
+/// Serves `empty` and `one-activity` load and stores nothing.
 #[derive(Debug, Parser)]
 #[command(name = "null_server")]
 struct Arguments {
     /// Port on 127.0.0.1.
     #[arg(long, default_value_t = 7233)]
     port: u16,
-    /// Threads of the runtime.
+    /// Number of runtime threads.
     #[arg(long, default_value_t = 1)]
     threads: usize,
 }
@@ -70,10 +69,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// A run by its number, which is its run id and its task token too.
+/// A run's number, which is also its run id and task token.
 type Run = u64;
 
-/// Tasks that nobody has polled, or polls that have no task.
+/// Unpolled tasks, or polls waiting for a task.
 #[derive(Debug)]
 struct Pairing<T> {
     tasks: VecDeque<T>,
@@ -91,7 +90,7 @@ impl<T> Pairing<T> {
         while let Some(poll) = self.polls.pop_front() {
             match poll.send(task) {
                 Ok(()) => return,
-                // That poller is gone.
+                // That poller has disconnected.
                 Err(back) => task = back,
             }
         }
@@ -115,7 +114,7 @@ struct WorkflowTask {
     second: bool,
 }
 
-/// What is known of the close of a run, until somebody has read it.
+/// A run's close state, kept until a client reads it.
 #[derive(Debug)]
 enum Close {
     Happened,
@@ -286,7 +285,7 @@ fn run_of(token: &[u8]) -> Result<Run, Status> {
     Ok(Run::from_be_bytes(bytes))
 }
 
-/// A handler as tonic wants it.
+/// Adapts a handler to tonic.
 struct Unary<H>(NullServer, H);
 
 impl<M, R, F, H> UnaryService<M> for Unary<H>

@@ -1,4 +1,4 @@
-//! A server process of our own: started on a free port, killed by its handle.
+//! A child server process, started on a free port and killed through its handle.
 
 use std::{
     fs::File,
@@ -18,23 +18,22 @@ pub struct ServerCommand {
 }
 
 impl ServerCommand {
-    /// `program server start-dev --headless --ip 127.0.0.1`, which Temporal's command line and
-    /// Perdure both understand.
+    /// `program server start-dev --headless --ip 127.0.0.1`, which both the Temporal CLI and Perdure accept.
     pub fn start_dev(program: impl Into<PathBuf>) -> Self {
         let arguments = ["server", "start-dev", "--headless", "--ip", "127.0.0.1"];
         Self { program: program.into(), arguments: arguments.iter().map(|text| (*text).to_owned()).collect() }
     }
 
-    /// With further arguments.
+    /// Appends arguments.
     pub fn with<'a>(mut self, more: impl IntoIterator<Item = &'a str>) -> Self {
         self.arguments.extend(more.into_iter().map(str::to_owned));
         self
     }
 
-    /// Starts it on `port`, appending what it prints to `log`.
+    /// Starts the server on `port`, appending its output to `log`.
     ///
     /// # Errors
-    /// When the program cannot be started or the log cannot be written.
+    /// If the program cannot be started or the log cannot be written.
     pub fn start(&self, port: u16, log: &Path) -> io::Result<ChildServer> {
         let log = File::options().create(true).append(true).open(log)?;
         let child = Command::new(&self.program)
@@ -67,10 +66,10 @@ impl ChildServer {
         self.child.id()
     }
 
-    /// Kills it at once (SIGKILL) and waits until it is gone.
+    /// Kills the server (SIGKILL) and waits for it to exit.
     ///
     /// # Errors
-    /// When it had exited by itself: then something else went wrong.
+    /// If it had already exited, which indicates another failure.
     pub fn kill(mut self) -> io::Result<()> {
         if let Some(status) = self.child.try_wait()? {
             return Err(io::Error::other(format!("the server had exited by itself: {status}")));
@@ -82,17 +81,17 @@ impl ChildServer {
 
 impl Drop for ChildServer {
     fn drop(&mut self) {
-        // Both fail only when it is gone already.
+        // Both fail only if the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// A port of 127.0.0.1 to listen on. A connection to it has ended here, so for a minute the system gives it to nobody
-/// who asks for any port, clients' connections included.
+/// Returns a free port on 127.0.0.1. The port is left in `TIME_WAIT`, so for a minute the OS does not assign it as an
+/// ephemeral port, even to outgoing connections.
 ///
 /// # Errors
-/// When no port is free.
+/// If no port is free.
 pub fn free_port() -> io::Result<u16> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let address = listener.local_addr()?;

@@ -21,7 +21,7 @@ pub use perdure_chaos::workload::calls::{
 
 use crate::credentials::{Bearer, Credentials};
 
-/// The stub that all calls go through. A clone shares its connection.
+/// The client stub for all calls. Clones share the connection.
 pub type Rpc = WorkflowServiceClient<InterceptedService<Channel, Bearer>>;
 
 /// Calls in flight on one connection. HTTP/2 servers commonly allow 100 to 250 streams, and long
@@ -33,10 +33,10 @@ pub const STREAMS_PER_CONNECTION: usize = 100;
 pub struct Connections(Vec<Rpc>);
 
 impl Connections {
-    /// Connections for `streams` calls in flight, opened when first used and reopened when broken.
+    /// Enough connections for `streams` calls in flight. They connect lazily and reconnect when broken.
     ///
     /// # Errors
-    /// In words, when `address` is not `host:port` or the credentials cannot be used.
+    /// If `address` is not `host:port` or the credentials are unusable.
     pub fn for_streams(address: &str, credentials: &Credentials, streams: usize) -> Result<Self, String> {
         let (tls, bearer) = (credentials.tls()?, credentials.bearer()?);
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
@@ -56,15 +56,15 @@ impl Connections {
         Ok(Self((0..count).map(connect).collect()))
     }
 
-    /// The connection of the `index`-th user; users are spread evenly.
+    /// The connection for caller `index`; callers are spread evenly.
     pub fn pick(&self, index: usize) -> Rpc {
         self.0[index % self.0.len()].clone()
     }
 
-    /// Waits until the server serves `namespace`, asking every `pause`.
+    /// Waits until the server serves `namespace`, polling every `pause`.
     ///
     /// # Errors
-    /// The last refusal, when `limit` has passed.
+    /// The last error, once `limit` has passed.
     pub async fn wait_ready(&self, namespace: &str, pause: Duration, limit: Duration) -> Result<(), Status> {
         let given_up = Instant::now() + limit;
         loop {

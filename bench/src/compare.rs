@@ -1,4 +1,4 @@
-//! Sweeps concurrency over several servers on this machine, one after the other, and prints a table.
+//! Sweeps concurrency over several local servers in turn and prints a table.
 
 use std::{
     fmt::Write as _,
@@ -17,26 +17,26 @@ use crate::{
     scenario::Scenario,
 };
 
-/// Lifts every rate limit of Temporal's server that this load could meet, so that its own speed is
-/// measured and not its defaults. A key a line.
+/// Raises every Temporal rate limit that this load could hit, to measure the server rather than its defaults. One key
+/// per line.
 const LIMITS: &str = include_str!("../limits.yaml");
-/// What they are lifted to.
+/// The value they are raised to.
 const LIFTED: &str = "1000000";
-/// A sweep ends when this many levels in a row were below the best: more load only makes queues.
+/// A sweep ends after this many consecutive levels below the best: more load only adds queueing.
 const LEVELS_BELOW_BEST: usize = 2;
-/// SQLite settings with which Temporal's file database is not held back by its rollback journal.
+/// SQLite pragmas that keep the rollback journal from slowing Temporal's file database.
 const WAL: [&str; 4] = ["--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=NORMAL"];
 
 /// What to compare.
 #[derive(Debug, Clone, Args)]
 pub struct CompareOptions {
-    /// Perdure's binary; without it Perdure is left out.
+    /// Perdure binary; if omitted, Perdure is skipped.
     #[arg(long, env = "PERDURE_BIN")]
     pub perdure: Option<PathBuf>,
-    /// Temporal's command line.
+    /// Temporal CLI binary.
     #[arg(long, default_value = "temporal")]
     pub temporal: PathBuf,
-    /// The null server; without it the one beside this program, when there is one.
+    /// Null server binary; defaults to the one next to this program, if any.
     #[arg(long)]
     pub null_server: Option<PathBuf>,
     /// Only servers whose name contains this.
@@ -45,23 +45,23 @@ pub struct CompareOptions {
     /// Scenario to sweep.
     #[arg(long, value_enum, default_value_t = Scenario::OneActivity)]
     pub scenario: Scenario,
-    /// Operations in flight, level by level.
+    /// Concurrency levels (operations in flight).
     #[arg(long, value_delimiter = ',', default_values_t = [1, 4, 16, 64, 256],
         value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub levels: Vec<u32>,
-    /// Seconds that each level is measured.
+    /// Seconds to measure each level.
     #[arg(long, default_value_t = 4.0, value_parser = positive)]
     pub seconds: f64,
-    /// Seconds of load before each measurement.
+    /// Seconds of warm-up before each measurement.
     #[arg(long, default_value_t = 1.0, value_parser = positive)]
     pub warmup_seconds: f64,
-    /// Threads of the load tool.
+    /// Load generator threads.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=256))]
     pub threads: u32,
     /// Keep workflows on a sticky queue.
     #[arg(long)]
     pub sticky: bool,
-    /// Leave Temporal's rate limits as they come.
+    /// Keep Temporal's default rate limits.
     #[arg(long)]
     pub temporal_defaults: bool,
     /// Print all reports as JSON.
@@ -73,18 +73,18 @@ pub struct CompareOptions {
 struct Target {
     name: &'static str,
     command: ServerCommand,
-    /// Give it `--db-filename` of a new file.
+    /// Whether to pass `--db-filename` with a new file.
     on_file: bool,
 }
 
-/// All levels of one server.
+/// One server's results at all levels.
 #[derive(Debug, Clone, Serialize)]
 pub struct Sweep {
     /// Name of the server and its store.
     pub server: String,
     /// Command line, without port and file.
     pub command: String,
-    /// One report for each level that was measured.
+    /// One report per measured level.
     pub reports: Vec<Report>,
 }
 
@@ -94,7 +94,7 @@ impl Sweep {
     }
 }
 
-/// Limits of Temporal's server that are lifted.
+/// The Temporal limits that are raised.
 fn lifted() -> impl Iterator<Item = &'static str> {
     LIMITS.lines().filter(|line| !line.starts_with('#')).filter_map(|line| Some(line.split_once(':')?.0))
 }
@@ -128,10 +128,10 @@ fn null_server_beside_us() -> Option<PathBuf> {
     path.exists().then_some(path)
 }
 
-/// Measures every server at every level; `progress` is told each report as it comes.
+/// Measures every server at every level, calling `progress` with each report.
 ///
 /// # Errors
-/// In words, when a server cannot be started or a run cannot be made.
+/// If a server cannot be started or a run fails.
 pub fn compare(options: &CompareOptions, mut progress: impl FnMut(&str, &Report)) -> Result<Vec<Sweep>, String> {
     let directory = tempfile::tempdir().map_err(|error| error.to_string())?;
     let mut sweeps = Vec::new();
@@ -196,7 +196,7 @@ fn levels_below_best(reports: &[Report]) -> usize {
     reports.iter().rev().take_while(|report| report.operations_per_second < best).count()
 }
 
-/// The command line as the table's footnote tells it; the lifted limits have a line of their own.
+/// The command line for the table's footnote; the raised limits are printed separately.
 fn shown_command(target: &Target) -> String {
     let program = target.command.program.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let mut words = vec![program];

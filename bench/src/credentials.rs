@@ -1,4 +1,4 @@
-//! What the load tool shows to a server that asks who is there.
+//! TLS and token credentials of the load generator.
 
 use std::{fs, path::PathBuf, sync::Arc};
 
@@ -11,32 +11,32 @@ use tonic::{
     service::Interceptor,
 };
 
-/// The flags of Temporal's command line; the token comes from a file, so that no list of processes shows it.
+/// The same flags as the Temporal CLI, but the token is read from a file to keep it out of process listings.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Credentials {
-    /// Connect with TLS, and check the server's certificate with these authorities.
+    /// Connect with TLS, verifying the server against these CA certificates.
     #[arg(long, value_name = "FILE")]
     pub tls_ca_path: Option<String>,
-    /// Certificate to show.
+    /// Client certificate.
     #[arg(long, value_name = "FILE", requires = "tls_ca_path")]
     pub tls_cert_path: Option<String>,
-    /// Its key.
+    /// Client private key.
     #[arg(long, value_name = "FILE", requires = "tls_cert_path")]
     pub tls_key_path: Option<String>,
-    /// File of the token to show.
+    /// File containing the bearer token.
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
 }
 
-/// The header of a token, if there is one.
+/// The authorization header, if there is a token.
 #[derive(Clone, Debug, Default)]
 pub struct Bearer(Option<MetadataValue<Ascii>>);
 
 impl Credentials {
-    /// TLS towards the server, if it is asked for.
+    /// The client TLS configuration, if requested.
     ///
     /// # Errors
-    /// In words, when a file cannot be used.
+    /// If a file is unusable.
     pub fn tls(&self) -> Result<Option<Arc<ClientSide>>, String> {
         let text = |flag: &Option<String>| flag.clone().unwrap_or_default().into();
         let client = ClientTls {
@@ -52,10 +52,10 @@ impl Credentials {
         Ok(side.map(Arc::new))
     }
 
-    /// The header of the token.
+    /// The authorization header.
     ///
     /// # Errors
-    /// In words, when the file holds none.
+    /// If the file contains no token.
     pub fn bearer(&self) -> Result<Bearer, String> {
         let Some(file) = &self.token_file else { return Ok(Bearer::default()) };
         let wrong = |why: &dyn std::fmt::Display| format!("--token-file {}: {why}", file.display());

@@ -1,8 +1,8 @@
-//! Load generator and comparison. They speak the public gRPC API alone, so the same
-//! program measures Perdure, Temporal's development server and anything else that serves that API.
+//! Load generator and server comparison. Both use only the public gRPC API, so they can measure Perdure, Temporal's
+//! development server or any other implementation.
 //!
-//! - [`run`]: one load run of one [`scenario::Scenario`] against one address; gives a [`report::Report`].
-//! - [`compare`]: starts servers itself and sweeps concurrency over them.
+//! - [`run`]: runs one [`scenario::Scenario`] against one address and returns a [`report::Report`].
+//! - [`compare`]: starts servers and sweeps concurrency over them.
 
 pub mod child;
 pub mod client;

@@ -5,7 +5,7 @@ use std::{fs, io, time::Duration};
 /// Linux reports process times to user space in hundredths of a second on every architecture.
 const TICKS_PER_SECOND: u64 = 100;
 
-/// What a process has used so far.
+/// A process's resource usage so far.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Usage {
     /// User and system time of all threads, exited ones included, and of child processes. Resolution: 10 ms.
@@ -14,24 +14,24 @@ pub struct Usage {
     pub resident_kib: u64,
 }
 
-/// Usage of process `pid`. A database has a process for each connection: the time of children counts, their memory,
-/// which they share, does not.
+/// Usage of process `pid`. A database has a process per connection, so children's CPU time is included. Their memory is
+/// shared and is not.
 ///
 /// # Errors
-/// When there is no such process, or no `/proc` of Linux.
+/// If the process or Linux's `/proc` does not exist.
 pub fn usage(pid: u32) -> io::Result<Usage> {
     let mut usage = own_usage(pid)?;
     let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
-    // One that ends now counts with its parent the next time.
+    // A child that exits now is counted in its parent's time on the next read.
     let living = children.split_whitespace().filter_map(|child| own_usage(child.parse().ok()?).ok());
     usage.cpu += living.map(|child| child.cpu).sum::<Duration>();
     Ok(usage)
 }
 
-/// Usage of several processes together.
+/// Total usage of several processes.
 ///
 /// # Errors
-/// As of [`usage`].
+/// See [`usage`].
 pub fn usage_of_all(pids: &[u32]) -> io::Result<Usage> {
     pids.iter().try_fold(Usage::default(), |sum, pid| {
         let Usage { cpu, resident_kib } = usage(*pid)?;
@@ -39,7 +39,7 @@ pub fn usage_of_all(pids: &[u32]) -> io::Result<Usage> {
     })
 }
 
-/// Without living children.
+/// Usage excluding running children.
 fn own_usage(pid: u32) -> io::Result<Usage> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
@@ -47,10 +47,10 @@ fn own_usage(pid: u32) -> io::Result<Usage> {
 }
 
 fn parse(stat: &str, status: &str) -> Option<Usage> {
-    // The command name may hold spaces and brackets: fields are counted from its last bracket.
+    // The command name may contain spaces and parentheses, so count fields from the last `)`.
     let after_name = &stat[stat.rfind(')')? + 1..];
     let fields: Vec<&str> = after_name.split_whitespace().collect();
-    // User and system time, its own and that of children who have ended.
+    // User and system time of the process and its exited children.
     let ticks = fields.get(11..15)?.iter().map(|field| field.parse::<u64>()).sum::<Result<u64, _>>().ok()?;
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
     let resident_kib = resident.trim().trim_end_matches("kB").trim().parse().ok()?;

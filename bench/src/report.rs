@@ -1,4 +1,4 @@
-//! What a run found, for people and as JSON.
+//! The results of a run, as text and as JSON.
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
@@ -12,14 +12,14 @@ use crate::{
     tally::{Series, Tally},
 };
 
-/// The figures of one run. Times are milliseconds unless the name says otherwise.
+/// The results of one run. Times are in milliseconds unless the name says otherwise.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
-    /// Scenario by its name on the command line.
+    /// The scenario's command-line name.
     pub scenario: String,
     /// Operations in flight.
     pub concurrency: u32,
-    /// Open polls of each kind.
+    /// Open polls per task type.
     pub pollers: u32,
     /// Whether workflows were kept on a sticky queue.
     pub sticky: bool,
@@ -27,13 +27,13 @@ pub struct Report {
     pub operations: u64,
     /// Length of the window.
     pub seconds: f64,
-    /// Operations a second.
+    /// Operations per second.
     pub operations_per_second: f64,
     /// Latencies by name.
     pub latency_ms: BTreeMap<String, Latency>,
-    /// CPU time of the server for one operation, in microseconds.
+    /// Server CPU time per operation, in microseconds.
     pub server_cpu_us_per_operation: Option<f64>,
-    /// CPU time of the load tool for one operation, in microseconds.
+    /// Load generator CPU time per operation, in microseconds.
     pub client_cpu_us_per_operation: f64,
     /// Resident memory of the server before the load, MiB.
     pub server_rss_before_mib: Option<f64>,
@@ -45,9 +45,9 @@ pub struct Report {
     pub completed: u64,
     /// Failed calls by `rpc: code`.
     pub errors: BTreeMap<String, u64>,
-    /// Broken promises: anything lost, early, or closed otherwise than COMPLETED. The first few.
+    /// The first few violations: anything lost, early, or not closed as COMPLETED.
     pub violations: Vec<String>,
-    /// Number of broken promises.
+    /// Number of violations.
     pub violation_count: u64,
 }
 
@@ -62,7 +62,7 @@ pub struct Latency {
     pub p90: f64,
     /// 99th percentile.
     pub p99: f64,
-    /// Greatest.
+    /// Maximum.
     pub max: f64,
 }
 
@@ -78,7 +78,7 @@ fn millis(micros: u64) -> f64 {
 }
 
 impl Report {
-    /// The report of a window that took `elapsed`, with usages (load tool, server) at its ends.
+    /// Builds the report for a window of length `elapsed` from the (client, server) usage at its start and end.
     pub fn new(
         options: &LoadOptions,
         mut tally: Tally,
@@ -120,7 +120,7 @@ impl Report {
         }
     }
 
-    /// Whether every promise was kept.
+    /// True if there were no violations.
     pub fn is_clean(&self) -> bool {
         self.violation_count == 0
     }

@@ -1,4 +1,4 @@
-//! One load run: threads, the window that is measured, and the report.
+//! One load run: threads, measurement window and report.
 
 use std::{
     process,
@@ -28,33 +28,33 @@ use crate::{
     worker,
 };
 
-/// How long a server may take until it serves the namespace.
+/// How long to wait for the server to serve the namespace.
 const READY_WITHIN: Duration = Duration::from_secs(30);
-/// Pause between questions whether it does.
+/// Interval between readiness checks.
 const READY_PAUSE: Duration = Duration::from_millis(50);
 
-/// What the tasks of one thread share.
+/// State shared by one thread's tasks.
 #[derive(Debug, Clone)]
 pub struct ThreadContext {
     /// Options of the run.
     pub options: Arc<LoadOptions>,
-    /// Connections of the thread.
+    /// The thread's connections.
     pub connections: Connections,
-    /// Counts of the thread.
+    /// The thread's counters.
     pub tally: SharedTally,
-    /// Queue of workflow and activity tasks, shared by the threads of a run and by no other run.
+    /// The workflow and activity task queue, shared by the run's threads and unique to the run.
     pub task_queue: Arc<str>,
-    /// The thread's sticky queue, when workflows are kept on one.
+    /// The thread's sticky queue, if enabled.
     pub sticky_queue: Option<TaskQueue>,
     /// When the load began.
     pub launch: Instant,
-    /// What is measured.
+    /// The measurement window.
     pub window: Window,
     next: Arc<AtomicU64>,
 }
 
 impl ThreadContext {
-    /// The number of the next operation of the run; `None` when no more are to begin.
+    /// The run's next operation number; `None` if no more should start.
     pub fn next_operation(&self) -> Option<u64> {
         if self.window.is_over() {
             return None;
@@ -73,7 +73,7 @@ impl ThreadContext {
         self.operation_measured(&[(series, began.elapsed())]);
     }
 
-    /// Counts an operation that ended now, with what was measured of it.
+    /// Counts an operation that ended now and records its measurements.
     pub fn operation_measured(&self, values: &[(&'static str, Duration)]) {
         if self.window.holds(Instant::now()) {
             let mut tally = self.tally.lock();
@@ -85,7 +85,7 @@ impl ThreadContext {
     }
 }
 
-/// When a thread may begin, and when it may stop polling.
+/// Tells a thread when to start and when it may stop polling.
 #[derive(Debug)]
 struct Launch {
     at: Instant,
@@ -94,20 +94,20 @@ struct Launch {
     all_finished: watch::Receiver<()>,
 }
 
-/// What a thread tells the run.
+/// A thread's status message to the run.
 enum Told {
-    /// It is connected.
+    /// The thread has connected.
     Ready,
     /// All its operations have ended.
     Finished,
-    /// It cannot go on.
+    /// It cannot continue.
     Failed(String),
 }
 
-/// Does one run and reports it.
+/// Performs one run and returns its report.
 ///
 /// # Errors
-/// In words, when the server cannot be reached or the process to watch does not exist.
+/// If the server is unreachable or a monitored process does not exist.
 pub fn run(options: &LoadOptions) -> Result<Report, String> {
     let options = Arc::new(options.clone());
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -137,11 +137,11 @@ pub fn run(options: &LoadOptions) -> Result<Report, String> {
     let warmup = if timed { Duration::from_secs_f64(options.warmup_seconds) } else { Duration::ZERO };
     let start = at + warmup;
     let window = Window { start, end: timed.then(|| start + Duration::from_secs_f64(options.seconds)) };
-    // While any thread has open workflows, all must keep polling: a task that is handed to a poll as it
-    // is closed waits for its timeout.
+    // All threads must keep polling while any has open workflows: a task dispatched to a poll that is being cancelled
+    // is stuck until it times out.
     let (hold_polls, all_finished) = watch::channel(());
     for launch in launches {
-        // A thread that is gone has said why, or its join tells.
+        // A thread that has exited has reported why, or its join will.
         let _ = launch.send(Launch { at, window, all_finished: all_finished.clone() });
     }
     sleep_until(start);
@@ -198,7 +198,7 @@ fn wait_for_all(told: &mpsc::Receiver<Told>, threads: u32) -> Result<(), String>
     Ok(())
 }
 
-/// What one thread of a run is made of.
+/// The inputs of one thread of a run.
 struct ThreadPart {
     index: u32,
     options: Arc<LoadOptions>,
@@ -215,7 +215,7 @@ impl ThreadPart {
             Err(error) => Err(error.to_string()),
         };
         outcome.unwrap_or_else(|reason| {
-            // The run has gone on without this thread only when nobody listens any more.
+            // The send fails only if the run has already moved on without this thread.
             let _ = tell.send(Told::Failed(reason));
             Tally::default()
         })
@@ -255,14 +255,14 @@ impl ThreadPart {
             ended.map_err(|error| format!("a starter failed: {error}"))?;
         }
         let _ = tell.send(Told::Finished);
-        // The only news of this channel is its end.
+        // This channel signals only by closing.
         let _ = all_finished.changed().await;
         drop(polls);
         Ok(std::mem::take(&mut *tally.lock()))
     }
 }
 
-/// Opens the worker's polls; dropping the set ends them.
+/// Spawns the worker's pollers; dropping the set stops them.
 fn spawn_pollers(context: &ThreadContext, pollers: usize, first_connection: usize) -> JoinSet<()> {
     let mut polls = JoinSet::new();
     let mut connection = first_connection;

@@ -1,7 +1,7 @@
-//! The scenarios: what the worker decides, and how the starters drive it.
+//! The scenarios: the worker's commands and the client loops that drive them.
 //!
-//! The worker keeps nothing between tasks. What it has to do follows from the events of the task
-//! alone, with a full history as well as with the tail that a sticky queue gives.
+//! The worker is stateless. It derives its commands from the task's events alone, whether they are a full history or
+//! the partial history from a sticky queue.
 
 mod open;
 mod start_to_close;
@@ -24,11 +24,11 @@ use crate::{
     run::ThreadContext,
 };
 
-/// A workflow that was acknowledged and is not closed after this long is lost.
+/// An acknowledged workflow that has not closed after this long counts as lost.
 pub const LOST_AFTER: Duration = Duration::from_secs(90);
 /// Start-to-close timeout of activities.
 const ACTIVITY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The signal that lets a workflow of `signal`, `query` and `update` complete.
+/// The signal that completes a `signal`, `query` or `update` workflow.
 const FINISH: &str = "finish";
 
 /// What a run does.
@@ -36,20 +36,20 @@ const FINISH: &str = "finish";
 pub enum Scenario {
     /// A workflow that completes in its first task.
     Empty,
-    /// A workflow of one activity. An operation is a workflow, from its start until its close is seen.
+    /// A workflow with one activity. An operation is a workflow, from start to observed close.
     OneActivity,
-    /// Workflows of one timer, started at --rate. An operation is a fired timer.
+    /// Workflows with one timer, started at --rate. An operation is a fired timer.
     Timer,
-    /// Signals to open workflows, one at a time to each. An operation is an acknowledged signal.
+    /// Signals to open workflows, one at a time per workflow. An operation is an acknowledged signal.
     Signal,
-    /// Queries of open workflows, one at a time of each. An operation is an answered query.
+    /// Queries of open workflows, one at a time per workflow. An operation is an answered query.
     Query,
-    /// Updates of open workflows, one at a time of each. An operation is an update whose outcome is known.
+    /// Updates of open workflows, one at a time per workflow. An operation is a completed update.
     Update,
 }
 
 impl Scenario {
-    /// The commands that answer a workflow task whose events are `events`.
+    /// The commands that complete a workflow task with these `events`.
     pub fn decide(
         self,
         task: &PollWorkflowTaskQueueResponse,
@@ -85,7 +85,7 @@ impl Scenario {
         self == Scenario::OneActivity
     }
 
-    /// Drives the `slot`-th of the thread's starters until the run is over.
+    /// Runs the thread's client loop number `slot` until the run ends.
     pub async fn drive(self, context: ThreadContext, slot: usize) {
         match self {
             Scenario::Empty | Scenario::OneActivity => start_to_close::drive(context, slot).await,
@@ -96,7 +96,7 @@ impl Scenario {
         }
     }
 
-    /// Notes what only the worker sees in a task: how late a timer was.
+    /// Records what only the worker can measure: timer lateness.
     pub fn observe(self, context: &ThreadContext, events: &[HistoryEvent]) {
         if self == Scenario::Timer {
             timer::observe(context, events);
@@ -111,7 +111,7 @@ fn signal_name(event: &HistoryEvent) -> Option<&str> {
     }
 }
 
-/// Starts a workflow; `None` when the server would not, which is noted.
+/// Starts a workflow. On failure, records it and returns `None`.
 async fn start(context: &ThreadContext, rpc: &Rpc, workflow_id: &str) -> Option<String> {
     let request = messages::start(&context.options.namespace, workflow_id, &context.task_queue);
     let given_up = Instant::now() + LOST_AFTER;
@@ -138,7 +138,7 @@ async fn start(context: &ThreadContext, rpc: &Rpc, workflow_id: &str) -> Option<
     }
 }
 
-/// Waits until the run closes and holds it against COMPLETED. Whether it was.
+/// Waits for the run to close and returns whether it is COMPLETED.
 async fn wait_completed(context: &ThreadContext, rpc: &Rpc, workflow_id: &str, run_id: &str) -> bool {
     let outcome = close_event(context, rpc, workflow_id, run_id).await;
     let mut tally = context.tally.lock();
@@ -154,7 +154,7 @@ async fn wait_completed(context: &ThreadContext, rpc: &Rpc, workflow_id: &str, r
     false
 }
 
-/// The close event of a run; `None` when it does not close in time.
+/// A run's close event; `None` on timeout.
 async fn close_event(
     context: &ThreadContext,
     rpc: &Rpc,
@@ -184,7 +184,7 @@ async fn close_event(
         if let Some(event) = response.history.and_then(|mut history| history.events.pop()) {
             return Ok(Some(event));
         }
-        // No event and a token: the server ended the poll, the run is still open.
+        // A token without an event: the long poll expired and the run is still open.
         request.next_page_token = response.next_page_token;
     }
     Ok(None)

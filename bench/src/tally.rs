@@ -1,4 +1,4 @@
-//! What a run counts while it goes: latencies, acknowledgements, errors, losses.
+//! A run's counters: latencies, acknowledgements, errors, losses.
 
 use std::{
     collections::BTreeMap,
@@ -9,12 +9,12 @@ use std::{
 use hdrhistogram::Histogram;
 use tonic::Status;
 
-/// Longest time a histogram can hold; longer ones are recorded as this.
+/// Largest histogram value; longer times are clamped to it.
 const LONGEST: Duration = Duration::from_secs(600);
-/// Violations kept with their text; further ones are only counted.
+/// How many violation messages are kept; the rest are only counted.
 const MAX_VIOLATIONS_KEPT: usize = 20;
 
-/// The part of a run that is measured. Before it is warm-up, after it the open work is finished.
+/// The measured part of a run. Warm-up precedes it; open work is drained after it.
 #[derive(Debug, Clone, Copy)]
 pub struct Window {
     /// When measuring begins.
@@ -24,18 +24,18 @@ pub struct Window {
 }
 
 impl Window {
-    /// Whether something that ended at `instant` belongs to the measurement.
+    /// Whether `instant` is within the window.
     pub fn holds(&self, instant: Instant) -> bool {
         instant >= self.start && self.end.is_none_or(|end| instant <= end)
     }
 
-    /// Whether no new operation is to begin.
+    /// True if no more operations should start.
     pub fn is_over(&self) -> bool {
         self.end.is_some_and(|end| Instant::now() >= end)
     }
 }
 
-/// Counts of one thread of a run; [`Tally::merge`] adds them up.
+/// One thread's counters; [`Tally::merge`] adds them up.
 #[derive(Debug, Clone, Default)]
 pub struct Tally {
     /// Operations that ended within the window.
@@ -48,9 +48,9 @@ pub struct Tally {
     pub series: BTreeMap<&'static str, Series>,
     /// Failed calls by `rpc: code`, within the window or not.
     pub errors: BTreeMap<String, u64>,
-    /// Broken promises of the server, in words.
+    /// Descriptions of the server's invariant violations.
     pub violations: Vec<String>,
-    /// Number of broken promises, those that [`Tally::violations`] had no room for included.
+    /// Number of violations, including those omitted from [`Tally::violations`].
     pub violation_count: u64,
 }
 
@@ -78,7 +78,7 @@ impl Tally {
         *self.errors.entry(format!("{rpc}: {:?}", status.code())).or_default() += 1;
     }
 
-    /// Notes a broken promise.
+    /// Records a violation.
     pub fn violation(&mut self, text: String) {
         self.violation_count += 1;
         if self.violations.len() < MAX_VIOLATIONS_KEPT {
@@ -93,7 +93,7 @@ impl Tally {
         self.completed += other.completed;
         for (name, series) in other.series {
             let sum = &mut self.series.entry(name).or_default().0;
-            // Both have the same bounds, so adding cannot be refused.
+            // Both have the same bounds, so adding cannot fail.
             let _ = sum.add(&series.0);
         }
         for (name, count) in other.errors {
@@ -110,7 +110,7 @@ impl Tally {
 pub struct SharedTally(Arc<Mutex<Tally>>);
 
 impl SharedTally {
-    /// Locks it. A panic elsewhere does not make counts wrong, so poison is ignored.
+    /// Locks the tally. Poisoning is ignored: a panic elsewhere does not corrupt the counts.
     pub fn lock(&self) -> MutexGuard<'_, Tally> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

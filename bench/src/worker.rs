@@ -1,4 +1,4 @@
-//! The worker's side: polls that are kept open, and the answers to what they bring.
+//! The worker: long polls and task responses.
 
 use std::{borrow::Cow, time::Duration};
 
@@ -22,14 +22,14 @@ use crate::{
     updates,
 };
 
-/// What the worker answers to every query.
+/// The result of every query.
 pub const QUERY_ANSWER: &str = "answer";
-/// How long a task may wait on a sticky queue: what SDKs give.
+/// The sticky queue's schedule-to-start timeout, as SDKs set it.
 const STICKY_TIMEOUT: Duration = Duration::from_secs(10);
-/// Who the worker says it is.
+/// The worker's identity.
 const IDENTITY: &str = "load-worker";
 
-/// Polls `queue` for workflow tasks and answers them, one after the other, until dropped.
+/// Polls `queue` and completes workflow tasks one at a time, until dropped.
 pub async fn poll_workflow_tasks(context: ThreadContext, rpc: Rpc, queue: TaskQueue) {
     let request = PollWorkflowTaskQueueRequest {
         namespace: context.options.namespace.clone(),
@@ -103,7 +103,7 @@ async fn complete_workflow_task(
     completed.map(drop).map_err(|status| ("RespondWorkflowTaskCompleted", status))
 }
 
-/// The events of a task, with those that did not fit into its first page.
+/// A task's events, including those beyond the first page.
 async fn all_events<'a>(
     context: &ThreadContext,
     rpc: &mut Rpc,
@@ -128,7 +128,7 @@ async fn all_events<'a>(
     Ok(Cow::Owned(events))
 }
 
-/// Polls `queue` for activity tasks and completes them, one after the other, until dropped.
+/// Polls `queue` and completes activity tasks one at a time, until dropped.
 pub async fn poll_activity_tasks(context: ThreadContext, rpc: Rpc, queue: TaskQueue) {
     let request = PollActivityTaskQueueRequest {
         namespace: context.options.namespace.clone(),

@@ -8,8 +8,8 @@ use perdure_bench::compare::{CompareOptions, compare, table};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Starts each server in turn, sweeps concurrency, and prints a Markdown table. Exit code 1:
-/// something was lost; 2: a server could not be measured.
+/// Starts each server in turn, sweeps concurrency, and prints a Markdown table. Exits with 1 if something was lost, 2
+/// if a server could not be measured.
 #[derive(Debug, Parser)]
 #[command(name = "compare")]
 struct Arguments {

@@ -1,4 +1,4 @@
-//! Puts load on a server and reports rate, latency, CPU per operation and anything lost.
+//! Generates load and reports throughput, latency, CPU per operation and lost work.
 
 use std::process::ExitCode;
 
@@ -8,8 +8,8 @@ use perdure_bench::{options::LoadOptions, run::run};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Puts load on a server that speaks Temporal's API, as client and as worker. Exit code 1: something
-/// was lost; 2: the run could not be made.
+/// Generates client and worker load on a server that implements Temporal's API. Exits with 1 if something was lost, 2
+/// if the run failed.
 #[derive(Debug, Parser)]
 #[command(name = "loadgen")]
 struct Arguments {

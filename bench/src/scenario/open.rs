@@ -1,4 +1,4 @@
-//! Operations on open workflows: `signal`, `query` and `update`. Each slot has a workflow of its own.
+//! Operations on open workflows: `signal`, `query` and `update`. Each slot has its own workflow.
 
 use std::time::Instant;
 
@@ -44,7 +44,7 @@ impl<'a> Open<'a> {
         Some(Self { context, rpc, workflow_id, run_id })
     }
 
-    /// Sends one signal; whether it was acknowledged.
+    /// Sends one signal and returns whether it was acknowledged.
     async fn signal(&self, name: &str, request_id: String) -> bool {
         let request = SignalWorkflowExecutionRequest {
             namespace: self.context.options.namespace.clone(),
@@ -67,7 +67,7 @@ impl<'a> Open<'a> {
         answer.result.is_ok()
     }
 
-    /// Makes one update; whether it was answered with what it was given.
+    /// Sends one update and returns whether its result equals its input.
     async fn update(&self, update_id: &str) -> bool {
         let request = updates::request(&self.context.options.namespace, &self.workflow_id, &self.run_id, update_id);
         let given_up = Instant::now() + LOST_AFTER;
@@ -86,7 +86,7 @@ impl<'a> Open<'a> {
                 Ok(response) => match updates::success(response.outcome.as_ref()) {
                     Some(answer) if messages::text(Some(answer)) == update_id => return true,
                     Some(_) => break,
-                    // The server ended the wait before the worker had answered.
+                    // The long poll expired before the worker responded.
                     None => {}
                 },
                 Err(_) => return false,
@@ -96,7 +96,7 @@ impl<'a> Open<'a> {
         false
     }
 
-    /// Every acknowledged operation must have left one event.
+    /// Checks that each acknowledged operation left one event.
     async fn hold_against_history(&self, what: &str, acknowledged: u64, counted: impl Fn(&HistoryEvent) -> bool) {
         match self.events_in_history(counted).await {
             Ok(found) if found == acknowledged => {}
@@ -116,7 +116,7 @@ impl<'a> Open<'a> {
         }
     }
 
-    /// How many events of its history are `counted`.
+    /// Counts the history events that match `counted`.
     async fn events_in_history(&self, counted: impl Fn(&HistoryEvent) -> bool) -> Result<u64, Status> {
         let mut request = GetWorkflowExecutionHistoryRequest {
             namespace: self.context.options.namespace.clone(),
@@ -138,8 +138,8 @@ impl<'a> Open<'a> {
     }
 }
 
-/// Signals a workflow `signals_per_workflow` times, finishes it, counts the signals in its history;
-/// then the next workflow.
+/// For one workflow after another: sends `signals_per_workflow` signals, finishes it, and counts the signals in its
+/// history.
 pub(super) async fn signal(context: ThreadContext, slot: usize) {
     let rpc = context.connections.pick(slot);
     let mut next = context.next_operation();
@@ -162,8 +162,8 @@ pub(super) async fn signal(context: ThreadContext, slot: usize) {
     }
 }
 
-/// Updates a workflow `signals_per_workflow` times, finishes it, counts the updates in its history; then the
-/// next workflow.
+/// For one workflow after another: sends `signals_per_workflow` updates, finishes it, and counts the updates in its
+/// history.
 pub(super) async fn update(context: ThreadContext, slot: usize) {
     let rpc = context.connections.pick(slot);
     let mut next = context.next_operation();

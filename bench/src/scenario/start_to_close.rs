@@ -1,4 +1,4 @@
-//! Whole workflows, one after the other in each slot: `empty` and `one-activity`.
+//! `empty` and `one-activity`: each slot runs whole workflows sequentially.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! Workflows of one timer, started at a fixed rate whether or not the server keeps up.
+//! Workflows with one timer, started at a fixed rate whether or not the server keeps up.
 
 use std::time::Duration;
 
@@ -12,16 +12,16 @@ use crate::{
     run::ThreadContext,
 };
 
-/// Time of the TimerFired event after the time the timer was due, both by the server's clock.
+/// Delay from the timer's due time to its `TimerFired` event, both by the server's clock.
 const FIRED_LATE: &str = "timer fired after due";
-/// When the worker had the task in hand, by its own clock, after the time the timer was due.
+/// Delay from the timer's due time until the worker received the task, by the worker's clock.
 const TASK_LATE: &str = "task in hand after due";
 
 pub(super) async fn drive(context: ThreadContext, slot: usize) {
     let rpc = context.connections.pick(slot);
     let mut started = Vec::new();
     while let Some(number) = context.next_operation() {
-        // The number of an operation gives the time it is due to start: slots need no ticker.
+        // An operation's number determines its start time, so slots need no ticker.
         let offset = Duration::from_secs_f64(number as f64 / context.options.rate);
         tokio::time::sleep_until((context.launch + offset).into()).await;
         let workflow_id = context.workflow_id(number);
@@ -34,7 +34,7 @@ pub(super) async fn drive(context: ThreadContext, slot: usize) {
     }
 }
 
-/// Measures the timer whose firing the task carries.
+/// Measures the timer that fired in this task.
 pub(super) fn observe(context: &ThreadContext, events: &[HistoryEvent]) {
     let Some(fired) = events.iter().find(|event| is(event, EventType::TimerFired)) else { return };
     let Some((started, attributes)) = events.iter().find_map(|event| match &event.attributes {
