@@ -1,4 +1,4 @@
-//! The deliberate bugs that simulations have to find fit the code.
+//! The patches that inject bugs for simulations to find still apply.
 
 use std::{collections::BTreeMap, fs};
 
@@ -6,7 +6,7 @@ use crate::{markdown::table, read, root};
 
 const FOLDER: &str = "chaos-tests/bugs";
 
-/// The patches, by the names of their bugs.
+/// The patches, by bug name.
 fn patches() -> BTreeMap<String, String> {
     let names =
         fs::read_dir(root().join(FOLDER)).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());

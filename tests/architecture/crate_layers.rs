@@ -14,18 +14,18 @@ use crate::{
 
 const DOCUMENT: &str = "docs/architecture/layers.md";
 
-/// The workspace's own packages; nothing from outside is looked up.
+/// The workspace's own packages; external dependencies are not resolved.
 static METADATA: LazyLock<Metadata> = LazyLock::new(|| {
     let manifest = root().join("Cargo.toml");
     MetadataCommand::new().manifest_path(manifest).no_deps().exec().unwrap()
 });
 
-/// Layer by crate, as the document says.
+/// Each crate's documented layer.
 fn layers() -> BTreeMap<String, u32> {
     table(&read(DOCUMENT), "Layers").into_iter().map(|row| (row[1].clone(), row[0].parse().unwrap())).collect()
 }
 
-/// What a crate is built from; with `dev`, what its tests are built from too.
+/// A crate's dependencies; with `dev`, its dev-dependencies too.
 fn dependencies(package: &Package, dev: bool) -> BTreeSet<&str> {
     let wanted = |kind| dev || kind != DependencyKind::Development;
     let all = package.dependencies.iter().filter(|dependency| wanted(dependency.kind));

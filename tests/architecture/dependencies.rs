@@ -1,10 +1,10 @@
-//! The one table of versions, and the document that explains it.
+//! Checks the workspace's dependency table against its documentation.
 
 use std::collections::BTreeSet;
 
 use crate::{markdown::table, read};
 
-/// Names in `[workspace.dependencies]`, our own crates apart.
+/// Names in `[workspace.dependencies]`, except our own crates.
 fn declared() -> BTreeSet<String> {
     let manifest = read("Cargo.toml");
     let table = manifest.split_once("\n[workspace.dependencies]\n").unwrap().1;

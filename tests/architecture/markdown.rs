@@ -1,4 +1,4 @@
-//! Tables in documents, as data.
+//! Parses Markdown tables.
 
 /// The rows of the table below a heading, without its two header lines; cells trimmed, without backticks.
 pub(crate) fn table(document: &str, heading: &str) -> Vec<Vec<String>> {
@@ -16,7 +16,7 @@ pub(crate) fn table(document: &str, heading: &str) -> Vec<Vec<String>> {
     rows
 }
 
-/// The words of a cell: `a, b` is two, `-` is none.
+/// Splits a cell at commas; `-` is empty.
 pub(crate) fn words(cell: &str) -> Vec<String> {
     cell.split(',').map(str::trim).filter(|word| !word.is_empty() && *word != "-").map(str::to_owned).collect()
 }

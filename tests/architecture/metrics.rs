@@ -6,7 +6,7 @@ use perdure_server::metrics::help::{COUNTERS, GAUGES, HISTOGRAMS};
 
 use crate::{read, tidy};
 
-/// Names given to a kind of metric in a text: `counter!("name"`, and the short forms that make many with one set of
+/// Metric names of one kind in a source: `counter!("name"`, and the shorthands that define several with the same
 /// labels.
 fn recorded(text: &str, kind: &str) -> Vec<String> {
     let name = |rest: &str| {
@@ -18,7 +18,7 @@ fn recorded(text: &str, kind: &str) -> Vec<String> {
 
 #[test]
 fn every_metric_is_explained() {
-    // Tests record some of their own.
+    // Tests record their own metrics.
     let code: Vec<String> = tidy::files()
         .filter(|path| path.ends_with(".rs") && !path.contains("tests/"))
         .map(|path| read(&path).split("#[cfg(test)]\nmod tests {").next().unwrap_or_default().to_owned())
@@ -31,11 +31,11 @@ fn every_metric_is_explained() {
     }
 }
 
-/// Metrics that an expression of Prometheus asks for: its words with a `_` that are no functions and stand in no brackets.
+/// The metrics in a PromQL expression: words with a `_` that are neither functions nor inside brackets.
 fn asked(expression: &str) -> Vec<&str> {
     let mut depth = 0;
     let outside = |part: &&str| {
-        // Labels stand behind `{` and `by (`, which the split leaves at the end of a part.
+        // Labels follow `{` and `by (`, which the split leaves at the end of a part.
         let here = depth;
         depth = usize::from(part.ends_with('{') || part.trim_end().ends_with("by ("));
         here == 0

@@ -1,4 +1,4 @@
-//! Settings that can be given are settings that do something.
+//! Every declared setting is used.
 
 use crate::{read, tidy};
 
@@ -13,13 +13,13 @@ const DECLARED: [&str; 7] = [
     "core/kernel/src/settings/queue.rs",
 ];
 
-/// The fields that a key feeds: `field: Type = default, "key" (Scope, Range);`.
+/// The fields that keys set: `field: Type = default, "key" (Scope, Range);`.
 fn fields(source: &str) -> impl Iterator<Item = &str> {
     let declarations = source.lines().map(str::trim).filter(|line| line.contains("\" (") && line.ends_with(");"));
     declarations.filter_map(|line| line.split_once(": ").map(|(field, _)| field))
 }
 
-/// Whether somebody reads a field of this name in a source.
+/// Whether the source reads a field with this name.
 fn reads(source: &str, field: &str) -> bool {
     let used = format!(".{field}");
     source.match_indices(&used).any(|(at, _)| {

@@ -1,5 +1,5 @@
-//! The layers of a history shard: a module names those of its own layer and of the ones before it, never later ones.
-//! The table in the shard's own documents says which there are.
+//! A history shard's module may import only from its own and earlier layers. The table in the shard's documentation
+//! defines the layers.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::{read, tidy::files};
 
 const FOLDER: &str = "actors/history/src/shard";
 
-/// Number of the layer by module.
+/// Each module's layer number.
 fn layers() -> BTreeMap<String, usize> {
     let text = read(&format!("{FOLDER}/mod.rs"));
     let table: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("//! |")).collect();
@@ -18,7 +18,7 @@ fn layers() -> BTreeMap<String, usize> {
     table.iter().enumerate().flat_map(modules).collect()
 }
 
-/// The paths of a `use` tree, written out.
+/// Expands a `use` tree into paths.
 fn paths(tree: &str, prefix: &str, found: &mut Vec<String>) {
     let (mut depth, mut start) = (0, 0);
     let ends = tree.char_indices().filter(|(_, letter)| {
@@ -36,9 +36,9 @@ fn paths(tree: &str, prefix: &str, found: &mut Vec<String>) {
     }
 }
 
-/// The modules of the shard that a file names in its `use` declarations.
+/// The shard modules that a file imports with `use`.
 fn named(path: &str, text: &str) -> Vec<String> {
-    // In a file of the shard's own folder its modules are beside; one level down they are one level up.
+    // In the shard's top folder its modules are siblings; in a subfolder they are one level up.
     let beside = !path.contains('/') || path.ends_with("/mod.rs");
     let mut found = Vec::new();
     let code = text.split("#[cfg(test)]").next().unwrap_or(text);

@@ -1,4 +1,4 @@
-//! Rules of style that no other tool checks.
+//! Style rules that no other tool checks.
 
 use std::{fs, path::Path};
 
@@ -41,14 +41,14 @@ fn rust() -> impl Iterator<Item = String> {
     files().filter(|path| path.ends_with(".rs"))
 }
 
-/// Whether a file holds nothing but tests.
+/// Whether a file contains only tests.
 fn is_test(path: &str) -> bool {
     path.contains("/tests/") || path.ends_with("tests.rs")
 }
 
 #[test]
 fn nothing_is_left_for_later() {
-    // Written in halves, so that this file does not name them.
+    // Split in two, so that this file does not match.
     let words = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("todo", "!("), concat!("unimplemented", "!(")];
     let mut found = Vec::new();
     for path in files() {
@@ -76,8 +76,7 @@ fn tests_do_not_sleep_for_luck() {
     assert!(sleeping.is_empty(), "wait on a predicate or on paused time:\n{}", sleeping.join("\n"));
 }
 
-/// Without `biased;` tokio draws the order of the branches from a generator that no seed decides, and a simulation would
-/// not repeat.
+/// Without `biased;` tokio orders the branches with an unseeded RNG, and simulations would not be reproducible.
 #[test]
 fn selects_poll_in_a_fixed_order() {
     let is_fair = |branches: &str| {
@@ -91,7 +90,7 @@ fn selects_poll_in_a_fixed_order() {
     assert!(fair.is_empty(), "a select! begins with `biased;`:\n{}", fair.join("\n"));
 }
 
-/// The simulator brings tokio's `test-util` into the program. It changes nothing until a clock is paused, which only a
+/// The simulator links tokio's `test-util` into the binary. It has no effect until a clock is paused, which only a
 /// simulation may do.
 #[test]
 fn only_the_simulator_pauses_the_clock() {

@@ -1,4 +1,4 @@
-//! What nodes ask each other: calls to shards, task queues, workers and namespaces, and their answers.
+//! Fuzzes calls between nodes (to shards, task queues, workers and namespaces) and their responses.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use perdure_rpc::{
 use perdure_runtime::Delivery;
 use perdure_tests::fuzz::Fuzz;
 
-/// A letter for the set, one for the number (from `0` on), and the request.
+/// An input is one character for the call set, one for the call number (from `0`), then the request.
 const CALLS: Fuzz<'_> = Fuzz {
     name: "calls",
     corpus: include_str!("corpus/calls.txt"),
@@ -25,7 +25,7 @@ fn codec() -> Codec {
     Codec { archetypes: Arc::default(), archetype: Archetype::WORKFLOW, now }
 }
 
-/// A call that is understood means the same when it travels on.
+/// A call that decodes must survive a round trip, as when forwarded.
 fn tried<S: Calls>(number: u32, request: &[u8]) -> String {
     let read = |request: Bytes| {
         let caller = Caller::server(Arc::new(Namespace::new(NamespaceId::from("n"), "n")));
@@ -39,8 +39,8 @@ fn tried<S: Calls>(number: u32, request: &[u8]) -> String {
     let Some(packed) = call.pack(&codec()) else { return format!("{name} has no form") };
     let again = read(packed.request.clone()).ok().and_then(|call| call.pack(&codec()));
     assert_eq!(again.map(|again| again.request).as_ref(), Some(&packed.request), "{name}");
-    // Whatever it is, an answer that makes no sense is one too.
-    packed.asker.answer(Ok(Bytes::copy_from_slice(request)), Delivery::untracked(), &codec());
+    // Also use the input as a response, however malformed.
+    packed.remote_caller.answer(Ok(Bytes::copy_from_slice(request)), Delivery::untracked(), &codec());
     format!("{name} {}", "x".repeat((packed.request.len() + 1).ilog2() as usize))
 }
 

@@ -1,4 +1,4 @@
-//! Configuration files of every kind, templates among them.
+//! Fuzzes every kind of configuration file, including templates.
 
 use perdure_config::{
     AccessRules, Cause, DynamicConfigError, FileKind, Severity, Sources, check, check_file, decode, load, render,
@@ -62,7 +62,7 @@ const WORDS: &[&str] = &[
     "\u{2028}",
 ];
 
-/// Files that are in the repository for other reasons.
+/// Existing files of the repository, reused as seeds.
 const SAMPLES: [&str; 3] = [
     include_str!("../../config/cluster.yaml"),
     include_str!("../../config/src/environment.yaml"),
@@ -96,7 +96,7 @@ fn files() {
         let rendered = render(&text, &variable).map_or_else(|_| text.clone(), |rendered| rendered.text);
         let (config, _) = StaticConfig::read(&[&rendered]);
         config.checked();
-        // A check tells whether a server takes a file. That lives with keys that it does not know.
+        // The check must predict whether a server accepts the file. A server tolerates unknown keys.
         let lives_with = |cause: &Cause| matches!(cause, Cause::Dynamic(DynamicConfigError::UnknownKey { .. }));
         let problems = check(&text, Some(FileKind::Dynamic)).problems;
         let refused =

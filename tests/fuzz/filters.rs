@@ -1,4 +1,4 @@
-//! List filters, and the values of search attributes that they look at.
+//! Fuzzes visibility filters and the search attribute values that they read.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -135,7 +135,7 @@ fn filters() {
     });
 }
 
-/// Of what type a value is meant to be, and its JSON after a line end. Every kind of filter looks at it.
+/// An input is a value's declared type, a newline and its JSON. Every kind of filter is evaluated on it.
 #[test]
 fn values_of_search_attributes() {
     let filters = [

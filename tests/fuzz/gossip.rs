@@ -1,4 +1,4 @@
-//! Packets of gossip, at a node that has a neighbour.
+//! Fuzzes gossip packets sent to a node with one peer.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -10,12 +10,12 @@ use perdure_membership::{
 };
 use perdure_tests::fuzz::{Fuzz, escaped};
 
-/// What a node may want done because of one packet and what follows from it.
+/// Maximum outputs that one packet may cause, directly or indirectly.
 const OUTPUTS_MAX: usize = 1000;
 
 const ADDRESSES: [&str; 2] = ["10.0.0.1:6933", "10.0.0.2:6933"];
 
-/// Two nodes that reach each other.
+/// Two connected nodes.
 struct Pair {
     now: Timestamp,
     nodes: Vec<Gossip>,
@@ -26,7 +26,7 @@ struct Pair {
 }
 
 impl Pair {
-    /// Both know each other.
+    /// Creates two nodes that know each other.
     fn new() -> Self {
         let member = |address: &str| Member {
             address: address.into(),
@@ -48,7 +48,7 @@ impl Pair {
         pair
     }
 
-    /// Tells a node something, and carries what comes of it to and fro.
+    /// Feeds a node an input and delivers the resulting packets in both directions.
     fn tell(&mut self, node: usize, input: Input) {
         let (mut coming, mut out) = (VecDeque::from([(node, input)]), Vec::new());
         while let Some((node, input)) = coming.pop_front() {

@@ -1,4 +1,4 @@
-//! Histories that others have written: in archives, and in files that people open in the console.
+//! Fuzzes untrusted histories: archives, and files opened in the console.
 
 use std::{
     fs,
@@ -25,8 +25,8 @@ fn json() -> Json<History> {
     Json::of("temporal.api.history.v1.History", Takes::default())
 }
 
-/// Tries histories as JSON, `steps` of each sort: those whose text is changed, which seldom get past a parser, and those
-/// whose events are, which come with what they say.
+/// Runs `steps` JSON histories of each sort: mutated text, which rarely parses, and mutated events, which are passed
+/// with their decoded history.
 fn each_history(steps: u64, mut try_one: impl FnMut(&[u8], Option<&History>) -> String) {
     let (json, corpus) = (json(), include_str!("corpus/histories.txt"));
     let texts = Fuzz { name: "histories", corpus, words: WORDS, message_at: None, steps };
@@ -38,7 +38,7 @@ fn each_history(steps: u64, mut try_one: impl FnMut(&[u8], Option<&History>) -> 
     });
 }
 
-/// Whatever a server may have written is read again; anything else is at least called damaged.
+/// Anything a server could have written is readable; anything else is at worst reported as corrupt.
 #[test]
 fn archived_histories() {
     let (runtime, folder) = (Runtime::new().unwrap(), tempfile::tempdir().unwrap());
@@ -66,7 +66,7 @@ fn archived_histories() {
     });
 }
 
-/// The page of a file, which has to come whatever is in it. Gives what it says is wrong.
+/// Opens a file in the console, which must render a page for any content. Returns the error shown.
 fn opened(console: SocketAddr, query: &str, file: &[u8]) -> Option<String> {
     let (port, length) = (console.port(), file.len());
     let head = format!(

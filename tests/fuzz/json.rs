@@ -1,4 +1,4 @@
-//! Messages of the API as JSON: bodies of requests over HTTP.
+//! Fuzzes API messages as JSON, as in HTTP request bodies.
 
 use std::{marker::PhantomData, sync::LazyLock};
 
@@ -26,7 +26,7 @@ pub(crate) const WORDS: &[&str] = &[
 
 static SCHEMA: LazyLock<Schema> = LazyLock::new(|| Schema::new().unwrap());
 
-/// The JSON of one type of message.
+/// The JSON codec of one message type.
 pub(crate) struct Json<M> {
     message: MessageId,
     takes: Takes,
@@ -38,7 +38,7 @@ impl<M: Message + Default> Json<M> {
         Self { message: SCHEMA.find(name).unwrap(), takes, of: PhantomData }
     }
 
-    /// What is taken as JSON is a message.
+    /// Any accepted JSON must be a valid message.
     pub(crate) fn read(&self, json: &[u8]) -> Result<M, serde_json::Error> {
         let bytes = perdure_json::read(&SCHEMA, self.message, self.takes, json)?;
         Ok(M::decode(bytes.as_slice()).unwrap())

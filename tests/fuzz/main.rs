@@ -1,9 +1,9 @@
-//! Whatever is written here to read what comes from outside: nothing may make it panic, hang or take memory out of
-//! proportion, and what it writes it reads again.
+//! Fuzzes our parsers of external input. No input may cause a panic, a hang or excessive memory use, and output must
+//! parse again.
 //!
-//! Corpora are in `corpus/`, an input a line. An input that did harm is added there, and has a test at its parser. To fuzz
-//! for longer: `PERDURE_FUZZ_STEPS=10000000 cargo test -p perdure-tests --test fuzz filters -- --nocapture`, with another
-//! `PERDURE_FUZZ_SEED` each time. `PERDURE_FUZZ_SHOW=1` names an input that hangs.
+//! Corpora are in `corpus/`, one input per line. Add a failing input there, and add a test next to its parser. To fuzz
+//! for longer: `PERDURE_FUZZ_STEPS=10000000 cargo test -p perdure-tests --test fuzz filters -- --nocapture`, with a new
+//! `PERDURE_FUZZ_SEED` each time. `PERDURE_FUZZ_SHOW=1` identifies an input that hangs.
 
 #![allow(clippy::unwrap_used)]
 

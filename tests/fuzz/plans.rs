@@ -1,4 +1,4 @@
-//! Plans of `perdure chaos`.
+//! Fuzzes `perdure chaos` plans.
 
 use perdure_chaos::cluster::{
     Plan, SAMPLES,
@@ -25,7 +25,7 @@ const WORDS: &[&str] = &[
     "9999h",
 ];
 
-/// A plan that is taken is bounded.
+/// An accepted plan is bounded.
 #[test]
 fn plans() {
     let corpus = &SAMPLES.map(|(_, sample)| escaped(sample.as_bytes())).join("\n");

@@ -1,4 +1,4 @@
-//! Short texts in requests and settings: schedules, durations, addresses.
+//! Fuzzes short strings in requests and settings: schedules, durations, addresses.
 
 use perdure_config::{Assignment, format_duration, parse_duration};
 use perdure_kernel::{
@@ -43,7 +43,7 @@ const VALUES: Fuzz<'_> = Fuzz {
 
 #[test]
 fn schedules() {
-    // Half an hour before clocks change in most of Europe, and the ends of time.
+    // Half an hour before a European DST change, and the extreme timestamps.
     let instants = [0, 1_743_296_400_000_000_000, i64::MIN, i64::MAX].map(Timestamp::from_nanos);
     SCHEDULES.run(|input| {
         let text = String::from_utf8_lossy(input);

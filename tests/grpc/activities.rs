@@ -110,7 +110,7 @@ pub(crate) async fn a_failed_attempt_is_followed_by_another() {
     assert_eq!((second.attempt, &second.heartbeat_details), (2, &payloads("half way")));
     let pending = &flow.describe().await.pending_activities[0];
     assert_eq!((pending.attempt, pending.last_failure.as_ref().unwrap().message.as_str()), (2, "broken"));
-    // The first attempt's worker has nothing to say any more.
+    // The first attempt's token is no longer valid.
     let late = server.rpc().respond_activity_task_completed(completion(&first.task_token)).await;
     refused(late, Code::NotFound, "NotFoundFailure", GONE);
 

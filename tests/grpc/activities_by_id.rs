@@ -58,7 +58,7 @@ async fn heartbeat(flow: &Flow, activity_id: &str) -> Result<bool, Status> {
     Ok(flow.rpc.clone().record_activity_task_heartbeat_by_id(request).await?.into_inner().cancel_requested)
 }
 
-/// The next task's last event before it was scheduled.
+/// The event just before the next workflow task was scheduled.
 async fn news(flow: &Flow) -> HistoryEvent {
     let mut events = flow.task().await.history.unwrap().events;
     events.remove(events.len() - 3)

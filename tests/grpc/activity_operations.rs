@@ -1,4 +1,4 @@
-//! Activities paused, unpaused, reset and changed, by the older RPCs and by the newer ones.
+//! Pausing, unpausing, resetting and updating activities, by the older and the newer RPCs.
 
 use perdure_proto::{
     FieldMask,
@@ -160,7 +160,7 @@ pub(crate) async fn an_activity_moves_to_another_queue() {
     let shown = flow.describe().await.pending_activities.remove(0).activity_options.unwrap();
     let queue = shown.task_queue.unwrap();
     assert_eq!((&queue.name, &queue.normal_name), (&other.queue, &other.queue));
-    // What the worker is told is what was scheduled.
+    // The worker gets the options as originally scheduled.
     assert_eq!(other.activity().await.heartbeat_timeout, seconds(0));
 
     let mut request = update(&flow, ActivityOptions::default(), &[]);

@@ -1,4 +1,4 @@
-//! AdminService: what `perdure db check --address` and `perdure describe` ask. Only this server has it.
+//! AdminService, which `perdure db check --address` and `perdure describe` call. Perdure only.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use tonic::Code;
 
 use crate::{kit::*, namespaces::register};
 
-/// What a check found, and its summary.
+/// Runs a check and returns its findings and summary.
 async fn check(server: &Server, request: admin::CheckDatabaseRequest) -> (Vec<admin::Finding>, admin::CheckSummary) {
     let mut parts = server.admin().check_database(request).await.unwrap().into_inner();
     let mut findings = Vec::new();
@@ -95,7 +95,7 @@ impl Interceptor for StaysOpen {
     async fn close(&self, _inner: impl Future<Output = ()> + Send) {}
 }
 
-/// A server on a store with a workflow task, an activity and a standalone activity that wait for workers.
+/// A server with a pending workflow task, activity and standalone activity in its store.
 async fn waiting_for_workers(store: &SharedStore) -> (Flow, Flow, Solo) {
     let server = Server::over(Arc::new(Decorated::with(Arc::clone(store), StaysOpen)), &[]).await;
     let (fresh, begun, solo) = (Flow::new(&server), Flow::new(&server), Solo::new(&server));
@@ -133,7 +133,7 @@ async fn runs_whose_tasks_are_lost_are_found_and_get_them_again() {
     server.stop().await;
 }
 
-/// Release 41bf351 indexed a value by the label in its payload.
+/// Release 41bf351 indexed a value by the type in its payload's metadata.
 #[tokio::test]
 async fn a_row_that_is_indexed_by_the_clients_label_is_repaired() {
     let store = Arc::new(MemoryStore::new());
@@ -206,7 +206,7 @@ async fn a_queue_is_described_by_partition() {
     let flow = Flow::new(&server);
     flow.start().await;
     let request = admin::DescribeQueueRequest { namespace: NAMESPACE.to_owned(), name: flow.queue.clone() };
-    // The task is on its way to its queue.
+    // The task may not have reached its queue yet.
     let shown = loop {
         let shown = server.admin().describe_queue(request.clone()).await.unwrap().into_inner();
         if shown.partitions.iter().map(|partition| partition.backlog).sum::<i64>() == 1 {
@@ -216,7 +216,7 @@ async fn a_queue_is_described_by_partition() {
     let partitions: Vec<(&str, u32)> =
         shown.partitions.iter().map(|partition| (partition.r#type.as_str(), partition.partition)).collect();
     assert_eq!(partitions, [("workflow", 0), ("workflow", 1), ("activity", 0), ("activity", 1)]);
-    // Tasks are dealt out in turn. The root shows its own, not the queue's.
+    // Tasks are distributed round-robin. The root partition reports its own backlog, not the queue's.
     let another = ws::StartWorkflowExecutionRequest { workflow_id: unique("another"), ..flow.start_request() };
     server.rpc().start_workflow_execution(another).await.unwrap();
     let backlogs = loop {

@@ -1,4 +1,4 @@
-//! Batch operations, from their start to their end.
+//! Batch operations, from start to completion.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,7 +20,7 @@ use tonic::{Code, Status};
 
 use crate::kit::*;
 
-/// A batch of one's own.
+/// A batch operation of one test.
 struct Job {
     rpc: Rpc,
     id: String,
@@ -45,7 +45,7 @@ impl Job {
         self.rpc.clone().start_batch_operation(request).await.map(drop)
     }
 
-    /// Does it to what the query finds, and waits for the end.
+    /// Runs the operation on the query's matches and waits for completion.
     async fn run(&self, query: &str, operation: Operation) -> ws::DescribeBatchOperationResponse {
         let request = ws::StartBatchOperationRequest { visibility_query: query.to_owned(), ..self.request(operation) };
         self.start(request).await.unwrap();
@@ -85,7 +85,7 @@ impl Job {
     }
 }
 
-/// Open workflows that a query finds.
+/// Starts workflows and returns them with a query that matches them.
 async fn flows(server: &Server, count: usize) -> (Vec<Flow>, String) {
     let queue = unique("queue");
     let mut flows = Vec::new();
@@ -180,7 +180,7 @@ async fn each_operation_reaches_its_workflows() {
     let info = flow.describe().await.workflow_execution_info.unwrap();
     assert!(info.execution.unwrap().run_id != before && info.status == i32::from(WorkflowExecutionStatus::Running));
 
-    // Both runs of each are there; the first ones are over.
+    // The query matches both runs of each; the first runs are closed.
     Job::new(&server)
         .run(&query, Operation::CancellationOperation(BatchOperationCancellation { identity: "me".to_owned() }))
         .await;
@@ -418,7 +418,7 @@ async fn a_workflow_does_not_escape_by_continuing_as_new() {
     let task = oldest.task().await;
     let slowly = ws::StartBatchOperationRequest { max_operations_per_second: 0.5, ..job.request(termination()) };
     job.start(ws::StartBatchOperationRequest { visibility_query: query, ..slowly }).await.unwrap();
-    // Both are listed by now, and the oldest comes last. On a slow machine the batch may get there first.
+    // Both are in visibility by now, oldest last. On a slow machine the batch may win the race.
     job.until(|described| described.complete_operation_count > 0).await;
     let _ = server.rpc().respond_workflow_task_completed(oldest.completion(&task, vec![continue_as_new()])).await;
     assert_eq!(counts(&job.end().await), (2, 2, 0));
@@ -444,7 +444,7 @@ async fn nor_does_one_that_continues_as_new_before_its_page_is_listed() {
     };
     job.start(request).await.unwrap();
     job.until(|described| described.total_operation_count > 0).await;
-    // On a slow machine the batch may get there first.
+    // On a slow machine the batch may win the race.
     let _ = server.rpc().respond_workflow_task_completed(oldest.completion(&task, vec![continue_as_new()])).await;
     assert_eq!(counts(&job.end().await), (1001, 1001, 0));
     assert_eq!(oldest.status("").await, WorkflowExecutionStatus::Terminated);

@@ -1,4 +1,4 @@
-//! Completion callbacks over real HTTP, and links in answers.
+//! Completion callbacks over real HTTP, and links in responses.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,14 +21,14 @@ use tonic::Code;
 
 use crate::kit::*;
 
-/// A request as the other side saw it: its path, its headers by name in lower case, its body.
+/// A received request: path, headers by lowercase name, and body.
 struct Seen {
     path: String,
     headers: BTreeMap<String, String>,
     body: String,
 }
 
-/// A server that takes callbacks and answers each in its turn; the last answer for all that follow.
+/// A callback receiver that sends the given responses in order, then repeats the last.
 struct Sink {
     address: String,
     seen: mpsc::UnboundedReceiver<Seen>,
@@ -80,7 +80,7 @@ async fn serve(stream: TcpStream, answer: &str) -> Seen {
             body.resize(length.parse().unwrap(), 0);
             stream.read_exact(&mut body).await.unwrap();
         }
-        // Temporal sends failures in chunks.
+        // Temporal sends failures with chunked encoding.
         None => loop {
             let mut size = String::new();
             stream.read_line(&mut size).await.unwrap();
@@ -100,7 +100,7 @@ async fn serve(stream: TcpStream, answer: &str) -> Seen {
 
 const OK: &str = "200 OK\r\ncontent-length: 0\r\nconnection: close";
 
-/// The callbacks of a workflow once all of them have been tried.
+/// A workflow's callbacks, once all have been attempted.
 async fn tried(flow: &Flow, times: i32) -> Vec<CallbackInfo> {
     loop {
         let callbacks = flow.describe().await.callbacks;
@@ -238,7 +238,7 @@ async fn signals_answer_with_a_link_to_what_they_led_to() {
     let Some(Reference::RequestIdRef(reference)) = event.reference else { panic!() };
     assert_eq!(reference.request_id, request.request_id);
     assert_eq!(reference.event_type(), EventType::WorkflowExecutionSignaled);
-    // A repeat is no error even when the workflow is closed.
+    // A duplicate succeeds even after the workflow has closed.
     flow.terminate().await;
     server.rpc().signal_workflow_execution(request).await.unwrap();
     server.stop().await;

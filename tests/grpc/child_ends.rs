@@ -1,4 +1,4 @@
-//! How children end, as their parents are told: once for a whole chain of runs.
+//! How a child's close is reported to its parent: once per chain of runs.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::{
     kit::*,
 };
 
-/// The parent learns that its child runs.
+/// The parent learns that its child has started.
 async fn learn_start(family: &Family) -> (i64, i64, String) {
     let task = family.parent.task().await;
     let events = news(&task);
@@ -131,7 +131,7 @@ pub(crate) async fn an_end_that_the_worker_has_not_seen_comes_after_the_rest() {
     let task = parent.task().await;
     let theirs = child.task().await;
     child.complete(&theirs, vec![complete("quick")]).await.unwrap();
-    // The report is on its way; nothing but the parent's history tells when it has come.
+    // The report is asynchronous; only the parent's history shows when it has arrived.
     while parent.describe().await.pending_children.iter().any(|child| !child.run_id.is_empty()) {}
     parent.signal("later").await.unwrap();
     parent.complete(&task, Vec::new()).await.unwrap();
@@ -155,7 +155,7 @@ pub(crate) async fn an_id_that_is_taken_fails_the_start() {
     assert_eq!(failed.cause(), StartChildWorkflowExecutionFailedCause::WorkflowAlreadyExists);
     assert_eq!((&failed.workflow_id, &*failed.namespace, &*failed.control), (&holder.id, NAMESPACE, "control"));
     assert_eq!((failed.initiated_event_id, failed.workflow_task_completed_event_id), (events[0].event_id, 0));
-    // A reuse policy that minds closed runs, and one that ends the open one.
+    // A reuse policy that rejects closed runs, and one that terminates the open run.
     holder.terminate().await;
     let reuse = |policy: WorkflowIdReusePolicy| {
         child_with(&holder.id, &holder.queue, move |child| child.set_workflow_id_reuse_policy(policy))

@@ -17,7 +17,7 @@ fn json(value: &str) -> Payload {
     Payload { metadata, data: value.to_owned().into(), ..Default::default() }
 }
 
-/// Commands, why the task fails, and what the worker is told after the cause.
+/// Each case: the commands, the failure cause, and the message that follows the cause.
 fn refused_commands(other: &str) -> Vec<(Vec<Command>, Cause, String)> {
     use Cause::{
         BadRequestCancelExternalWorkflowExecutionAttributes as BadCancel, BadSearchAttributes,

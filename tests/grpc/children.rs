@@ -1,4 +1,4 @@
-//! Children: started in two steps, reported once, told when their parent closes.
+//! Child workflows: two-step start, a single close report, and parent close policies.
 
 use perdure_proto::api::{
     command::Command,
@@ -8,7 +8,7 @@ use perdure_proto::api::{
 
 use crate::kit::*;
 
-/// Attributes of an event, as a panic where it is another one.
+/// An event's attributes; panics on another event type.
 macro_rules! told {
     ($event:expr, $kind:ident) => {
         match $event.attributes.clone() {
@@ -19,7 +19,7 @@ macro_rules! told {
 }
 pub(crate) use told;
 
-/// A parent and the flow of a child on a queue of its own.
+/// A parent and a child that has its own task queue.
 pub(crate) struct Family {
     pub(crate) parent: Flow,
     pub(crate) child: Flow,
@@ -119,7 +119,7 @@ pub(crate) async fn a_child_that_is_started_with_its_parents_last_decision_never
     });
     parent.begin(vec![abandoned, complete("done")]).await;
     assert_eq!(kinds(&parent.events().await).last(), Some(&K::WorkflowExecutionCompleted));
-    // The id stays free: had the child been started, this would be refused.
+    // The id is still free: this would fail if the child had started.
     never.start().await;
     assert_eq!(never.describe().await.workflow_execution_info.unwrap().parent_execution, None);
     never.terminate().await;

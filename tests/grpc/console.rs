@@ -82,7 +82,7 @@ impl Browser {
     }
 }
 
-/// The address of an execution's page.
+/// The URL of an execution's page.
 fn address(flow: &Flow, run: &str) -> String {
     format!("/namespaces/{NAMESPACE}/workflows/{}/{run}", flow.id)
 }

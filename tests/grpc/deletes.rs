@@ -16,7 +16,7 @@ async fn delete(flow: &Flow, run_id: &str) -> Result<(), Status> {
     flow.rpc.clone().delete_workflow_execution(request(flow, run_id)).await.map(drop)
 }
 
-/// Waits until a run is gone: the answer to a deletion comes before the deletion.
+/// Waits until a run is deleted, which happens after the response.
 async fn gone(flow: &Flow, run_id: &str) {
     while let Err(Code::Ok) | Ok(()) = flow.describe_run(run_id).await.map(drop).map_err(|status| status.code()) {
         tokio::task::yield_now().await;

@@ -46,7 +46,7 @@ pub(crate) async fn a_cancel_request_wakes_the_workflow_once() {
     assert_eq!((requested.cause.as_str(), requested.identity.as_str()), ("enough", "client"));
     flow.complete(&task, vec![cancel()]).await.unwrap();
     assert_eq!(flow.closed().await.event_type(), EventType::WorkflowExecutionCanceled);
-    // A run that is over has nothing against being cancelled.
+    // Cancelling a closed run succeeds.
     server.rpc().request_cancel_workflow_execution(request_cancel(&flow)).await.unwrap();
     server.stop().await;
 }
@@ -74,7 +74,7 @@ async fn a_workflow_whose_state_outgrows_its_bound_is_ended() {
     refused(answer, Code::InvalidArgument, "", text);
     ended(&flow).await;
 
-    // What waits for the end of a workflow task is part of the state.
+    // Buffered events count towards the state's size.
     let flow = Flow::new(&server);
     flow.start().await;
     flow.task().await;

@@ -1,4 +1,4 @@
-//! Signals to other workflows and cancellations of them.
+//! Signalling and cancelling external workflows.
 
 use perdure_proto::api::{
     command::Command,
@@ -14,7 +14,7 @@ use crate::{
     kit::*,
 };
 
-/// A workflow that says this to another. Gives it with the events that came of it, and its run.
+/// Runs a workflow that issues this command. Returns it, its run id and the resulting events.
 async fn say(server: &Server, command: Command) -> (Flow, String, Vec<HistoryEvent>) {
     let flow = Flow::new(server);
     let run = flow.begin(vec![command]).await;
@@ -70,7 +70,7 @@ pub(crate) async fn a_cancellation_arrives() {
     assert_eq!(request.external_workflow_execution, execution(&sender.id, &run));
     assert_eq!(request.external_initiated_event_id, events[0].event_id);
     target.complete(&task, vec![cancel()]).await.unwrap();
-    // Of a workflow that is closed it succeeds too.
+    // Cancelling a closed workflow succeeds too.
     let (_, _, events) = say(&server, cancel_other(&target.id, asked)).await;
     assert_eq!(kinds(&events)[1], K::ExternalWorkflowExecutionCancelRequested);
     server.stop().await;
@@ -95,7 +95,7 @@ pub(crate) async fn a_signal_that_cannot_arrive_fails() {
         assert_eq!((failed.initiated_event_id, &*failed.namespace), (events[0].event_id, NAMESPACE));
         assert_eq!(failed.workflow_task_completed_event_id, 0);
     }
-    // Not even to oneself.
+    // It also fails when a workflow targets itself.
     let own = Flow::new(&server);
     own.begin(vec![signal_other(&own.id, |_| {}), cancel_other(&own.id, |_| {})]).await;
     let mut failed = 0;

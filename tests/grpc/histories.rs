@@ -114,7 +114,7 @@ async fn a_reader_waits_for_what_comes_next() {
     let (events, token) = page.unwrap();
     assert_eq!(kinds(&events), [EventType::WorkflowExecutionSignaled, EventType::WorkflowTaskScheduled]);
 
-    // Nothing comes: the wait ends before its deadline, with a token to go on.
+    // With no new event, the long poll returns a continuation token before its deadline.
     request.next_page_token = token;
     let empty = server.rpc().get_workflow_execution_history(within(BRIEF, request.clone())).await.unwrap();
     assert!(empty.get_ref().history.as_ref().unwrap().events.is_empty());
@@ -219,7 +219,7 @@ async fn a_worker_reads_what_its_attempt_begins_with() {
     };
     server.rpc().respond_workflow_task_failed(request).await.unwrap();
     let second = flow.task().await;
-    // A later attempt is no part of the history until it succeeds, but its worker has to see it.
+    // A retried attempt is not in the history until it succeeds, but its worker must see it.
     let events = flow.events().await;
     assert_eq!(kinds(&events), kinds(&second.history.unwrap().events));
     assert_eq!(events.last().unwrap().event_id, second.started_event_id);

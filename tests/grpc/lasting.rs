@@ -1,4 +1,4 @@
-//! What outlives a server, and what does not outlive its retention.
+//! Durability across restarts, and deletion after retention.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -53,7 +53,7 @@ async fn an_open_workflow_goes_on_after_a_restart() {
     server.rpc().describe_namespace(describe).await.unwrap();
     let events = flow.events().await;
     assert_eq!(events[..before.len()], before);
-    // A workflow task that nobody had taken is there for the next worker, tokens are as good as before.
+    // An unstarted workflow task goes to the next worker, and tokens stay valid.
     assert_eq!(through(&server, &waiting).task().await.attempt, 1);
     let outcome = ws::RespondActivityTaskCompletedRequest {
         namespace: NAMESPACE.to_owned(),
@@ -72,18 +72,18 @@ async fn an_open_workflow_goes_on_after_a_restart() {
     server.stop().await;
 }
 
-/// What the first release left: the workflows `plain` and `retried`, which has a retry policy, each with its first
-/// workflow task in the backlog of `orders`. All of it is there, and goes on.
+/// The first release's database has the workflows `plain` and `retried` (with a retry policy), each with its first
+/// workflow task in the backlog of `orders`. Both must load and continue.
 #[tokio::test]
 async fn a_database_of_the_first_release_opens_whole() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("perdure.db");
     std::fs::write(&file, include_bytes!("stored/schema5.sqlite")).unwrap();
     let store = Arc::new(SqliteStore::open(SqliteOptions::file(&file)).await.unwrap());
-    // As the development server has it, which left this.
+    // As in the development server that wrote the file.
     let partitions = ["matching.numTaskqueueReadPartitions", "matching.numTaskqueueWritePartitions"];
     let server = Server::over(store, &partitions.map(|key| (key, "1"))).await;
-    // Their shards offer the tasks again, and the queue sees that it has them.
+    // Their shards resend the tasks, and the queue deduplicates them.
     let counted = async {
         let request = ws::DescribeTaskQueueRequest {
             namespace: NAMESPACE.to_owned(),
@@ -125,7 +125,7 @@ async fn a_database_of_the_first_release_opens_whole() {
         plain.complete(&task, vec![command]).await.unwrap();
     }
     assert_eq!(plain.status("").await, WorkflowExecutionStatus::Completed);
-    // The next run begins with what the first one kept.
+    // The next run starts with the input that the first one stored.
     assert_eq!(input(&retried).await, "\"what is tried again\"");
     assert_eq!(retried.task().await.attempt, 1);
     assert_eq!(retried.status("").await, WorkflowExecutionStatus::Running);
@@ -144,7 +144,7 @@ async fn a_stopping_server_lets_its_polls_go() {
     let watch = ws::GetWorkflowExecutionHistoryRequest { next_page_token, ..request };
     let mut rpc = server.rpc();
     let news = tokio::spawn(async move { rpc.get_workflow_execution_history(watch).await });
-    // An answer comes after both have been asked.
+    // The response arrives after both requests have been received.
     flow.describe().await;
     server.stop().await;
     assert!(task.await.unwrap().unwrap().into_inner().task_token.is_empty());

@@ -1,5 +1,5 @@
-//! Generated filters over generated workflows: what the server lists is what the evaluator of the filter
-//! language says. The same is asked of a Temporal server when there is one.
+//! Generated filters over generated workflows: the server's results must match the filter evaluator's. Also runs
+//! against a Temporal server, if configured.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -14,7 +14,7 @@ use crate::{
     lists::{list, list_until, some_workflows},
 };
 
-/// Which filters are generated.
+/// Seed for the generated filters.
 const SEED: u64 = 41;
 const FILTERS: usize = 120;
 const WORKFLOWS: usize = 24;

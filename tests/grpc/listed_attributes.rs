@@ -1,4 +1,4 @@
-//! Search attributes that the server sets are listed and found, on a file as in memory.
+//! Search attributes that the server sets are returned and searchable, on a file as in memory.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use perdure_proto::api::{common::WorkerVersionStamp, workflowservice as ws};
 
 use crate::kit::*;
 
-/// Ids of what a filter finds.
+/// The ids that match a filter.
 async fn found(server: &Server, query: &str) -> Vec<String> {
     let request = ws::ListWorkflowExecutionsRequest {
         namespace: NAMESPACE.to_owned(),

@@ -1,4 +1,4 @@
-//! Lists and counts of workflows.
+//! Listing and counting workflows.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -34,7 +34,7 @@ pub(crate) async fn list(server: &Server, query: &str) -> Vec<WorkflowExecutionI
     server.rpc().list_workflow_executions(list_request(query)).await.unwrap().into_inner().executions
 }
 
-/// The list once it is as expected: at once, but on a Temporal server, which lists with a delay.
+/// Lists until the result is as expected: immediately, except on Temporal, whose visibility lags.
 pub(crate) async fn list_until(
     server: &Server,
     query: &str,
@@ -59,7 +59,7 @@ fn ids(listed: &[WorkflowExecutionInfo]) -> Vec<String> {
     listed.iter().map(|info| info.execution.clone().unwrap().workflow_id).collect()
 }
 
-/// Workflows of one type, which nothing else has; the first started comes first.
+/// Starts workflows of one unique type and returns them in start order.
 pub(crate) async fn some_workflows(server: &Server, count: usize) -> (String, Vec<Flow>) {
     let kind = unique("type");
     let mut flows = Vec::new();
@@ -114,7 +114,7 @@ pub(crate) async fn a_run_is_listed_through_its_life() {
     server.stop().await;
 }
 
-/// What is ended before it was to execute has lasted less than nothing.
+/// A run that closes before its execution time has a negative duration.
 #[tokio::test]
 async fn a_delayed_run_that_is_ended_has_a_negative_duration() {
     let server = Server::start().await;
@@ -144,7 +144,7 @@ fn upsert(value: i64) -> perdure_proto::api::command::Command {
     )
 }
 
-/// Open ones first, the latest of each first, in pages of any size; Scan is List.
+/// Open runs first, newest first within each group, at any page size; Scan behaves like List.
 #[tokio::test]
 pub(crate) async fn pages_cover_a_list_in_order() {
     let server = Server::start().await;
@@ -195,7 +195,7 @@ pub(crate) async fn counts_and_groups() {
         .collect();
     assert_eq!((grouped.count, groups), (6, vec![(5, "\"Running\"".to_owned()), (1, "\"Terminated\"".to_owned())]));
     assert_eq!(&grouped.groups[0].group_values[0].metadata["type"][..], b"Keyword");
-    // A list takes no notice of groups.
+    // Listing ignores GROUP BY.
     assert_eq!(list(&server, &format!("{query} GROUP BY ExecutionStatus")).await.len(), 6);
     server.stop().await;
 }
@@ -265,7 +265,7 @@ pub(crate) async fn open_and_closed_lists() {
     server.stop().await;
 }
 
-/// Refusals of every RPC that takes a query.
+/// Errors of every RPC that takes a query.
 #[tokio::test]
 pub(crate) async fn bad_queries_are_refused() {
     let server = Server::start().await;
@@ -322,7 +322,7 @@ pub(crate) async fn bad_queries_are_refused() {
     server.stop().await;
 }
 
-/// Only here: a token of another server, and a bound on pages.
+/// Perdure only: another server's page token, and the page size limit.
 #[tokio::test]
 async fn tokens_and_page_sizes() {
     let server = Server::with(&[("frontend.visibilityMaxPageSize", "3")]).await;
@@ -338,7 +338,7 @@ async fn tokens_and_page_sizes() {
     server.stop().await;
 }
 
-/// Custom attributes come and go.
+/// Adding and removing custom search attributes.
 #[tokio::test]
 pub(crate) async fn search_attributes_are_added_and_removed() {
     use perdure_proto::api::{enums::IndexedValueType, operatorservice as os};
@@ -356,7 +356,7 @@ pub(crate) async fn search_attributes_are_added_and_removed() {
     };
     let keyword: i32 = IndexedValueType::Keyword.into();
     operator.add_search_attributes(add(&[(&name, keyword)])).await.unwrap();
-    // What there is stays as it is.
+    // An existing attribute is unchanged.
     operator.add_search_attributes(add(&[(&name, IndexedValueType::Int.into())])).await.unwrap();
     let custom = |listed: os::ListSearchAttributesResponse| listed.custom_attributes.get(&name).copied();
     let request = os::ListSearchAttributesRequest { namespace: namespace.clone() };
@@ -408,7 +408,7 @@ pub(crate) async fn search_attributes_are_added_and_removed() {
     server.stop().await;
 }
 
-/// Go's `NewSearchAttributeKeyString` labels a keyword as `Text`, and SDKs find an attribute by the label that they gave it.
+/// Go's `NewSearchAttributeKeyString` tags a keyword as `Text`, and SDKs look up an attribute by the type they gave it.
 #[tokio::test]
 async fn an_attribute_is_found_by_its_registered_type_whatever_its_label() {
     let server = Server::start().await;

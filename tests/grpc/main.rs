@@ -1,8 +1,8 @@
-//! Every served RPC through real gRPC against a whole server: what it does, and what it refuses once a
-//! request has passed the frontend's checks. Malformed requests are the frontend's own tests.
+//! Tests every implemented RPC over real gRPC against a complete server: its behaviour, and its errors after frontend
+//! validation. The frontend's own tests cover malformed requests.
 //!
-//! Each test has a server of its own. `TEMPORAL_ADDRESS` holds them against a Temporal server instead; see
-//! [`kit::Server`] for how to start it. Tests that need a configuration or a store of their own ignore it.
+//! Each test has its own server. `TEMPORAL_ADDRESS` runs them against a Temporal server instead; see [`kit::Server`]
+//! for how to start it. Tests that need their own configuration or store ignore it.
 
 #![allow(clippy::unwrap_used)]
 

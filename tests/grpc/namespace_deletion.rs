@@ -1,4 +1,4 @@
-//! DeleteNamespace: what it answers, and that nothing is left.
+//! DeleteNamespace: its responses, and that no data remains.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -27,7 +27,7 @@ async fn id_of(server: &Server, name: &str) -> String {
     describe(server, name, "").await.unwrap().namespace_info.unwrap().id
 }
 
-/// Workflows that nobody works on, and a standalone activity.
+/// Starts workflows that have no worker, and a standalone activity.
 async fn fill(server: &Server, name: &str, workflows: usize) {
     let flow = Flow::new(server);
     for _ in 0..workflows {
@@ -50,7 +50,7 @@ async fn fill(server: &Server, name: &str, workflows: usize) {
     server.rpc().start_activity_execution(request).await.unwrap();
 }
 
-/// Until the namespace's record is gone.
+/// Waits until the namespace's record is deleted.
 async fn until_gone(server: &Server, id: &str) {
     loop {
         match describe(server, "", id).await {
@@ -84,7 +84,7 @@ pub(crate) async fn a_namespace_goes_and_its_name_is_free() {
         let info = found.unwrap().namespace_info.unwrap();
         assert_eq!((info.name.as_str(), info.state()), (deleted.as_str(), NamespaceState::Deleted));
     }
-    // Once more changes nothing.
+    // Deletion is idempotent.
     assert_eq!(delete(&server, &deleted).await.unwrap(), deleted);
     let by_id = os::DeleteNamespaceRequest { namespace_id: id.clone(), ..Default::default() };
     let again = server.operator().delete_namespace(by_id).await.unwrap().into_inner();
@@ -144,10 +144,10 @@ async fn what_cannot_be_deleted_is_refused() {
     server.stop().await;
 }
 
-/// What a store holds of a namespace.
+/// A namespace's data in a store.
 #[derive(Debug, Default, PartialEq)]
 struct Remains {
-    /// Its record, its executions and the rows that lists show of them.
+    /// Its record, its executions and their visibility records.
     records: usize,
     /// Task queues. A start is acknowledged before its task is in one.
     queues: BTreeSet<QueueKey>,
@@ -164,7 +164,7 @@ async fn remains(store: &impl Store, id: &NamespaceId) -> Remains {
     Remains { records, queues: store.list_queues(id).await.unwrap().into_iter().collect() }
 }
 
-/// Only here: what the store holds.
+/// Perdure only: inspects the store.
 #[tokio::test]
 async fn nothing_of_it_is_left() {
     let store = Arc::new(MemoryStore::new());
@@ -200,7 +200,7 @@ async fn a_protected_namespace_stays() {
     server.stop().await;
 }
 
-/// Only here: a server that stops half-way goes on when it starts again.
+/// Perdure only: an interrupted deletion resumes after a restart.
 #[tokio::test]
 async fn a_deletion_outlives_its_server() {
     let directory = tempfile::tempdir().unwrap();

@@ -141,7 +141,7 @@ pub(crate) async fn a_deprecated_namespace_starts_nothing_new() {
     let request = ws::DeprecateNamespaceRequest { namespace: name.clone(), ..Default::default() };
     server.rpc().deprecate_namespace(request).await.unwrap();
     assert_eq!(describe(&server, &name).await.unwrap().namespace_info.unwrap().state(), NamespaceState::Deprecated);
-    // Temporal takes a while to know.
+    // Temporal applies the change with a delay.
     let refusal = loop {
         let elsewhere = ws::StartWorkflowExecutionRequest {
             workflow_id: unique("flow"),
@@ -156,7 +156,7 @@ pub(crate) async fn a_deprecated_namespace_starts_nothing_new() {
     let detail = refused::<()>(Err(refusal), Code::FailedPrecondition, "NamespaceInvalidStateFailure", text);
     assert_eq!(NamespaceInvalidStateFailure::decode(detail.as_slice()).unwrap().namespace, name);
 
-    // What runs there goes on.
+    // Running workflows continue.
     let poll = ws::PollWorkflowTaskQueueRequest { namespace: name.clone(), ..flow.poll_request() };
     let task = flow.task_by(poll).await;
     let mut completion = flow.completion(&task, vec![complete("done")]);

@@ -83,7 +83,7 @@ pub(crate) async fn options_change_and_are_told() {
     assert!(info.versioning_info.unwrap().versioning_override.is_some());
     let none = WorkflowExecutionOptions::default();
     assert_eq!(update(&flow, &["versioning_override"], none).await.unwrap(), priority(1));
-    // The workflow task that waited is still to be had.
+    // The pending workflow task can still be polled.
     let task = flow.task().await;
     flow.complete(&task, vec![complete("done")]).await.unwrap();
     server.stop().await;
@@ -132,7 +132,7 @@ async fn refusals() {
     ] {
         refused(send(&flow, request).await, Code::InvalidArgument, "", text);
     }
-    // The protobuf library of Temporal writes one kind of space or another, so that nobody relies on its texts.
+    // Temporal's protobuf library varies the kind of space, so that callers cannot rely on its messages.
     let bogus = send(&flow, request(&flow, &["bogus"], none())).await.unwrap_err();
     let text = "error parsing UpdateMask: proto: invalid path \"bogus\" for message \
                 \"temporal.api.workflow.v1.WorkflowExecutionOptions\"";

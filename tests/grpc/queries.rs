@@ -21,7 +21,7 @@ fn answer(task: &Task, result: &str) -> ws::RespondQueryTaskCompletedRequest {
     }
 }
 
-/// Answers the next query that comes on its own.
+/// Answers the next query that arrives as its own task.
 async fn serve_query(flow: &Flow, result: &str) -> Task {
     let task = flow.task().await;
     assert_eq!(task.query.as_ref().unwrap().query_type, "state");
@@ -29,7 +29,7 @@ async fn serve_query(flow: &Flow, result: &str) -> Task {
     task
 }
 
-/// Keeps the workflow task alive until queries have come with it.
+/// Heartbeats the workflow task until it carries queries.
 async fn task_with_queries(flow: &Flow, count: usize) -> Task {
     let mut task = flow.task().await;
     while task.queries.len() < count {
@@ -63,7 +63,7 @@ pub(crate) async fn a_quiet_workflow_is_asked_directly() {
     assert_eq!(result.unwrap().query_result, payloads("fine"));
     assert_eq!(ids(&task.history.as_ref().unwrap().events), [1, 2, 3, 4]);
     assert_eq!((task.previous_started_event_id, task.started_event_id), (3, 0));
-    // No trace of it is left, and it is answered once.
+    // The query leaves no events and can be answered only once.
     assert_eq!(flow.events().await.len(), 4);
     let late = server.rpc().respond_query_task_completed(answer(&task, "again")).await;
     refused(late, Code::NotFound, "NotFoundFailure", "query task not found, or already expired");
@@ -197,13 +197,13 @@ async fn a_worker_with_a_cache_is_asked_first() {
         assert!(task.query.is_some() && task.history.as_ref().unwrap().events.is_empty());
         server.rpc().respond_query_task_completed(answer(&task, "cached")).await.unwrap();
     };
-    // The worker polls before the question comes: a queue that nobody polls is not asked.
+    // The worker polls before the query arrives: a queue without pollers is skipped.
     let (result, ()) = tokio::join!(query_once_polled(&flow, &own), serve);
     assert_eq!(result.unwrap().query_result, payloads("cached"));
     server.stop().await;
 }
 
-/// A query that is asked once the worker's own queue is polled.
+/// Sends a query once the worker's sticky queue has a poller.
 async fn query_once_polled(flow: &Flow, own: &str) -> Result<ws::QueryWorkflowResponse, Status> {
     let request = ws::DescribeTaskQueueRequest {
         namespace: NAMESPACE.to_owned(),
@@ -285,7 +285,7 @@ async fn some_workflows_cannot_be_asked() {
 #[tokio::test]
 async fn a_query_that_no_worker_takes_ends() {
     let server = Server::start().await;
-    // Nobody was there lately, and that is said.
+    // No recent poller: the error says so.
     let flow = Flow::new(&server);
     let eager = ws::StartWorkflowExecutionRequest { request_eager_execution: true, ..flow.start_request() };
     let task = server.rpc().start_workflow_execution(eager).await.unwrap().into_inner().eager_workflow_task.unwrap();
@@ -294,7 +294,7 @@ async fn a_query_that_no_worker_takes_ends() {
     let text = "no poller seen for task queue recently, worker may be down";
     refused(answer, Code::FailedPrecondition, "", text);
 
-    // Somebody was: it may be busy until the deadline.
+    // A recent poller may just be busy, so the query waits until the deadline.
     let flow = Flow::new(&server);
     flow.begin(Vec::new()).await;
     let answer = server.rpc().query_workflow(within(BRIEF, flow.query_request("state"))).await;

@@ -121,7 +121,7 @@ async fn what_is_done_again_and_afterwards() {
     without.reset_reapply_exclude_types = vec![ResetReapplyExcludeType::Signal.into()];
     send(&flow, without).await.unwrap();
     assert_eq!(signals(flow.kinds().await), 0);
-    // From the first run again, which is not the current one any more.
+    // Reset again from the first run, which is no longer current.
     let mut with = request(&flow, &first, 4);
     with.post_reset_operations = vec![PostResetOperation {
         variant: Some(Variant::UpdateWorkflowOptions(UpdateWorkflowOptions {
@@ -141,7 +141,7 @@ async fn what_is_done_again_and_afterwards() {
 
 #[tokio::test]
 async fn one_run_comes_of_a_request() {
-    // Temporal 1.32 forgets which request made a run: see docs/compatibility.md.
+    // Temporal 1.32 forgets which request created a run: see docs/compatibility.md.
     let server = Server::with(&[]).await;
     let flow = Flow::new(&server);
     flow.begin(Vec::new()).await;

@@ -1,4 +1,4 @@
-//! An operator's defaults for retry policies.
+//! Default retry policies set by an operator.
 
 use perdure_proto::api::{
     command::ScheduleActivityTaskCommandAttributes,

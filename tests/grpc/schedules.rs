@@ -1,4 +1,4 @@
-//! Schedules, from their making to their end.
+//! Schedules, from creation to deletion.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use tonic::Code;
 
 use crate::kit::*;
 
-/// A schedule whose workflows go to the queue of a flow.
+/// A schedule whose workflows use a flow's task queue.
 struct Plan {
     flow: Flow,
     id: String,
@@ -31,7 +31,7 @@ impl Plan {
         Self { flow: Flow::new(server), id: unique("schedule") }
     }
 
-    /// Every so many seconds.
+    /// A schedule with an interval of `every` seconds.
     fn schedule(&self, every: u64) -> Schedule {
         let workflow = NewWorkflowExecutionInfo {
             workflow_id: self.flow.id.clone(),
@@ -67,7 +67,7 @@ impl Plan {
         Ok(self.flow.rpc.clone().describe_schedule(request).await?.into_inner())
     }
 
-    /// Its description, once that says what is waited for.
+    /// Describes the schedule until `what` is true.
     async fn until(&self, what: impl Fn(&ws::DescribeScheduleResponse) -> bool) -> ws::DescribeScheduleResponse {
         loop {
             let described = self.describe().await.unwrap();
@@ -93,7 +93,7 @@ impl Plan {
         self.patch(SchedulePatch { trigger_immediately: Some(trigger), ..Default::default() }).await;
     }
 
-    /// A worker ends the next run.
+    /// Completes the next run as a worker.
     async fn finish(&self, result: &str) -> Task {
         let task = self.flow.task().await;
         self.flow.complete(&task, vec![complete(result)]).await.unwrap();
@@ -134,7 +134,7 @@ pub(crate) async fn a_schedule_starts_workflows_and_hears_of_their_end() {
     let workflow_id = &second.workflow_execution.as_ref().unwrap().workflow_id;
     let suffix = workflow_id.strip_prefix(&format!("{}-", plan.flow.id)).unwrap();
     assert!(suffix.len() == 20 && suffix.ends_with('Z'), "{suffix}");
-    // It runs on, and others are skipped meanwhile.
+    // While it runs, overlapping starts are skipped.
     plan.until(|described| described.info.as_ref().unwrap().overlap_skipped >= 1).await;
     server.stop().await;
 }

@@ -1,4 +1,4 @@
-//! A node whose lists are kept beside its store: they show everything in the end.
+//! A node with a separate visibility store, which is eventually consistent.
 
 use std::{collections::BTreeMap, future::Future, sync::Arc};
 
@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use super::lists::{list, some_workflows};
 use crate::kit::*;
 
-/// Says when rows were written.
+/// Notifies when rows are written.
 struct Told(watch::Sender<u64>);
 
 impl Interceptor for Told {
@@ -33,7 +33,7 @@ impl Interceptor for Told {
     }
 }
 
-/// Every third write fails or is not heard of.
+/// Every third write fails or loses its response.
 fn faults() -> Faults {
     let errors = [("Unavailable", 0.15), ("ExecuteAndTimeout", 0.15)];
     let errors = errors.map(|(name, rate)| (name.to_owned(), rate)).into();
@@ -87,7 +87,7 @@ async fn lists_beside_the_store_show_everything_in_the_end() {
     server.stop().await;
 }
 
-/// Lists that come later are filled from what is there, and lose what is not, while the server runs.
+/// A visibility store added later is backfilled, and its stale records removed, while the server runs.
 #[tokio::test]
 async fn lists_are_made_anew_from_the_store() {
     let (store, lists) = (Arc::new(MemoryStore::new()), Arc::new(MemoryStore::new()));

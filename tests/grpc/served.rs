@@ -1,4 +1,4 @@
-//! Every RPC that is served has a test here.
+//! Every implemented RPC has a test here.
 
 use perdure_frontend::{OPERATOR_SERVED, WORKFLOW_SERVED};
 
@@ -8,10 +8,10 @@ use crate::{
     starts, sticky, task_queues, time_skipping, update_with_start, updates, workers, workflow_rules, workflow_tasks,
 };
 
-/// A test by its function.
+/// A test function.
 type Test = fn();
 
-/// Each served RPC of WorkflowService and the test that begins with it.
+/// Each implemented RPC of WorkflowService and its main test.
 const WORKFLOW: [(&str, Test); 90] = [
     ("RegisterNamespace", namespaces::a_namespace_is_registered_and_described),
     ("DescribeNamespace", namespaces::a_namespace_is_registered_and_described),
@@ -108,7 +108,7 @@ const WORKFLOW: [(&str, Test); 90] = [
     ("ListBatchOperations", batches::a_batch_terminates_what_its_query_finds),
 ];
 
-/// The same of OperatorService.
+/// The same for OperatorService.
 const OPERATOR: [(&str, Test); 5] = [
     ("AddSearchAttributes", lists::search_attributes_are_added_and_removed),
     ("RemoveSearchAttributes", lists::search_attributes_are_added_and_removed),

@@ -74,7 +74,7 @@ async fn an_operator_turns_features_off() {
     server.stop().await;
 }
 
-/// Calls until one is rejected, which a limit of one call per second does unless every call takes as long.
+/// Calls until one is rejected. A limit of one call per second ensures that, unless every call takes a second.
 async fn first_rejection<T>(mut call: impl AsyncFnMut() -> Result<T, tonic::Status>) -> tonic::Status {
     for _ in 0..100 {
         if let Err(status) = call().await {

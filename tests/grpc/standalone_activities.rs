@@ -1,4 +1,4 @@
-//! Activities that clients start without a workflow.
+//! Standalone activities.
 
 use std::time::Duration;
 
@@ -195,7 +195,7 @@ pub(crate) async fn cancellation_is_asked_for_once_and_confirmed_by_the_worker()
     let text = "activity is in terminal state Canceled";
     assert_eq!(refused(solo.cancel("3").await), (Code::FailedPrecondition, text.to_owned()));
 
-    // Without a worker it is over at once.
+    // If no worker has started it, it closes immediately.
     let solo = Solo::new(&server);
     solo.begin().await;
     solo.cancel("1").await.unwrap();
@@ -434,7 +434,7 @@ pub(crate) async fn they_are_listed_and_counted() {
         let answer = done.rpc.clone().list_activity_executions(request).await.unwrap().into_inner();
         answer.executions.into_iter().map(|shown| (shown.activity_id.clone(), shown)).collect::<Vec<_>>()
     };
-    // A server with a database of lists beside its own shows them a moment later.
+    // With a separate visibility store they appear after a short delay.
     let until = std::time::Instant::now() + PATIENCE;
     let completed = format!("ActivityType = '{kind}' AND ExecutionStatus = 'Completed'");
     let shown = loop {

@@ -1,4 +1,4 @@
-//! Operators pause, unpause and reset activities that have no workflow, and change their options.
+//! Pausing, unpausing and resetting standalone activities, and updating their options.
 
 use perdure_proto::{
     FieldMask,
@@ -12,7 +12,7 @@ use tonic::Code;
 
 use crate::kit::*;
 
-/// Temporal's development server lets operators do it; elsewhere the configuration has to.
+/// Temporal's development server enables these operations; other servers need a setting.
 async fn server() -> Server {
     if std::env::var("TEMPORAL_ADDRESS").is_ok() {
         return Server::start().await;
@@ -71,7 +71,7 @@ async fn update(
     Ok(answer.into_inner().activity_options.unwrap())
 }
 
-/// A change that is always in order.
+/// An options update that is always valid.
 async fn patience(solo: &Solo) -> Result<(), tonic::Status> {
     let options = ActivityOptions { start_to_close_timeout: seconds(20), ..Default::default() };
     update(solo, changes(solo, &["start_to_close_timeout"], options)).await.map(drop)

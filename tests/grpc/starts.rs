@@ -189,7 +189,7 @@ async fn an_eager_start_brings_the_first_task_with_it() {
     let Attributes::WorkflowTaskStartedEventAttributes(started) = started else { panic!() };
     assert_eq!(started.request_id, request.request_id);
     assert_eq!((task.attempt, task.started_event_id, task.history.as_ref().unwrap().events.len()), (1, 3, 3));
-    // The answer may have been lost on its way.
+    // A retry, as after a lost response.
     let again = server.rpc().start_workflow_execution(request.clone()).await.unwrap().into_inner();
     assert_eq!((&again.run_id, &again.eager_workflow_task.unwrap().history), (&answer.run_id, &task.history));
     flow.complete(&task, vec![complete("done")]).await.unwrap();

@@ -1,4 +1,4 @@
-//! Lists are read in pages while workflows start and close: each that was there is seen exactly once.
+//! Pages through visibility while workflows start and close: each existing workflow appears exactly once.
 
 use std::{
     collections::HashMap,
@@ -16,11 +16,11 @@ use crate::kit::*;
 
 /// Workflows that are open before the first page is read.
 const OPEN: usize = 120;
-/// Listings, one after another.
+/// Number of consecutive listings.
 const LISTINGS: usize = 4;
 const PAGE: i32 = 9;
 
-/// Starts another workflow: its id.
+/// Starts another workflow and returns its id.
 async fn start(server: &Server, flow: &Flow) -> String {
     let workflow_id = unique("steady");
     let start = ws::StartWorkflowExecutionRequest {
@@ -32,14 +32,14 @@ async fn start(server: &Server, flow: &Flow) -> String {
     workflow_id
 }
 
-/// Starts and closes workflows until told to stop.
+/// Starts and closes workflows until `stop` is set.
 async fn churn(server: &Server, ids: Vec<String>, stop: &AtomicBool, closed: &AtomicUsize) {
     let mut open = ids;
     let flow = Flow::new(server);
     let mut turn = 0;
     while !stop.load(Ordering::SeqCst) {
         open.push(start(server, &flow).await);
-        // By turns the one that has been open longest and the one started last.
+        // Alternate between the oldest and the newest open workflow.
         turn += 1;
         let victim = if turn % 2 == 0 { open.remove(0) } else { open.remove(open.len() / 2) };
         let terminate = ws::TerminateWorkflowExecutionRequest {
@@ -51,7 +51,7 @@ async fn churn(server: &Server, ids: Vec<String>, stop: &AtomicBool, closed: &At
     }
 }
 
-/// How often a listing shows each workflow. Something closes between any two pages.
+/// Counts each workflow's occurrences in a listing. A workflow closes between any two pages.
 async fn listing(server: &Server, closed: &AtomicUsize) -> HashMap<String, usize> {
     let mut seen: HashMap<String, usize> = HashMap::new();
     let mut request =
@@ -87,7 +87,7 @@ async fn hold(store: SharedStore) {
             assert!(seen.values().all(|times| *times == 1), "twice: {seen:?}");
             let missing: Vec<&String> = known.iter().filter(|id| !seen.contains_key(*id)).collect();
             assert!(missing.is_empty(), "not at all: {missing:?}");
-            // What one listing has shown was there before the next began.
+            // Everything in one listing existed before the next began.
             known = seen.into_keys().collect();
         }
         stop.store(true, Ordering::SeqCst);

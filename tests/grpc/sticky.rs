@@ -5,12 +5,12 @@ use tonic::Code;
 
 use crate::kit::*;
 
-/// A poll of the worker's own queue.
+/// A poll of the worker's sticky queue.
 fn own_poll(flow: &Flow, own: &str) -> ws::PollWorkflowTaskQueueRequest {
     ws::PollWorkflowTaskQueueRequest { task_queue: sticky(own, &flow.queue), ..flow.poll_request() }
 }
 
-/// Has the first task completed by a worker that keeps the workflow, and that has polled its own queue.
+/// Completes the first task as a worker that caches the workflow and has polled its sticky queue.
 async fn begin_sticky(flow: &Flow, own: &str) {
     flow.start().await;
     let task = flow.task().await;
@@ -42,7 +42,7 @@ async fn a_worker_that_has_the_workflow_gets_only_news() {
     ];
     let events = task.history.as_ref().unwrap();
     assert_eq!(kinds(&events.events), expected);
-    // A worker that lost its cache asks for the rest.
+    // A worker that lost its cache fetches the full history.
     assert_eq!(ids(&flow.events().await), [1, 2, 3, 4, 5, 6, 7]);
     server.stop().await;
 }
@@ -101,7 +101,7 @@ pub(crate) async fn a_worker_says_goodbye() {
         ..Default::default()
     };
     server.rpc().shutdown_worker(request).await.unwrap();
-    // Others carry on.
+    // Other workers take over.
     flow.signal("news").await.unwrap();
     flow.task().await;
     server.stop().await;

@@ -1,6 +1,6 @@
-//! Requests and tokens that no SDK would send: whoever sends one is told what is wrong with it, and the server goes on.
+//! Mutated requests and tokens that no SDK would send: the caller gets a client error, and the server keeps running.
 //!
-//! A panic in a shard would show as an answer that blames the server, and so would a sum that has no room.
+//! A panic in a shard, or an arithmetic overflow, would show up as a server error.
 
 use std::{cell::RefCell, time::Duration};
 
@@ -18,16 +18,16 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::kit::*;
 
-/// Changed requests that are made of each sample.
+/// Mutated requests per sample.
 const CHANGED: usize = 100;
 
-/// What waits for something waits no longer.
+/// Deadline for calls that block.
 const WAIT: Duration = Duration::from_millis(100);
 
 const WORDS: &[&str] =
     &["default", "*", "@every 1s", "0 0 30 2 *", "json/plain", "'", "1h", "00000000-0000-0000-0000-000000000000"];
 
-/// Whether a refusal blames the caller, or nobody.
+/// Whether an error code is anything but a server fault.
 fn is_fair(code: Code) -> bool {
     match code {
         Code::Ok
@@ -46,7 +46,7 @@ fn is_fair(code: Code) -> bool {
     }
 }
 
-/// Makes a request in strange ways.
+/// Sends mutated requests.
 struct Stranger(RefCell<Mutator<'static>>);
 
 impl Stranger {
@@ -54,7 +54,7 @@ impl Stranger {
         Self(RefCell::new(Mutator::new(WORDS, 1)))
     }
 
-    /// A request that is like the sample in most things.
+    /// A slightly mutated copy of the sample.
     fn like<Q: Message + Default>(&self, sample: &Q) -> Q {
         let sample = sample.encode_to_vec();
         loop {
@@ -80,7 +80,7 @@ impl Stranger {
     }
 }
 
-/// Asks one RPC after the other, each with a sample.
+/// Calls each RPC in turn with its sample.
 macro_rules! asks {
     ($stranger:ident, $rpc:expr; $($call:ident($sample:expr);)*) => {
         $($stranger.asks($sample, |mut rpc, request| async move { rpc.$call(request).await }, $rpc).await;)*

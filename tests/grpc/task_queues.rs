@@ -13,9 +13,9 @@ use tonic::Code;
 
 use crate::kit::*;
 
-/// Polls at once.
+/// Concurrent polls.
 const CROWD: usize = 1_000;
-/// Polls on one connection.
+/// Polls per connection.
 const PER_CONNECTION: usize = 100;
 
 pub(crate) fn describe(flow: &Flow, kind: TaskQueueType) -> ws::DescribeTaskQueueRequest {
@@ -42,7 +42,7 @@ pub(crate) async fn pollers_are_shown() {
         assert_eq!(described.pollers[0].identity, WORKER);
         assert!(described.pollers[0].last_access_time.is_some());
     }
-    // The Web UI asks for this type with every workflow that it shows.
+    // The Web UI requests this type for every workflow that it shows.
     let nexus = server.rpc().describe_task_queue(describe(&flow, TaskQueueType::Nexus)).await.unwrap();
     assert!(nexus.get_ref().pollers.is_empty());
 
@@ -57,7 +57,7 @@ pub(crate) async fn pollers_are_shown() {
     assert_eq!(types.keys().copied().collect::<Vec<_>>(), [i32::from(TaskQueueType::Activity)]);
     assert_eq!(types[&i32::from(TaskQueueType::Activity)].pollers[0].identity, WORKER);
 
-    // Versions beside it have nothing, and none of them is active.
+    // Other versions are empty, and none of them is active.
     let of = |all_active, build_ids: &[&str]| {
         let build_ids = build_ids.iter().map(|id| (*id).to_owned()).collect();
         TaskQueueVersionSelection { all_active, build_ids, unversioned: false }
@@ -125,14 +125,14 @@ async fn a_crowd_of_pollers_comes_and_half_of_it_goes() {
     while server.rpc().describe_task_queue(request.clone()).await.unwrap().get_ref().pollers.len() < CROWD {}
 
     leaving.shutdown().await;
-    // An answer on a connection comes after the server has read that its polls were given up.
+    // A response on a connection proves that the server has read the cancellations of its polls.
     for rpc in &connections {
         rpc.clone().get_system_info(ws::GetSystemInfoRequest::default()).await.unwrap();
     }
-    // Every partition answers this, after it was told who left.
+    // Every partition answers this after processing the cancellations.
     server.rpc().describe_task_queue(request).await.unwrap();
     for _ in 0..CROWD / 2 {
-        // Nobody does these tasks: on a busy machine they would come a second time before all are there.
+        // These tasks are never completed: on a busy machine they would time out and be redelivered too early.
         let flow = Flow { id: unique("flow"), ..flow.clone() };
         let start = ws::StartWorkflowExecutionRequest { workflow_task_timeout: seconds(60), ..flow.start_request() };
         server.rpc().start_workflow_execution(start).await.unwrap();

@@ -1,5 +1,5 @@
-//! Time that is skipped, and TestService, by which clients say when. Whatever sleeps for a year here ends only because the
-//! year is skipped: no call waits for longer than a minute.
+//! Time skipping, and TestService, through which clients control it. A year-long sleep here ends only because the year
+//! is skipped: no call waits longer than a minute.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ use crate::{
 const HOUR: Duration = Duration::from_secs(3600);
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// A server as SDKs start one.
+/// A server configured as SDKs start it.
 const LOCKED: TimeSkipping = TimeSkipping { locked: true, any_namespace: true };
 
 /// A client of TestService.
@@ -51,13 +51,13 @@ impl Time {
         self.0.unlock_time_skipping(UnlockTimeSkippingRequest {}).await.unwrap();
     }
 
-    /// What SDKs call sleeping.
+    /// The SDKs' `sleep`.
     async fn skip(&mut self, duration: Duration) {
         self.0.unlock_time_skipping_with_sleep(SleepRequest { duration: span(duration) }).await.unwrap();
     }
 }
 
-/// The event for which a worker has a workflow task.
+/// The event that triggered a workflow task.
 fn cause(task: &Task) -> HistoryEvent {
     news(task).pop().unwrap()
 }
@@ -76,7 +76,7 @@ async fn a_workflow_sleeps_a_year_as_soon_as_time_is_unlocked() {
     let fired = Timestamp::from_proto(&event.event_time.unwrap());
     assert!(fired >= began + YEAR && fired < began + YEAR + HOUR, "{fired}");
     flow.complete(&task, vec![complete("done")]).await.unwrap();
-    // Nothing is waited for any more, and what has closed is kept.
+    // No timers remain, and closed workflows are retained.
     assert!(time.now().await < began + YEAR + HOUR);
     assert_eq!(flow.status("").await, Status::Completed);
     server.stop().await;
@@ -101,7 +101,7 @@ async fn clients_sleep_lock_and_unlock() {
     assert_eq!(refused.code(), Code::Unknown, "{refused}");
     time.lock().await;
     time.skip(YEAR).await;
-    // Who stops waiting has his lock back.
+    // A caller that stops waiting gets its lock back.
     time.lock().await;
     let request = within(Duration::from_millis(50), SleepRequest { duration: span(YEAR) });
     time.0.unlock_time_skipping_with_sleep(request).await.unwrap_err();
@@ -118,7 +118,7 @@ async fn an_activity_that_outlives_its_workflow_does_not_hold_the_clock() {
     flow.activity().await;
     flow.terminate().await;
     time.skip(YEAR).await;
-    // The same with a workflow task that a worker has, and one that no worker comes for.
+    // The same with a started workflow task, and with one that no worker polls.
     flow.start().await;
     flow.task().await;
     flow.terminate().await;
@@ -160,7 +160,7 @@ async fn a_sleep_beside_a_workflow_that_sleeps_longer() {
     time.skip(YEAR).await;
     assert!(time.now().await < began + YEAR + HOUR);
     assert_eq!(kinds(&flow.events().await).last(), Some(&K::TimerStarted));
-    // The clock waits on its way until the worker is done.
+    // The clock pauses midway until the worker is done.
     tokio::join!(time.skip(YEAR * 2), async {
         let task = flow.task().await;
         assert_eq!(cause(&task).event_type(), K::TimerFired);

@@ -18,7 +18,7 @@ use crate::kit::*;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// How far apart two times that are meant to be the same may be: Temporal fires timers by the second.
+/// Tolerance when comparing times: Temporal's timers have one-second resolution.
 const ABOUT: Duration = Duration::from_secs(60);
 
 fn skipping() -> TimeSkippingConfig {
@@ -72,7 +72,7 @@ fn since_1970(time: Option<&perdure_proto::Timestamp>) -> Duration {
     Duration::new(time.seconds.unsigned_abs(), time.nanos.unsigned_abs())
 }
 
-/// Asserts that something is this much later, or a little more.
+/// Asserts that a time is later by this much, or slightly more.
 #[track_caller]
 fn later(from: Duration, by: Duration, to: Duration) {
     assert!(to >= from + by && to < from + by + ABOUT, "{by:?} after {from:?} is not {to:?}");
@@ -111,7 +111,7 @@ pub(crate) async fn a_workflow_skips_what_it_waits_for() {
     // Temporal 1.32.0 leaves it out of descriptions.
     assert!(server.is_elsewhere() || !told.fast_forward_info.unwrap().has_completed);
 
-    // Somebody waits for the end of the fast-forward.
+    // A client waits for the fast-forward to complete.
     let (waited, ()) = tokio::join!(poll(&flow, "f", PATIENCE), async {
         flow.complete(&task, vec![timer("t", 2 * HOUR)]).await.unwrap();
     });
@@ -121,7 +121,7 @@ pub(crate) async fn a_workflow_skips_what_it_waits_for() {
     assert_eq!((forward.fast_forward_id.as_str(), forward.has_completed), ("f", true));
     later(at(&events[0]), 3 * HOUR, since_1970(forward.target_time.as_ref()));
     assert!(!info(&flow).await.effective_config.unwrap().enabled);
-    // Its workflow skips on when it is told to.
+    // The workflow resumes skipping when configured to.
     assert!(configure(&flow, skipping()).await.unwrap().enabled);
     let task = flow.task().await;
     flow.complete(&task, vec![complete("done")]).await.unwrap();
@@ -129,7 +129,7 @@ pub(crate) async fn a_workflow_skips_what_it_waits_for() {
     server.stop().await;
 }
 
-/// What a poll came to that has failed.
+/// The result of a failed poll.
 fn failure_of(answer: Result<ws::PollWorkflowExecutionTimeSkippingResponse, Status>) -> String {
     let answer = answer.unwrap();
     assert_eq!(answer.fast_forward_polling_result(), Polled::FastForwardFailed);
@@ -141,13 +141,13 @@ async fn polls_end_when_a_fast_forward_cannot() {
     let server = Server::start().await;
     let flow = Flow::new(&server);
     start(&flow, forward("f", HOUR)).await.unwrap();
-    // Its first workflow task waits for a worker: time goes by as ever.
+    // Its first workflow task is pending, so time passes normally.
     if !server.is_elsewhere() {
         let answer = poll(&flow, "f", BRIEF).await.unwrap();
         assert_eq!(answer.fast_forward_polling_result(), Polled::PollTimeout);
         assert!(!answer.fast_forward_info.unwrap().has_completed);
     }
-    // Whichever comes first, the answers are these.
+    // The responses are the same in either order.
     let (answer, changed) = tokio::join!(poll(&flow, "f", PATIENCE), configure(&flow, forward("g", HOUR)));
     changed.unwrap();
     let other = "the requested fast_forward_id does not match the execution's current fast-forward";
@@ -170,7 +170,7 @@ async fn a_poll_follows_a_workflow_to_its_next_run() {
         flow.complete(&task, Vec::new()).await.unwrap();
     });
     assert_eq!(answer.unwrap().fast_forward_polling_result(), Polled::FastForwardCompleted);
-    // Whoever asks for the first run is told of the last.
+    // A poll of the first run reports on the last.
     let request = ws::PollWorkflowExecutionTimeSkippingRequest {
         namespace: NAMESPACE.to_owned(),
         workflow_execution: execution(&flow.id, &first),

@@ -1,4 +1,4 @@
-//! ExecuteMultiOperation: an update for a workflow that is started if need be.
+//! ExecuteMultiOperation: update-with-start.
 
 use perdure_proto::api::{
     enums::{
@@ -54,7 +54,7 @@ fn fail_existing(start: &mut ws::StartWorkflowExecutionRequest) {
     start.workflow_id_conflict_policy = WorkflowIdConflictPolicy::Fail.into();
 }
 
-/// The worker takes the next task, which asks for an update, and answers it.
+/// Polls the next workflow task and answers the update that it carries.
 pub(crate) async fn answer(flow: &Flow, id: &str) {
     let task = flow.task().await;
     assert_eq!(task.messages.len(), 1);
@@ -63,7 +63,7 @@ pub(crate) async fn answer(flow: &Flow, id: &str) {
     flow.respond(request).await.unwrap();
 }
 
-/// Asserts that the operations came to this: codes and texts in order.
+/// Asserts the operations' codes and messages, in order.
 #[track_caller]
 fn came_to<T: std::fmt::Debug>(result: Result<T, Status>, code: Code, expected: [(Code, &str); 2]) {
     let text = "Update-with-Start could not be executed.";
@@ -96,7 +96,7 @@ pub(crate) async fn the_workflow_starts_with_its_update() {
             EventType::WorkflowExecutionUpdateCompleted,
         ]
     );
-    // The answered update is told of again, whatever the policy.
+    // The completed update's outcome is returned again, whatever the policy.
     let (again, update) = update_with_start(&flow, "u", fail_existing).await.unwrap();
     assert_eq!((again.started, again.run_id), (false, start.run_id));
     assert_eq!(update.outcome, Some(success("u")));
@@ -124,7 +124,7 @@ async fn a_workflow_in_the_way() {
     let response = update_with_start(&flow, "u", fail_existing).await;
     let text = format!("Workflow execution is already running. WorkflowId: {}, RunId: {run_id}.", flow.id);
     came_to(response, Code::AlreadyExists, [(Code::AlreadyExists, &text), ABORTED]);
-    // One that may be ended makes room.
+    // With `TerminateExisting`, a new run replaces the running one.
     let (answers, ()) = tokio::join!(
         update_with_start(&flow, "u", |start| {
             start.workflow_id_conflict_policy = WorkflowIdConflictPolicy::TerminateExisting.into();

@@ -1,4 +1,4 @@
-//! UpdateWorkflowExecution and PollWorkflowExecutionUpdate, and what workers get and say of updates.
+//! UpdateWorkflowExecution, PollWorkflowExecutionUpdate, and the workers' update protocol.
 
 use perdure_proto::api::{
     enums::{EventType, UpdateWorkflowExecutionLifecycleStage as Stage, WorkflowTaskFailedCause},
@@ -42,7 +42,7 @@ fn failure_type(outcome: Option<&Outcome>) -> String {
     info.r#type.clone()
 }
 
-/// The answer to a task with nothing but messages.
+/// A workflow task completion with only messages.
 fn words(
     flow: &Flow,
     task: &Task,
@@ -64,7 +64,7 @@ pub(crate) async fn an_update_is_accepted_and_answered_in_one_task() {
         assert_eq!(message.body.as_ref().unwrap().type_url, "type.googleapis.com/temporal.api.update.v1.Request");
         assert_eq!((task.previous_started_event_id, task.started_event_id, task.attempt), (3, 6, 1));
         assert_eq!(ids(&task.history.as_ref().unwrap().events), [1, 2, 3, 4, 5, 6]);
-        // The task is no part of the history yet, but who reads it sees it.
+        // The speculative task is not in the history yet, but readers see it.
         assert_eq!(ids(&flow.events().await), [1, 2, 3, 4, 5, 6]);
         let answer = flow.respond(words(&flow, &task, vec![accept("u"), respond("u", "result")])).await.unwrap();
         assert_eq!((answer.reset_history_event_id, answer.workflow_task), (0, None));
@@ -84,7 +84,7 @@ pub(crate) async fn an_update_is_accepted_and_answered_in_one_task() {
             EventType::WorkflowExecutionUpdateCompleted,
         ]
     );
-    // The same again gets the same answer, and so do those who only wait.
+    // A duplicate request gets the same response, and so do polls.
     let again = update(&flow, update_request(&flow.id, "u", Stage::Completed)).await.unwrap();
     assert_eq!(again.outcome, response.outcome);
     let polled = poll(&flow, "u", Stage::Completed).await.unwrap();
@@ -192,7 +192,7 @@ async fn an_update_that_comes_during_a_task_comes_with_the_answer_to_it() {
     flow.start().await;
     let task = flow.task().await;
     let (response, ()) = tokio::join!(update(&flow, update_request(&flow.id, "u", Stage::Completed)), async {
-        // The update has no task of its own that would tell when it is there.
+        // The update has no task of its own to signal its arrival.
         while poll(&flow, "u", Stage::Unspecified).await.is_err() {}
         let request = ws::RespondWorkflowTaskCompletedRequest {
             return_new_workflow_task: true,
@@ -271,7 +271,7 @@ async fn updates_end_with_their_run() {
         });
     refused(waits, Code::NotFound, "NotFoundFailure", "workflow update was aborted by closing workflow");
     assert_eq!(failure_type(polls.unwrap().outcome.as_ref()), "AcceptedUpdateCompletedWorkflow");
-    // Also afterwards.
+    // Also after the workflow has closed.
     refused(
         update(&flow, sent).await,
         Code::NotFound,
@@ -299,7 +299,7 @@ async fn an_update_follows_its_workflow_into_the_next_run() {
     });
     let text = "workflow operation can not be applied because workflow is closing";
     refused(response, Code::ResourceExhausted, "ResourceExhaustedFailure", text);
-    // Clients try again, as they do.
+    // Retry, as clients do.
     flow.complete(&flow.task().await, Vec::new()).await.unwrap();
     let (response, ()) = tokio::join!(update(&flow, request), async {
         let task = flow.task().await;

@@ -1,4 +1,4 @@
-//! What workers tell about themselves, and how they leave.
+//! Worker heartbeats and shutdown.
 
 use perdure_proto::api::{enums::WorkerStatus, worker::WorkerHeartbeat, workflowservice as ws};
 use tonic::{Code, Response, Status};
@@ -154,7 +154,7 @@ async fn a_worker_that_shuts_down_gets_its_polls_back() {
     };
     let (answer, ()) = tokio::join!(waiting, shutdown);
     assert!(answer.unwrap().get_ref().task_token.is_empty());
-    // One that was on its way.
+    // A poll that was in flight during the shutdown.
     let late = server.rpc().poll_workflow_task_queue(within(PATIENCE, poll())).await.unwrap();
     assert!(late.get_ref().task_token.is_empty());
     server.stop().await;

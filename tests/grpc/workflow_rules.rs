@@ -1,4 +1,4 @@
-//! Workflow rules: off by default, then kept with the namespace and carried out.
+//! Workflow rules: disabled by default; if enabled, stored with the namespace and applied.
 
 use perdure_proto::api::{
     enums::{PendingActivityState, TaskQueueType},
@@ -79,7 +79,7 @@ pub(crate) async fn rules_are_made_read_and_deleted() {
     let (code, detail, text) = invalid("Workflow Rule with this ID not Found.");
     refused(server.rpc().delete_workflow_rule(delete("a")).await, code, detail, text);
     refused(server.rpc().describe_workflow_rule(describe("a")).await, code, detail, text);
-    // One that expires makes room.
+    // An expiring rule frees a slot.
     let mut expiring = create("a");
     expiring.spec.as_mut().unwrap().expiration_time = made.create_time;
     server.rpc().create_workflow_rule(expiring).await.unwrap();

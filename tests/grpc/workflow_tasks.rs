@@ -25,7 +25,7 @@ fn failed_tasks(events: &[HistoryEvent]) -> Vec<&WorkflowTaskFailedEventAttribut
 pub(crate) async fn a_worker_takes_a_task_and_decides() {
     let server = Server::start().await;
     let flow = Flow::new(&server);
-    // The worker is there first.
+    // The worker polls first.
     let (task, run_id) = tokio::join!(flow.task(), flow.start());
     assert_eq!(task.workflow_execution, execution(&flow.id, &run_id));
     assert_eq!((task.attempt, task.previous_started_event_id, task.started_event_id), (1, 0, 3));
@@ -69,7 +69,7 @@ async fn a_task_does_not_go_to_a_client_that_has_left() {
             () = seen => {}
         }
     }
-    // Every partition answers this, after it was told who left.
+    // Every partition answers this after processing the cancellations.
     queue_pollers(&flow).await;
     flow.start().await;
     assert_eq!(flow.task().await.attempt, 1);
@@ -106,7 +106,7 @@ async fn a_command_that_cannot_be_carried_out_fails_the_task() {
     assert_eq!((failed[0].cause(), failed[0].scheduled_event_id), (Cause::BadScheduleActivityAttributes, 2));
     assert_eq!(failed[0].failure.as_ref().unwrap().message, text);
     assert!(!kinds(&events).contains(&EventType::TimerStarted));
-    // The next attempt may do better.
+    // The next attempt may succeed.
     let task = flow.task().await;
     assert_eq!(task.attempt, 2);
     flow.complete(&task, vec![complete("done")]).await.unwrap();
@@ -162,7 +162,7 @@ async fn a_workflow_does_not_close_over_what_it_has_not_seen() {
     refused(unhandled, Code::InvalidArgument, "", "UnhandledCommand");
     let task = flow.task().await;
     assert!(kinds(&task.history.as_ref().unwrap().events).contains(&EventType::WorkflowExecutionSignaled));
-    // It gets a chance to close: signals must wait for its next attempt to do so.
+    // Signals are rejected until its next attempt, so that the workflow can close.
     let text = "workflow operation can not be applied because workflow is closing";
     refused(flow.signal("again").await, Code::ResourceExhausted, "ResourceExhaustedFailure", text);
     flow.complete(&task, vec![complete("seen")]).await.unwrap();
@@ -183,7 +183,7 @@ async fn a_worker_goes_on_with_what_came_meanwhile() {
     };
     let next = flow.respond(request).await.unwrap().workflow_task.unwrap();
     assert_eq!(next.previous_started_event_id, task.started_event_id);
-    // It has what was before, though it names no sticky queue.
+    // The history is partial, although the worker named no sticky queue.
     assert_eq!(next.history.as_ref().unwrap().events[0].event_id, task.started_event_id + 1);
     flow.complete(&next, vec![complete("seen")]).await.unwrap();
     assert_eq!(flow.status("").await, Status::Completed);
@@ -213,7 +213,7 @@ pub(crate) async fn a_worker_that_cannot_decide_says_so() {
     refused(answer, Code::NotFound, "NotFoundFailure", TASK_NOT_FOUND);
     refused(flow.complete(&first, Vec::new()).await, Code::NotFound, "NotFoundFailure", TASK_NOT_FOUND);
 
-    // Later attempts leave no trace but the last one's.
+    // Of the later attempts, only the last one leaves events.
     let second = flow.task().await;
     assert_eq!(second.attempt, 2);
     server.rpc().respond_workflow_task_failed(failing(&second, Cause::NonDeterministicError)).await.unwrap();

@@ -1,7 +1,7 @@
-//! Tests of the built server from outside: official SDKs, and SIGKILL. They need the SDKs' languages, and take
-//! minutes, so plain `cargo test` leaves them out; `make test` runs them.
+//! Black-box tests of the built server, with official SDKs and SIGKILL. They need the SDKs' toolchains and take
+//! minutes, so plain `cargo test` skips them; `make test` runs them.
 //!
-//! The program under test is named by `PERDURE_BIN`.
+//! `PERDURE_BIN` names the binary under test.
 
 #![allow(clippy::unwrap_used)]
 
@@ -17,20 +17,20 @@ use std::{
     time::Instant,
 };
 
-/// Several times what the slowest of them takes.
+/// Several times the duration of the slowest test.
 const LONGEST: &str = "15m";
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_path_buf()
 }
 
-/// A program that the caller has built.
+/// A binary that the caller has built.
 fn program(variable: &str) -> PathBuf {
     let path = env::var_os(variable).unwrap_or_else(|| panic!("set {variable}; `make test` does"));
     root().join(path)
 }
 
-/// A command that ends even if it hangs: the others have their turn, and the log names it.
+/// A command with a timeout, so that a hang is logged by name and does not block other tests.
 fn limited<W: AsRef<OsStr>>(words: &[W]) -> Command {
     let mut command = Command::new("timeout");
     command.args(["--verbose", "--kill-after=10s", LONGEST]).args(words);
@@ -38,7 +38,7 @@ fn limited<W: AsRef<OsStr>>(words: &[W]) -> Command {
     command
 }
 
-/// Runs a command, which has to succeed. Its output is printed in one piece, because tests run side by side.
+/// Runs a command that must succeed. Prints its output in one piece, because tests run in parallel.
 fn run<W: AsRef<OsStr>>(words: &[W]) {
     let (log, began) = (tempfile::NamedTempFile::new().unwrap(), Instant::now());
     let mut command = limited(words);

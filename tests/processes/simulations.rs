@@ -1,10 +1,11 @@
-//! `perdure simulate`. These tests only compute, so `make test` runs them at a low priority beside those that mostly wait.
+//! Tests `perdure simulate`. They are CPU-bound, so `make test` runs them at low priority alongside tests that mostly
+//! wait.
 
 use std::thread;
 
 use crate::{limited, program};
 
-/// Seeds of simulations that broke a promise once. The code has changed since, and so has what befalls them.
+/// Seeds that once violated an invariant. The code has changed since, and so have the runs they produce.
 const ONCE_BROKEN: &[u64] = &[
     5138, 7009, 7108, 30_110, 30_339, 40_063, 900_007, 900_022, 910_094, 910_122, 910_212, 2_100_116, 2_100_533,
     4_003_478, 4_004_162, 4_004_544, 4_005_927, 4_005_928, 4_006_351, 4_006_372, 4_006_573, 4_006_894, 4_007_089,
@@ -13,7 +14,7 @@ const ONCE_BROKEN: &[u64] = &[
     5_018_280, 5_028_846,
 ];
 
-/// Simulates clusters, all of which have to keep their promises. Gives what was printed.
+/// Simulates clusters, none of which may violate an invariant. Returns the output.
 fn simulate(arguments: &[&str]) -> String {
     let perdure = program("PERDURE_BIN");
     let output = limited(&[perdure.to_str().unwrap(), "simulate"]).args(arguments).output().unwrap();
@@ -30,7 +31,7 @@ fn simulated_clusters_keep_their_promises_and_repeat_themselves() {
         let text = simulate(&["--faults", faults, "--seed", "100", "--seeds", "12"]);
         assert!(!text.contains("called by no seed"), "{text}");
     }
-    // These gave a workflow task to two workers.
+    // These dispatched a workflow task to two workers.
     for seed in ["71", "75", "78"] {
         simulate(&["--faults", "restarts", "--seed", seed]);
     }
@@ -50,7 +51,7 @@ fn the_log_of_a_simulation_has_the_time_of_its_report() {
     }
 }
 
-/// Other seeds each time. The first is printed, and one that breaks a promise with the command that repeats it.
+/// Uses new seeds each time. Prints the first, and any failing seed with the command to reproduce it.
 #[test]
 #[ignore = "needs a built server"]
 fn simulated_clusters_keep_their_promises_under_all_faults() {

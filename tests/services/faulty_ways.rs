@@ -1,6 +1,6 @@
-//! Faults between a node and its database server: connections are cut, requests and answers come late.
+//! Network faults between a node and its database: dropped connections, delayed requests and responses.
 //!
-//! The tests of each store take this file in by its path, and have a function `two_nodes`.
+//! Each store's tests include this file by path and define a function `two_nodes`.
 
 #[path = "proxy.rs"]
 mod proxy;
@@ -21,13 +21,13 @@ pub(crate) use proxy::{Proxy, Way};
 
 const SHARD: ShardId = ShardId(1);
 
-/// No store asks its server more often for a lease.
+/// No store needs more round trips to acquire a lease.
 const ROUND_TRIPS_MAX: usize = 5;
 
 /// Two stores on one new database.
 pub(crate) struct Nodes {
     pub(crate) proxy: Proxy,
-    /// Reaches it through the proxy.
+    /// Connects through the proxy.
     pub(crate) far: SharedStore,
     pub(crate) near: SharedStore,
 }
@@ -36,7 +36,7 @@ fn key() -> ExecutionKey {
     ExecutionKey::workflow(&"namespace".into(), "order", "run")
 }
 
-/// Without events: it is one request in every store.
+/// Has no events, so it is one request in every store.
 fn commit(range_id: i64, version: i64) -> ShardCommit {
     let op = ExecutionOp::Put {
         expected_version: (version > 1).then_some(version - 1),
@@ -51,7 +51,7 @@ fn commit(range_id: i64, version: i64) -> ShardCommit {
     ShardCommit { executions, ..ShardCommit::new(SHARD, range_id) }
 }
 
-/// Longer than any store waits for an answer.
+/// Advances time past every store's response timeout.
 async fn let_time_run_out() {
     time::pause();
     time::advance(Duration::from_secs(90)).await;
@@ -63,7 +63,7 @@ impl Nodes {
         self.near.load_execution(SHARD, &key()).await.unwrap().unwrap().version
     }
 
-    /// The far node has written version 1, and its commit of version 2 is held up on this way.
+    /// The far node has written version 1, and its commit of version 2 is delayed in direction `way`.
     async fn held_commit(&self, way: Way) -> JoinHandle<StoreResult<()>> {
         self.far.acquire_shard(SHARD, "far").await.unwrap();
         self.far.commit(commit(1, 1)).await.unwrap();
@@ -76,7 +76,7 @@ impl Nodes {
         write
     }
 
-    /// The near node takes a lease while each of the answers is held up by which the far one takes it.
+    /// Delays each response of the far node's lease acquisition in turn, while the near node acquires the lease.
     async fn take_at_once(&self, take: impl AsyncFn(&SharedStore) -> i64) {
         take(&self.far).await;
         for spared in 0..ROUND_TRIPS_MAX {

@@ -1,4 +1,4 @@
-//! A proxy before a database server, which holds back what passes it or cuts it off.
+//! A proxy in front of a database server that can delay traffic or drop connections.
 
 use std::{io, net::SocketAddr};
 
@@ -21,13 +21,13 @@ pub(crate) enum Way {
 #[derive(Debug, Default)]
 struct Gate {
     closed: Option<Way>,
-    /// Reads that pass before it is.
+    /// Reads to let through before closing.
     spared: usize,
-    /// Whether something waits at it.
+    /// Whether data is waiting at the gate.
     holds: bool,
 }
 
-/// It ends with the runtime of its test.
+/// Stops with its test's runtime.
 pub(crate) struct Proxy {
     pub(crate) address: SocketAddr,
     gate: watch::Sender<Gate>,
@@ -48,7 +48,7 @@ impl Proxy {
         proxy
     }
 
-    /// Holds back what goes one way, but for the first `spared` reads. What goes the other way passes.
+    /// Holds back traffic in one direction after the first `spared` reads. The other direction is unaffected.
     pub(crate) fn hold(&self, way: Way, spared: usize) {
         self.gate.send_replace(Gate { closed: Some(way), spared, holds: false });
     }
@@ -58,12 +58,12 @@ impl Proxy {
         self.gate.subscribe().wait_for(|gate| gate.holds).await.unwrap();
     }
 
-    /// Lets everything pass, also what was held.
+    /// Resumes all traffic, including held data.
     pub(crate) fn release(&self) {
         self.gate.send_replace(Gate::default());
     }
 
-    /// Ends every connection, with what is held of it. New ones pass.
+    /// Drops every connection and its held data. New connections work.
     pub(crate) fn cut(&self) {
         self.cuts.send_replace(());
         self.release();
@@ -77,7 +77,7 @@ async fn join(mut near: TcpStream, mut far: TcpStream, gate: watch::Sender<Gate>
     tokio::select! {
         biased;
         _ = cuts.changed() => {}
-        // What is on its way arrives also when its sender has gone.
+        // Data in flight is delivered even if its sender has disconnected.
         _ = async { tokio::join!(requests, answers) } => {}
     }
 }

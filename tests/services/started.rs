@@ -1,4 +1,4 @@
-//! A server that a script of this folder has started, for the tests of stores. They take this file in by its path.
+//! A server that a script in this folder starts for store tests, which include this file by path.
 
 use std::{
     fs::{self, File},
@@ -6,23 +6,24 @@ use std::{
     process::Command,
 };
 
-/// How a script says that the machine lacks what its server runs on.
+/// A script's exit code when the machine lacks its server's prerequisites.
 const CANNOT_RUN: i32 = 3;
 
-/// It runs for as long as this process has it.
+/// The server runs while this process holds this value.
 #[derive(Debug)]
 pub(crate) struct Started {
-    /// What the server and its script keep.
+    /// Where the server and its script keep their files.
     #[allow(dead_code, reason = "not every server has something to read there")]
     pub(crate) home: PathBuf,
     pub(crate) port: u16,
-    /// Whoever holds a lock on it keeps the server.
+    /// The server stays up while any process holds a lock on this file.
     _users: File,
 }
 
 impl Started {
-    /// The address of the server that tests are to use, and what keeps it. `variable` names a version of `others`, or a server
-    /// that runs already as `host:port`; without it the script `usual` starts one. `None` where it cannot run.
+    /// Returns the test server's address and the guard that keeps it running. `variable` names a version of `others`,
+    /// or a running server as `host:port`; if it is unset, the script `usual` starts one. `None` if the server cannot
+    /// run here.
     #[allow(dead_code, reason = "not every server can be chosen")]
     pub(crate) fn chosen(usual: &str, others: &str, variable: &str) -> Option<(String, Option<Self>)> {
         let chosen = std::env::var(variable).unwrap_or_default();
@@ -33,7 +34,7 @@ impl Started {
         started.map(|started| (format!("127.0.0.1:{}", started.port), Some(started)))
     }
 
-    /// Runs the script `name`, with a version if it has several. `None` where the server cannot run.
+    /// Runs the script `name`, with a version if it has several. `None` if the server cannot run here.
     pub(crate) fn find(name: &str, version: &str) -> Option<Self> {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap();
         let home = root.join(format!("target/services/{name}{version}"));

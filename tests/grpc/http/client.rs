@@ -1,4 +1,4 @@
-//! A client of HTTP/1.1 that sends whatever it is told, also what no library would.
+//! A raw HTTP/1.1 client that can send requests no library would.
 
 use std::time::Duration;
 
@@ -8,19 +8,19 @@ use tokio::{
     time::timeout,
 };
 
-/// Longest that any answer takes.
+/// Timeout for any response.
 const HANG: Duration = Duration::from_secs(40);
 
-/// An answer.
+/// A response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
-    /// Its headers, with names in small letters, as one text.
+    /// The headers as one string, with lowercase names.
     pub(crate) head: String,
     pub(crate) body: String,
 }
 
-/// Asks on a connection of its own. `headers` end with a line break each.
+/// Sends a request on a new connection. Each of `headers` ends with a line break.
 pub(crate) async fn ask(address: &str, line: &str, headers: &str, body: &str) -> Answer {
     let length = body.len();
     let request = format!("{line} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n{headers}");
@@ -34,15 +34,15 @@ pub(crate) async fn ask(address: &str, line: &str, headers: &str, body: &str) ->
 /// Connects and sends these bytes.
 pub(crate) async fn send(address: &str, bytes: &[u8]) -> TcpStream {
     let mut connection = TcpStream::connect(address).await.unwrap();
-    // Who is refused early may have closed the connection already.
+    // The server may reject the request early and close the connection.
     let _ = connection.write_all(bytes).await;
     connection
 }
 
-/// Reads the answer, up to the end of the connection.
+/// Reads the response until the connection closes.
 pub(crate) async fn read(mut connection: TcpStream) -> Answer {
     let mut bytes = Vec::new();
-    // A reset after the answer is as good as an end.
+    // Treat a reset after the response as EOF.
     let _ = timeout(HANG, connection.read_to_end(&mut bytes)).await.unwrap();
     let text = String::from_utf8(bytes).unwrap();
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((&text, ""));
@@ -52,7 +52,7 @@ pub(crate) async fn read(mut connection: TcpStream) -> Answer {
     Answer { status, head, body }
 }
 
-/// A body that came in chunks.
+/// Decodes a chunked body.
 fn joined(mut chunks: &str) -> String {
     let mut body = String::new();
     while let Some((length, rest)) = chunks.split_once("\r\n") {

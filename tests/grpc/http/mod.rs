@@ -1,6 +1,6 @@
-//! The HTTP API through real HTTP: against what Temporal's server has answered, and what no client would send.
+//! Tests the HTTP API over real HTTP, against Temporal's recorded responses and with malformed requests.
 //!
-//! With `TEMPORAL_ADDRESS` set, `TEMPORAL_HTTP_ADDRESS` names the HTTP port of that server. It must be a new one.
+//! With `TEMPORAL_ADDRESS` set, `TEMPORAL_HTTP_ADDRESS` names that server's HTTP port. The server must be fresh.
 
 mod client;
 
@@ -11,13 +11,13 @@ use serde_json::Value;
 use crate::kit::*;
 use client::{Answer, ask, read, send};
 
-/// Requests, each with the answer of Temporal's server.
+/// Requests, each with Temporal's response.
 const ANSWERS: &str = include_str!("answers.txt");
 
-/// Stands for any text.
+/// Matches any text.
 const ANY: &str = "*";
 
-/// A request as [`ANSWERS`] writes it: method, path, headers in brackets, body.
+/// Sends a request in the format of [`ANSWERS`]: method, path, headers in brackets, body.
 async fn asked(address: &str, request: &str) -> Answer {
     let mut parts = request.splitn(3, ' ');
     let (method, path) = (parts.next().unwrap(), parts.next().unwrap());
@@ -79,7 +79,7 @@ async fn forms_of_json_are_asked_for() {
         ("GET /none?noPayloadShorthand", "application/json+no-payload-shorthand", 1),
     ] {
         let answer = asked(&address, request).await;
-        // Temporal's server calls the plain form "*".
+        // Temporal reports the content type of plain JSON as "*".
         if !server.is_elsewhere() || content_type != "application/json" {
             assert!(answer.head.contains(&format!("content-type: {content_type}\r\n")), "{request}: {}", answer.head);
         }
@@ -152,7 +152,7 @@ async fn leaves_with_its_node() {
     let address = server.http();
     let started = "{\"workflowType\":{\"name\":\"T\"},\"taskQueue\":{\"name\":\"q\"}}";
     assert_eq!(ask(&address, "POST /namespaces/default/workflows/w", "", started).await.status, 200);
-    // Somebody who says nothing, one who keeps his connection, and one who waits for the next event.
+    // Three clients: a silent one, an idle keep-alive one, and one long-polling for the next event.
     let silent = send(&address, b"").await;
     let kept = send(&address, b"GET /system-info HTTP/1.1\r\nhost: a\r\n\r\n").await;
     let waits = "/namespaces/default/workflows/w/history?waitNewEvent=true&historyEventFilterType=2";

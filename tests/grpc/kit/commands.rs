@@ -1,4 +1,4 @@
-//! What workers decide.
+//! Builders for workflow commands.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ pub(crate) fn timer(id: &str, after: Duration) -> Command {
     command(CommandType::StartTimer, Attributes::StartTimerCommandAttributes(attributes))
 }
 
-/// An activity on this queue, tried at most so often, without pauses to speak of.
+/// An activity on this queue, with at most `attempts_max` attempts and negligible backoff.
 pub(crate) fn activity(id: &str, queue: &str, attempts_max: i32) -> ScheduleActivityTaskCommandAttributes {
     ScheduleActivityTaskCommandAttributes {
         activity_id: id.to_owned(),

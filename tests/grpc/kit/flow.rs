@@ -1,4 +1,4 @@
-//! One workflow on a queue of its own, and the worker that serves it.
+//! A workflow with its own task queue, and its worker.
 
 use perdure_proto::api::{
     command::Command,
@@ -12,13 +12,13 @@ use tonic::Status;
 
 use super::{NAMESPACE, PATIENCE, Rpc, Server, execution, kinds, normal, payloads, unique, within};
 
-/// Who the worker says it is.
+/// The worker's identity.
 pub(crate) const WORKER: &str = "worker";
 
-/// A workflow task as a worker has it.
+/// A polled workflow task.
 pub(crate) type Task = ws::PollWorkflowTaskQueueResponse;
 
-/// A workflow on a queue of its own.
+/// A workflow with its own task queue.
 #[derive(Clone)]
 pub(crate) struct Flow {
     pub(crate) rpc: Rpc,
@@ -44,12 +44,12 @@ impl Flow {
         }
     }
 
-    /// Starts the workflow. Gives the run's id.
+    /// Starts the workflow and returns the run id.
     pub(crate) async fn start(&self) -> String {
         self.rpc.clone().start_workflow_execution(self.start_request()).await.unwrap().into_inner().run_id
     }
 
-    /// Starts the workflow and has its first task completed with `commands`. Gives the run's id.
+    /// Starts the workflow and completes its first task with `commands`. Returns the run id.
     pub(crate) async fn begin(&self, commands: Vec<Command>) -> String {
         let run_id = self.start().await;
         let task = self.task().await;
@@ -191,7 +191,7 @@ impl Flow {
         }
     }
 
-    /// One page of history: its events and the token of the next.
+    /// One page of history: its events and the next page token.
     pub(crate) async fn page(
         &self,
         request: ws::GetWorkflowExecutionHistoryRequest,
@@ -211,7 +211,7 @@ impl Flow {
         kinds(&self.events().await)
     }
 
-    /// Waits for the current run's end. Gives its last event.
+    /// Waits for the current run to close and returns its last event.
     pub(crate) async fn closed(&self) -> HistoryEvent {
         let mut request = self.history_request();
         request.wait_new_event = true;

@@ -1,4 +1,4 @@
-//! Parts of requests and answers.
+//! Builders for parts of requests and responses.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use perdure_proto::api::{
 };
 use tonic::Request;
 
-/// How long a poll for something that must come waits.
+/// Deadline of a poll that must return something.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
-/// How long a poll for something that must not come waits: it ends a second earlier.
+/// Deadline of a poll that must return nothing; it returns a second earlier.
 pub(crate) const BRIEF: Duration = Duration::from_millis(2_050);
 
 /// A request with a deadline.
@@ -46,7 +46,7 @@ pub(crate) fn sticky(name: &str, normal: &str) -> Option<TaskQueue> {
     Some(TaskQueue { name: name.to_owned(), kind: TaskQueueKind::Sticky.into(), normal_name: normal.to_owned() })
 }
 
-/// What a worker says that keeps the workflow in its cache.
+/// Sticky attributes of a worker that caches the workflow.
 pub(crate) fn stick_to(name: &str, normal: &str) -> Option<StickyExecutionAttributes> {
     Some(StickyExecutionAttributes { worker_task_queue: sticky(name, normal), schedule_to_start_timeout: seconds(10) })
 }
@@ -55,7 +55,7 @@ pub(crate) fn execution(workflow_id: &str, run_id: &str) -> Option<WorkflowExecu
     Some(WorkflowExecution { workflow_id: workflow_id.to_owned(), run_id: run_id.to_owned() })
 }
 
-/// A failure that an application reports.
+/// An application failure.
 pub(crate) fn failure(message: &str, non_retryable: bool) -> Option<Failure> {
     let info = ApplicationFailureInfo { r#type: "Broken".to_owned(), non_retryable, ..Default::default() };
     Some(Failure {

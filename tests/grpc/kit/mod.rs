@@ -1,4 +1,4 @@
-//! A server, a workflow with its worker, and short ways to say what is asked and what is expected.
+//! Test helpers: a server, a workflow with its worker, request builders and assertions.
 
 mod commands;
 mod flow;

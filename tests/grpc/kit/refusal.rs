@@ -1,4 +1,4 @@
-//! What a refused call must say.
+//! Assertions on errors.
 
 use std::fmt::Debug;
 
@@ -6,8 +6,8 @@ use perdure_proto::google::rpc;
 use prost::Message;
 use tonic::{Code, Status};
 
-/// Asserts that a call was refused with `code`, one detail of this type (`""` is none) and this text. Gives
-/// the detail's bytes.
+/// Asserts that a call failed with `code`, one detail of this type (`""` for none) and this message. Returns the
+/// detail's bytes.
 #[track_caller]
 pub(crate) fn refused<T: Debug>(result: Result<T, Status>, code: Code, detail: &str, text: &str) -> Vec<u8> {
     let status = match result {

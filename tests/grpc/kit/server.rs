@@ -1,4 +1,4 @@
-//! A whole server in this process, and connections to it.
+//! A complete in-process server, and connections to it.
 
 use std::{
     net::SocketAddr,
@@ -31,16 +31,15 @@ pub(crate) const NAMESPACE: &str = "default";
 /// A search attribute of that namespace.
 pub(crate) const ATTRIBUTE: (&str, IndexedValueType) = ("Amount", IndexedValueType::Int);
 
-/// Names a Temporal server to hold the tests against, in place of servers of their own. It must have been
-/// started with `--search-attribute Amount=Int` and with the values of [`CONFIG`], each as a
-/// `--dynamic-config-value`.
+/// Names a Temporal server to test instead of in-process servers. It must have been started with `--search-attribute
+/// Amount=Int` and with each value of [`CONFIG`] as a `--dynamic-config-value`.
 const ELSEWHERE: &str = "TEMPORAL_ADDRESS";
 
 /// Names the HTTP port of that server.
 const ELSEWHERE_HTTP: &str = "TEMPORAL_HTTP_ADDRESS";
 
-/// Runs of a chain follow each other at once, callbacks go to this machine, tests ask as often as they like, and
-/// workflows may be paused and skip time. All else is by default.
+/// No delay between runs of a chain, callbacks to localhost, no rate limit on tests, and workflow pausing and time
+/// skipping enabled. Everything else is default.
 const CONFIG: [(&str, &str); 6] = [
     ("callback.allowedAddresses", "[{\"Pattern\":\"127.0.0.1:*\",\"AllowInsecure\":true}]"),
     ("history.workflowIdReuseMinimalInterval", "\"0s\""),
@@ -50,7 +49,7 @@ const CONFIG: [(&str, &str); 6] = [
     ("frontend.WorkflowTimeSkippingEnabled", "true"),
 ];
 
-/// Longest that any call takes before a test is taken to hang.
+/// A call that takes longer counts as a hang.
 const HANG: Duration = Duration::from_secs(40);
 
 /// How long a node may take to stop.
@@ -65,7 +64,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// A server with state in memory.
+    /// An in-memory server.
     pub(crate) async fn start() -> Self {
         match std::env::var(ELSEWHERE) {
             Ok(address) => {
@@ -76,7 +75,7 @@ impl Server {
         }
     }
 
-    /// A server with state in memory and its own values (JSON) of dynamic configuration.
+    /// An in-memory server with these dynamic configuration values (JSON).
     pub(crate) async fn with(config: &[(&str, &str)]) -> Self {
         Self::over(Arc::new(MemoryStore::new()), config).await
     }
@@ -86,12 +85,12 @@ impl Server {
         Self::of(store, None, config, None).await
     }
 
-    /// A server with state in memory that skips time.
+    /// An in-memory server that skips time.
     pub(crate) async fn skipping(time: TimeSkipping) -> Self {
         Self::of(Arc::new(MemoryStore::new()), None, &[], Some(time)).await
     }
 
-    /// A server with state in memory whose lists are elsewhere.
+    /// An in-memory server with a separate visibility store.
     pub(crate) async fn listing(visibility: Arc<dyn SeparateVisibility>) -> Self {
         Self::of(Arc::new(MemoryStore::new()), Some(visibility), &[], None).await
     }
@@ -125,12 +124,12 @@ impl Server {
         Self { node: Some(node), address, channel, config }
     }
 
-    /// Changes the dynamic configuration of a server that runs here: these values take the place of the earlier ones.
+    /// Replaces the dynamic configuration values of an in-process server.
     pub(crate) fn configure(&self, config: &[(&str, &str)]) {
         self.config.replace(settings(config));
     }
 
-    /// Whether this is a Temporal server, which lists what it did with a delay.
+    /// Whether this is a Temporal server, whose visibility is eventually consistent.
     pub(crate) fn is_elsewhere(&self) -> bool {
         self.node.is_none()
     }
@@ -140,7 +139,7 @@ impl Server {
         WorkflowServiceClient::new(self.channel.clone())
     }
 
-    /// WorkflowService over a connection of its own.
+    /// WorkflowService over a new connection.
     pub(crate) async fn connection(&self) -> Rpc {
         WorkflowServiceClient::new(connect(&self.address).await)
     }
@@ -150,18 +149,18 @@ impl Server {
         OperatorServiceClient::new(self.channel.clone())
     }
 
-    /// The service for operators that only this server has.
+    /// The admin service. Perdure only.
     pub(crate) fn admin(&self) -> AdminServiceClient<Channel> {
         AdminServiceClient::new(self.channel.clone())
     }
 
-    /// The address of its console. Only this server has one.
+    /// The console's address. Perdure only.
     pub(crate) fn console(&self) -> SocketAddr {
         let listener = listen::listen("console", "--ui-port", ([127, 0, 0, 1], 0).into()).unwrap();
         self.node.as_ref().unwrap().serve_console(listener).unwrap()
     }
 
-    /// Where the HTTP API is reached, once it is asked for.
+    /// The address of the HTTP API, served on demand.
     pub(crate) fn http(&self) -> String {
         let Some(node) = &self.node else { return std::env::var(ELSEWHERE_HTTP).unwrap() };
         let listener = listen::listen("HTTP", "--http-port", ([127, 0, 0, 1], 0).into()).unwrap();
@@ -170,12 +169,12 @@ impl Server {
         address
     }
 
-    /// What other services are reached through.
+    /// The channel for other services.
     pub(crate) fn channel(&self) -> Channel {
         self.channel.clone()
     }
 
-    /// Stops the server; everything in it must end by itself.
+    /// Stops the server; all its tasks must exit on their own.
     pub(crate) async fn stop(self) {
         let Some(node) = self.node else { return };
         let report = node.stop(STOP).await;
@@ -183,10 +182,10 @@ impl Server {
     }
 }
 
-/// What all servers of these tests go by, and values of one's own.
+/// The settings common to all test servers, plus `config`.
 fn settings(config: &[(&str, &str)]) -> Settings {
     let assignment = |(key, value): &(&str, &str)| Assignment::from_flag(&format!("{key}={value}")).unwrap();
-    // The last value of a key is in force.
+    // The last value of a key wins.
     let overrides: Vec<Assignment> = CONFIG.iter().chain(config).map(assignment).collect();
     let loaded = load(Sources { overrides: &overrides, ..Default::default() }).unwrap();
     assert!(loaded.warnings.is_empty(), "{:?}", loaded.warnings);
@@ -197,13 +196,13 @@ async fn connect(address: &str) -> Channel {
     Endpoint::from_shared(format!("http://{address}")).unwrap().timeout(HANG).connect().await.unwrap()
 }
 
-/// A number that was not given before.
+/// A unique number.
 fn next() -> u64 {
     static NEXT: AtomicU64 = AtomicU64::new(1);
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
-/// A name that nothing else has, also on a server that other tests have used.
+/// A unique name, even on a server that other tests have used.
 pub(crate) fn unique(name: &str) -> String {
     format!("{name}-{:x}-{}", std::process::id(), next())
 }

@@ -1,4 +1,4 @@
-//! An activity that a client starts without a workflow.
+//! A standalone activity.
 
 use perdure_proto::api::{
     activity::{ActivityExecutionInfo, activity_execution_outcome::Value},
@@ -9,10 +9,10 @@ use perdure_proto::api::{
 
 use super::{NAMESPACE, PATIENCE, Rpc, Server, WORKER, failure, normal, payloads, seconds, unique, within};
 
-/// An activity task as a worker has it.
+/// A polled activity task.
 pub(crate) type ActivityTask = ws::PollActivityTaskQueueResponse;
 
-/// An activity id on a queue of its own.
+/// An activity id with its own task queue.
 pub(crate) struct Solo {
     pub(crate) rpc: Rpc,
     pub(crate) id: String,
@@ -110,7 +110,7 @@ impl Solo {
         }
     }
 
-    /// How it ended, once it has: the failure's message or the result's text, and the retry state.
+    /// Waits for the outcome: the failure message or result text, and the retry state.
     pub(crate) async fn outcome(&self) -> (Value, RetryState) {
         let answer = self.rpc.clone().poll_activity_execution(within(PATIENCE, self.poll_request())).await.unwrap();
         let outcome = answer.into_inner().outcome.unwrap();

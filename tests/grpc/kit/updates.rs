@@ -1,4 +1,4 @@
-//! What clients ask of updates and workers say of them.
+//! Builders for update requests and workers' protocol messages.
 
 use perdure_proto::{
     Any,
@@ -50,7 +50,7 @@ pub(crate) fn accept(id: &str) -> Message {
     accept_again(id, None)
 }
 
-/// An acceptance that gives the request back.
+/// An acceptance that echoes the request.
 pub(crate) fn accept_again(id: &str, accepted_request: Option<Request>) -> Message {
     let acceptance = Acceptance {
         accepted_request_message_id: format!("{id}/request"),
@@ -69,7 +69,7 @@ pub(crate) fn respond(id: &str, result: &str) -> Message {
     message(id, "Response", &Response { meta, outcome: Some(success(result)) })
 }
 
-/// The workflow goes on in another run.
+/// A continue-as-new command.
 pub(crate) fn continue_as_new() -> Command {
     let attributes = ContinueAsNewWorkflowExecutionCommandAttributes::default();
     let attributes = Attributes::ContinueAsNewWorkflowExecutionCommandAttributes(attributes);

@@ -1,6 +1,6 @@
-//! Inputs as lines of text: people read them, and Git shows what changed.
+//! Encodes inputs as lines of text, so that they are readable and Git can diff them.
 
-/// An input as a line. What is no visible letter is written as in Rust: `\n`, `\\`, `\x00`.
+/// Encodes an input as a line. Unprintable bytes are escaped as in Rust: `\n`, `\\`, `\x00`.
 pub fn escaped(input: &[u8]) -> String {
     let mut line = String::with_capacity(input.len());
     for chunk in input.utf8_chunks() {
@@ -8,7 +8,7 @@ pub fn escaped(input: &[u8]) -> String {
             match letter {
                 '\\' => line.push_str("\\\\"),
                 '\n' => line.push_str("\\n"),
-                // It would be taken for a comment.
+                // It would be parsed as a comment.
                 '#' if line.is_empty() => line.push_str("\\x23"),
                 letter if letter.is_control() || (letter.is_whitespace() && letter != ' ') => {
                     letter.encode_utf8(&mut [0; 4]).bytes().for_each(|byte| line.push_str(&format!("\\x{byte:02x}")));
@@ -21,11 +21,11 @@ pub fn escaped(input: &[u8]) -> String {
     line
 }
 
-/// The input that a line stands for.
+/// Decodes a line into an input.
 ///
 /// # Panics
 ///
-/// It is no line that [`escaped`] writes.
+/// If the line is not valid output of [`escaped`].
 pub fn unescaped(line: &str) -> Vec<u8> {
     let mut input = Vec::with_capacity(line.len());
     let mut rest = line;

@@ -1,6 +1,6 @@
-//! How much memory this process has needed.
+//! This process's memory usage.
 
-/// The most that it had at a time so far, in bytes; 0 where the system does not tell.
+/// Peak memory so far, in bytes; 0 if the OS does not report it.
 pub(super) fn peak() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));

@@ -1,13 +1,13 @@
-//! Protobuf messages that are changed and stay such, whatever their fields mean.
+//! Schema-less mutation of protobuf messages that keeps them well-formed.
 
 use perdure_kernel::Random;
 
 use super::Mutator;
 
-/// Messages within messages that are changed.
+/// Maximum nesting depth to mutate.
 const DEPTH_MAX: u32 = 8;
 
-/// Numbers at the ends of what types hold, as they travel.
+/// Boundary values of integer types, as on the wire.
 const NUMBERS: [u64; 9] = [
     0,
     1,
@@ -34,7 +34,7 @@ enum Value {
     Bytes(Vec<u8>),
 }
 
-/// A message with one of its fields changed, left out, repeated or taken from the other. `None`: it is no message.
+/// Mutates, drops or repeats one field, or takes one from `other`. `None` if `message` is malformed.
 pub(super) fn changed(message: &[u8], other: &[u8], mutator: &mut Mutator<'_>) -> Option<Vec<u8>> {
     let mut fields = read(message)?;
     change(&mut fields, &read(other).unwrap_or_default(), mutator, 0);

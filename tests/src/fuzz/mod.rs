@@ -1,8 +1,8 @@
-//! What happens to inputs that nobody meant.
+//! A mutation fuzzer.
 //!
-//! A [`Fuzz`] begins with inputs that somebody did mean, or that once did harm, and changes them at random. Whoever tries
-//! one says what came of it; an input of which something new came is kept and changed further. So the errors of a parser
-//! lead from one to the next, without a compiler that counts branches. Everything follows from a seed.
+//! A [`Fuzz`] randomly mutates a corpus of valid inputs and past failures. The target describes each input's outcome,
+//! and an input with a new outcome is kept for further mutation. A parser's errors thus guide the search without
+//! coverage instrumentation. Runs are deterministic for a given seed.
 
 mod corpus;
 mod memory;
@@ -16,46 +16,46 @@ use perdure_kernel::{Random, random::SplitMix};
 pub use corpus::{escaped, unescaped};
 pub use mutation::Mutator;
 
-/// How many changed inputs are tried, in place of what a test has for its bound.
+/// Overrides the test's number of mutated inputs.
 pub const STEPS: &str = "PERDURE_FUZZ_STEPS";
 
-/// The seed, in place of the one that is always taken.
+/// Overrides the fixed default seed.
 pub const SEED: &str = "PERDURE_FUZZ_SEED";
 
-/// Has every input printed before it is tried: the last one is what hangs, or ends the process.
+/// Prints each input before running it: the last one printed caused the hang or crash.
 pub const SHOW: &str = "PERDURE_FUZZ_SHOW";
 
-/// Inputs that are kept to be changed further.
+/// Maximum number of inputs kept for further mutation.
 const KEPT_MAX: usize = 10_000;
 
-/// Letters by which it is told whether something new came of an input.
+/// How many characters of an outcome decide whether it is new.
 const NEWS_MAX: usize = 160;
 
-/// What a process may need more for one input than it ever did before: so much memory, and so much for each byte.
+/// How much one input may raise the process's peak memory: a fixed amount, plus an amount per input byte.
 const MEMORY_MAX: u64 = 256 << 20;
 const MEMORY_PER_BYTE_MAX: u64 = 4096;
 
-/// Inputs of one kind.
+/// A fuzzer for one kind of input.
 #[derive(Clone, Copy, Debug)]
 pub struct Fuzz<'a> {
-    /// What they are called: the name of their corpus.
+    /// The name of the corpus.
     pub name: &'a str,
-    /// The inputs to begin with, one a line: see [`unescaped`]. Lines that begin with `# ` say something of them.
+    /// The seed inputs, one per line: see [`unescaped`]. Lines starting with `# ` are comments.
     pub corpus: &'a str,
-    /// Words that mean something in them.
+    /// A dictionary of meaningful tokens.
     pub words: &'a [&'a str],
-    /// From which byte on an input is a protobuf message, if it is one.
+    /// The offset of the protobuf message in an input, if it has one.
     pub message_at: Option<usize>,
-    /// How many changed inputs are tried, unless [`STEPS`] says it.
+    /// Number of mutated inputs to run, unless [`STEPS`] is set.
     pub steps: u64,
 }
 
 impl Fuzz<'_> {
-    /// Tries what is in the corpus, then what is made of it. `try_one` says in some words what came of an input.
+    /// Runs the corpus, then mutations of it. `try_one` returns a short description of an input's outcome.
     ///
     /// # Panics
     ///
-    /// `try_one` does, or takes too much memory: the input is printed.
+    /// If `try_one` panics or uses too much memory. The input is printed.
     pub fn run(&self, mut try_one: impl FnMut(&[u8]) -> String) {
         let (mut kept, mut seen) = (self.inputs(), BTreeSet::new());
         for input in &kept {
@@ -76,7 +76,7 @@ impl Fuzz<'_> {
         println!("{}: {} outcomes that differ", self.name, seen.len());
     }
 
-    /// What is in the corpus.
+    /// The inputs of the corpus.
     pub fn inputs(&self) -> Vec<Vec<u8>> {
         let inputs: Vec<_> = self.corpus.lines().filter(|line| !line.starts_with("# ")).map(unescaped).collect();
         assert!(!inputs.is_empty(), "the corpus of {} is empty", self.name);
@@ -97,7 +97,7 @@ impl Fuzz<'_> {
     }
 }
 
-/// Names the input that is being tried if that panics.
+/// Prints the current input on panic.
 struct Blame<'a> {
     name: &'a str,
     input: &'a [u8],
@@ -117,7 +117,7 @@ fn number(variable: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{variable} is a number, not {text:?}")))
 }
 
-/// What tells an outcome from others: neither numbers do nor what is quoted from the input.
+/// Normalizes an outcome by dropping numbers and text quoted from the input.
 fn news(outcome: &str) -> String {
     let (mut quote, mut escaped) = (None, false);
     let told = outcome.chars().filter(|letter| {
@@ -144,7 +144,7 @@ mod tests {
 
     const DEEP: Fuzz<'_> = Fuzz { name: "deep", corpus: "ab", words: &["c", "d"], message_at: None, steps: 20_000 };
 
-    /// Each letter of `abcd` that an input begins with is another outcome.
+    /// The outcome is the length of the input's common prefix with `abcd`.
     fn depth(input: &[u8]) -> usize {
         input.iter().zip(b"abcdcd").take_while(|(a, b)| a == b).count()
     }

@@ -1,22 +1,22 @@
-//! Changes at random, of the kind that parsers trip over.
+//! Random mutations that tend to break parsers.
 
 use perdure_kernel::{Random, random::SplitMix};
 
 use super::message;
 
-/// Inputs are no longer than this, in bytes.
+/// Maximum input length in bytes.
 const INPUT_MAX: usize = 64 * 1024;
 
-/// Changes of one input at a time.
+/// Maximum mutations applied to an input at once.
 const CHANGES_MAX: u64 = 4;
 
-/// A part is repeated up to so often: what is nested becomes deep, and what is long very long.
+/// Maximum repetitions of a slice, which produce deep nesting and very long values.
 const REPEATS_MAX: u64 = 2000;
 
-/// Bytes that mean something in many languages, or to machines.
+/// Control bytes and common syntax characters.
 const BYTES: &[u8] = b"\0\x01\x7f\x80\xff\n\t \"'`\\{}[]()<>:;,.-+*/%$#&|=!?~^_0";
 
-/// Numbers at the ends of what types hold.
+/// Boundary values of numeric types.
 const NUMBERS: [&str; 12] = [
     "0",
     "-1",
@@ -32,7 +32,7 @@ const NUMBERS: [&str; 12] = [
     "-0",
 ];
 
-/// Makes inputs of others.
+/// Derives new inputs from existing ones.
 #[derive(Clone, Debug)]
 pub struct Mutator<'a> {
     words: &'a [&'a str],
@@ -40,12 +40,12 @@ pub struct Mutator<'a> {
 }
 
 impl<'a> Mutator<'a> {
-    /// One that knows words of the language that inputs are in.
+    /// Creates a mutator with a dictionary of the input language's tokens.
     pub fn new(words: &'a [&'a str], seed: u64) -> Self {
         Self { words, random: SplitMix::new(seed) }
     }
 
-    /// One input, changed in a few places, with parts of the other perhaps.
+    /// Mutates `one` in a few places, possibly splicing in parts of `other`.
     pub fn changed(&mut self, one: &[u8], other: &[u8]) -> Vec<u8> {
         let mut input = one.to_vec();
         for _ in 0..=self.random.below(CHANGES_MAX) {
@@ -55,7 +55,7 @@ impl<'a> Mutator<'a> {
         input
     }
 
-    /// The same for inputs that are protobuf messages from a byte on: mostly they stay such.
+    /// The same for inputs with a protobuf message at offset `at`, which usually stays well-formed.
     pub fn changed_message(&mut self, one: &[u8], other: &[u8], at: usize) -> Vec<u8> {
         let (Some((head, message)), Some((_, other_message))) = (one.split_at_checked(at), other.split_at_checked(at))
         else {
@@ -73,12 +73,12 @@ impl<'a> Mutator<'a> {
         input
     }
 
-    /// A place in something, up to its end.
+    /// A random index in `0..=length`.
     pub(super) fn place(&mut self, length: usize) -> usize {
         usize::try_from(self.random.below(length as u64 + 1)).unwrap_or(0)
     }
 
-    /// One of some things; there must be any.
+    /// A random element; `things` must not be empty.
     pub(super) fn one_of<T: Copy>(&mut self, things: &[T]) -> T {
         things[self.place(things.len() - 1)]
     }
@@ -87,7 +87,7 @@ impl<'a> Mutator<'a> {
         &mut self.random
     }
 
-    /// Two places in something, in order, mostly close to each other.
+    /// Two ordered indices, usually close together.
     fn part(&mut self, length: usize) -> (usize, usize) {
         let from = self.place(length);
         let most = if self.random.below(4) == 0 { length - from } else { (length - from).min(8) };
@@ -112,7 +112,7 @@ impl<'a> Mutator<'a> {
             4 if from < input.len() => input[from] = self.one_of(BYTES),
             5 => input.insert(from, self.one_of(BYTES)),
             6 => {
-                // A whole number, if there is one behind the place.
+                // Selects a whole number, if one follows the index.
                 let digit = |byte: &u8| byte.is_ascii_digit();
                 let first = input[from..].iter().position(digit).map_or(from, |digits| from + digits);
                 let last = input[first..].iter().position(|byte| !digit(byte)).map_or(input.len(), |end| first + end);
