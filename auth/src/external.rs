@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, fmt, io, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use aws_lc_rs::digest::{SHA256, digest};
-use hyper_util::rt::TokioIo;
 use perdure_config::{Problem, static_config::ExternalAuthorizer};
 use perdure_kernel::Clock;
-use perdure_tls::{ClientSide, dial, reason};
+use perdure_proto::api::channel;
+use perdure_tls::{ClientSide, dialer, reason};
 use prost::Message;
 use tokio::time::timeout;
 use tonic::{
@@ -47,19 +47,15 @@ impl External {
         let tls = client_side(config).map_err(|problem| problem.cause.to_string())?.map(Arc::new);
         let port = uri.port_u16().unwrap_or(if tls.is_some() { 443 } else { 80 });
         let address = format!("{}:{port}", uri.host().unwrap_or_default());
-        let side = tls.clone();
-        let connect = tower::service_fn(move |_uri: Uri| {
-            let (address, tls) = (address.clone(), side.clone());
-            async move {
-                let stream = dial(&address, tls.as_deref()).await;
-                stream.map(TokioIo::new).map_err(|error| io::Error::new(error.kind(), reason(&error)))
-            }
-        });
-        // Always `http://`, because the connector above handles TLS.
+        let dial = dialer(address, tls.clone());
+        let connect = move || {
+            let dialing = dial();
+            async move { dialing.await.map_err(|error| io::Error::new(error.kind(), reason(&error))) }
+        };
         let plain = format!("http://{}", uri.authority().map(ToString::to_string).unwrap_or_default());
         let endpoint = Endpoint::from_shared(plain).map_err(|error| wrong(error.to_string()))?;
         Ok(Self {
-            channel: endpoint.connect_with_connector_lazy(connect),
+            channel: channel::lazy(&endpoint, connect),
             tls,
             forwarded: Forwarded::new(config),
             timeout: *config.timeout,

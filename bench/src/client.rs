@@ -2,18 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use hyper_util::rt::TokioIo;
 use perdure_proto::{
-    api::workflowservice::DescribeNamespaceRequest,
+    api::{channel, workflowservice::DescribeNamespaceRequest},
     temporal::api::workflowservice::v1::workflow_service_client::WorkflowServiceClient,
 };
-use perdure_tls::dial;
+use perdure_tls::dialer;
 use tonic::{
     Status,
-    codegen::{InterceptedService, http::Uri},
+    codegen::InterceptedService,
     transport::{Channel, Endpoint},
 };
-use tower::service_fn;
 
 pub use perdure_chaos::workload::calls::{
     Answer, POLL, RETRY_PAUSE, SHORT_CALL, WAIT as WAIT_FOR_CLOSE, until_acknowledged, with_deadline,
@@ -46,12 +44,8 @@ impl Connections {
             .initial_stream_window_size(1 << 20);
         let count = streams.div_ceil(STREAMS_PER_CONNECTION).max(1);
         let connect = |_| {
-            let (address, tls) = (address.to_owned(), tls.clone());
-            let dialled = service_fn(move |_: Uri| {
-                let (address, tls) = (address.clone(), tls.clone());
-                async move { dial(&address, tls.as_deref()).await.map(TokioIo::new) }
-            });
-            WorkflowServiceClient::with_interceptor(endpoint.connect_with_connector_lazy(dialled), bearer.clone())
+            let channel = channel::lazy(&endpoint, dialer(address.to_owned(), tls.clone()));
+            WorkflowServiceClient::with_interceptor(channel, bearer.clone())
         };
         Ok(Self((0..count).map(connect).collect()))
     }

@@ -1,6 +1,6 @@
 //! The client side of TLS.
 
-use std::{fmt, io, sync::Arc};
+use std::{fmt, io, pin::Pin, sync::Arc};
 
 use arc_swap::ArcSwap;
 use perdure_config::{
@@ -123,6 +123,17 @@ impl Policy {
         let name = name.map_err(|error| wrong(format!("{} {error}", client.origin.key("serverName"))))?;
         let (fingerprint, certificates) = (material.fingerprint(), material.certificates);
         Ok(Self { connector: TlsConnector::from(Arc::new(config)), name, certificates, fingerprint })
+    }
+}
+
+/// A connection attempt in progress.
+pub type Dialing = Pin<Box<dyn Future<Output = io::Result<Stream>> + Send>>;
+
+/// A function that makes a new [`dial`] on each call, for clients that reconnect.
+pub fn dialer(address: String, tls: Option<Arc<ClientSide>>) -> impl Fn() -> Dialing + Send {
+    move || {
+        let (address, tls) = (address.clone(), tls.clone());
+        Box::pin(async move { dial(&address, tls.as_deref()).await })
     }
 }
 

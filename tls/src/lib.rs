@@ -28,7 +28,7 @@ use rustls::crypto::{CryptoProvider, aws_lc_rs};
 
 pub use certificate::Certificate;
 pub use check::{check, connect};
-pub use client::{ClientSide, dial};
+pub use client::{ClientSide, Dialing, dial, dialer};
 pub use database::DatabaseTls;
 pub use expiry::{Expiry, ExpiryWindows};
 pub use issue::{Authority, IssueError, Issued, Purpose};

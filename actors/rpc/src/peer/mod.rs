@@ -9,19 +9,20 @@ mod serve;
 
 use std::{
     collections::BTreeMap,
-    fmt, io,
+    fmt,
     pin::pin,
     sync::{Arc, OnceLock, PoisonError, RwLock, Weak},
-    task::{Context, Poll},
     time::Duration,
 };
 
 use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt};
-use hyper_util::rt::TokioIo;
 use perdure_kernel::ServiceError;
 use perdure_proto::{
-    api::enums::{ResourceExhaustedCause, ResourceExhaustedScope},
+    api::{
+        channel,
+        enums::{ResourceExhaustedCause, ResourceExhaustedScope},
+    },
     peer::{Call, GossipPacket, Greeting},
     perdure::peer::v1::peer_client::PeerClient,
 };
@@ -30,17 +31,13 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{
     Code, Status,
-    codegen::{Service, http::Uri},
     transport::{Channel, Endpoint},
 };
 
 pub(crate) use self::peer_connection::{End, SentCall};
 use self::peer_connection::{Outbound, PeerConnection};
 pub use self::serve::Owners;
-use crate::{
-    GossipInlet, GossipWire,
-    transport::{Connection, Transport},
-};
+use crate::{GossipInlet, GossipWire, transport::Transport};
 
 /// Maximum connections to one peer. Calls to the same target use the same connection, which preserves their order.
 const CONNECTIONS_PER_PEER_MAX: usize = 4;
@@ -288,7 +285,7 @@ async fn talk(
             .http2_reset_stream_duration(Duration::MAX)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW);
-        let channel = endpoint.connect_with_connector(Once(Some(connection))).await;
+        let channel = channel::over(&endpoint, connection).await;
         let client = PeerClient::new(channel.map_err(|error| unreachable(&error))?);
         let mut client = client.max_decoding_message_size(MESSAGE_SIZE_MAX);
         let answers = client.call(outbound).await.map_err(|status| trouble(&status))?;
@@ -342,22 +339,5 @@ fn trouble(status: &Status) -> PeerError {
     match status.code() {
         Code::FailedPrecondition => PeerError::Stranger(status.message().to_owned()),
         _ => PeerError::Unreachable(status.to_string()),
-    }
-}
-
-/// A connector that yields one existing connection, so the channel cannot reconnect.
-struct Once(Option<Connection>);
-
-impl Service<Uri> for Once {
-    type Response = TokioIo<Connection>;
-    type Error = io::Error;
-    type Future = std::future::Ready<io::Result<TokioIo<Connection>>>;
-
-    fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, _address: Uri) -> Self::Future {
-        std::future::ready(self.0.take().map(TokioIo::new).ok_or_else(|| io::ErrorKind::NotConnected.into()))
     }
 }
