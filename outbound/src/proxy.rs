@@ -1,5 +1,6 @@
 //! Connects to a destination, directly or through the proxy in the environment. The variables are interpreted as in Go,
-//! and so as in Temporal's server.
+//! and so as in Temporal's server. The matcher of `hyper-util` follows curl instead: it has no ports in `NO_PROXY`, and
+//! treats `.example.com` like `example.com`.
 
 use std::{
     io,
