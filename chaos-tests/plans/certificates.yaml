@@ -1,4 +1,4 @@
-# A node's certificate expires while others come and go: they cannot connect to it until it has a new one.
+# A node's certificate expires while another node restarts. Peers cannot connect to it until it is renewed.
 name: Expired certificates
 nodes: 3
 lasts: 60s

@@ -1,5 +1,5 @@
-# Clocks of nodes go wrong and are set right, while shards move between nodes that disagree about the time.
-name: Wrong clocks
+# Node clocks are skewed and corrected, while shards move between nodes that disagree about the time.
+name: Clock skew
 nodes: 3
 lasts: 60s
 workflows: 90

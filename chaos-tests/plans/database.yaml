@@ -1,4 +1,4 @@
-# The database stops, crashes and stands still.
+# The database is restarted, crashed and paused.
 name: Database
 nodes: 3
 lasts: 60s

@@ -1,4 +1,4 @@
-# The database's disk is full for a while: changes are refused, nothing that was acknowledged is lost.
+# The database's disk is full for a while. Writes are rejected, and nothing that was acknowledged is lost.
 name: Full disk
 nodes: 3
 lasts: 60s

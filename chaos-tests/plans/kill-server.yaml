@@ -1,4 +1,4 @@
-# One server on a database file dies again and again, and goes on with what it had written.
+# A single server on SQLite is killed repeatedly, and recovers from its database file.
 name: A server dies
 database: file
 nodes: 1

@@ -1,4 +1,4 @@
-# The database dies, and a replica is promoted that lacks its last six seconds. Twice.
+# The database crashes, and a replica that lags by six seconds is promoted. This happens twice.
 name: Lossy failover
 nodes: 3
 lasts: 60s

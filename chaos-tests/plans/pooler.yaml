@@ -1,4 +1,5 @@
-# Nodes reach the database through PgBouncer in transaction mode. It dies and stands still; so do the database and a node.
+# Nodes reach the database through PgBouncer in transaction mode. PgBouncer is killed and paused; then a node is killed
+# and the database restarts.
 name: Pooler
 nodes: 3
 lasts: 60s

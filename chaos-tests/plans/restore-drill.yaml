@@ -7,5 +7,5 @@ activities: 30
 workers: 4
 faults:
   - {at: 10s, do: restore-drill, lasts: 35s}
-  # The copy has this node's row, and the drill finds it again when it is back.
+  # The copy has this node's membership row, so the drill's node finds it again after the restart.
   - {at: 25s, do: restart, on: 1}

@@ -1,4 +1,4 @@
-# An upgrade: every node stops and starts again, each once the one before serves. Twice.
+# A rolling upgrade: each node restarts once the previous one is serving. This happens twice.
 name: Rolling restart
 nodes: 3
 lasts: 60s

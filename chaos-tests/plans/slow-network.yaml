@@ -1,4 +1,4 @@
-# Nodes that are far apart, and packets that get lost.
+# Added latency and packet loss between nodes.
 name: Slow network
 nodes: 3
 lasts: 60s

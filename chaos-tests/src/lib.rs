@@ -1,15 +1,16 @@
-//! Faults on purpose: what a cluster promises, tried while it is made to fail.
+//! Fault injection: checks a cluster's invariants while it is made to fail.
 //!
-//! - [`workload`]: clients and workers that use a cluster as people do, write down what it acknowledged, and hold it to
-//!   that. They speak Temporal's public API and know nothing of what is behind it.
-//! - [`simulate`]: a cluster of several nodes on one thread and in paused time, whose whole fate follows from a seed.
-//! - [`cluster`]: the same workload on a real cluster, while a plan makes it fail.
-//! - [`page`]: what happened to a cluster, for people to look at.
+//! - [`workload`]: clients and workers that record what the cluster acknowledged and verify it afterwards. They use
+//!   only Temporal's public API.
+//! - [`simulate`]: deterministic simulation of a multi-node cluster, on one thread and in virtual time.
+//! - [`cluster`]: the same workload on a real cluster, with the faults of a plan.
+//! - [`page`] and [`summary`]: the HTML report of a run, and its verdict.
 //!
-//! What is promised has names: [`perdure_kernel::invariants`].
+//! The invariants are defined in [`perdure_kernel::invariants`].
 
 pub mod cluster;
 mod operators;
 pub mod page;
 pub mod simulate;
+pub mod summary;
 pub mod workload;

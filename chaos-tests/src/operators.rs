@@ -1,4 +1,4 @@
-//! What operators ask of a cluster.
+//! Checks that use the admin API.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -14,17 +14,17 @@ use tonic::{Code, Status, transport::Channel};
 /// How long a check of the database may take.
 const CHECKS_WITHIN: Duration = Duration::from_secs(120);
 
-/// How long nodes may take to agree. One that others took for dead several times waits before it comes back.
+/// How long nodes may take to converge. A node that was declared dead several times backs off before it rejoins.
 const AGREES_WITHIN: Duration = Duration::from_secs(90);
 
-/// Pause between two looks at what they say.
+/// Polling interval.
 const LOOKS_EVERY: Duration = Duration::from_secs(1);
 
-/// Once they agree, those who have lost a shard find out within this time.
+/// After convergence, a node that has lost a shard detects that within this time.
 const FINDS_OUT_WITHIN: Duration = Duration::from_secs(2);
 
-/// Waits until so many nodes say the same of who owns what. Until then one that has lost a shard without hearing of it
-/// answers readers with what had been.
+/// Waits until `count` nodes agree on shard ownership. Until then, a node that has lost a shard without noticing may
+/// serve stale reads.
 pub(crate) async fn agree(nodes: &[Channel], count: usize) {
     let give_up = Instant::now() + AGREES_WITHIN;
     loop {
@@ -39,7 +39,7 @@ pub(crate) async fn agree(nodes: &[Channel], count: usize) {
     sleep(FINDS_OUT_WITHIN).await;
 }
 
-/// Who owns how many shards, as a node sees it; `None` when it does not answer.
+/// The number of shards of each member, as one node sees it. `None` if the node does not respond.
 pub(crate) async fn view(node: &Channel) -> Option<BTreeMap<String, u32>> {
     let mut client = AdminServiceClient::new(node.clone());
     let asked = timeout(LOOKS_EVERY, client.describe_cluster(DescribeClusterRequest::default())).await;
@@ -64,21 +64,21 @@ async fn check(channel: Channel) -> Result<Vec<InvariantViolation>, Status> {
     Ok(all)
 }
 
-/// Has the server hold what it stored against itself.
+/// Runs the server's consistency check of the database.
 pub(crate) async fn check_database(channel: Channel) -> Vec<InvariantViolation> {
     let checking = async {
         loop {
             match check(channel.clone()).await {
-                // Its node gave the job up, and says to start it again.
+                // The node abandoned the check, which must be restarted.
                 Err(status) if status.code() == Code::Unavailable => sleep(LOOKS_EVERY).await,
                 ended => return ended,
             }
         }
     };
-    let failed = |why: String| vec![broken(Invariant::EverythingEnds, "the check of the database".to_owned(), why)];
+    let failed = |why: String| vec![broken(Invariant::EverythingEnds, "the database check".to_owned(), why)];
     match timeout(CHECKS_WITHIN, checking).await {
         Ok(Ok(findings)) => findings,
         Ok(Err(status)) => failed(format!("{:?} {}", status.code(), status.message())),
-        Err(_elapsed) => failed("it does not end".to_owned()),
+        Err(_elapsed) => failed("timed out".to_owned()),
     }
 }

@@ -1,7 +1,7 @@
-//! What happened to a cluster, as a page that a person looks at: one time line with everything on it.
+//! The HTML report of a run: one timeline with all faults, events and calls.
 //!
-//! The page is one file that needs nothing from elsewhere, nor a script to be read. Its size has a bound whatever there
-//! is to show: calls and messages are summed up, and events that find no room on the line are ticks there.
+//! The page is a single self-contained file that is readable without JavaScript. Its size is bounded: calls and
+//! messages are aggregated, and events whose labels do not fit are drawn as ticks.
 
 mod chart;
 mod lane;
@@ -15,57 +15,58 @@ use std::{
 
 use perdure_kernel::invariants::InvariantViolation;
 
+use crate::summary::{Impact, Summary};
 use lane::{Item, Writing};
 use window::{LEFT, RIGHT, WIDTH, Window, clock};
 
-/// Lanes that are drawn.
+/// The most lanes that are drawn.
 const LANES_MAX: usize = 40;
 
-/// Broken promises that are listed.
+/// The most violations that are listed.
 const BROKEN_MAX: usize = 100;
 
-/// Events and faults that are listed below the time line: the last ones.
+/// The most rows of a table. The table below the timeline keeps the last events and faults.
 const LISTED_MAX: usize = 5000;
 
-/// Parts of the time that are drawn again, larger, where not everything can be written on the whole.
+/// The most zoomed sections that are added when the labels do not fit on the full timeline.
 const PARTS_MAX: usize = 12;
 
-/// Of so many more texts without room there is one more part.
+/// One more zoomed section is added for this many labels that do not fit.
 const TEXTS_A_PART: usize = 40;
 
-/// Characters that are shown of a text.
+/// Texts are truncated to this many characters.
 const TEXT_MAX: usize = 2000;
 
-/// Pixels between a picture's rows of different kinds.
+/// Pixels between the sections of a chart.
 const GAP: f64 = 10.0;
 
-/// What there is to show. Instants count from the beginning.
+/// The content of a report. Times count from the start of the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
     /// The heading.
     pub title: String,
-    /// What else to know at first sight: names and values.
+    /// Names and values for the header.
     pub facts: Vec<(String, String)>,
-    /// What happened.
+    /// Point events.
     pub events: Vec<Mark>,
-    /// What lasted.
+    /// Faults and other events with a duration.
     pub spans: Vec<Span>,
-    /// Load.
+    /// The calls of the workload.
     pub calls: Vec<Call>,
-    /// What went from one lane to another.
+    /// Traffic between lanes.
     pub messages: Vec<Message>,
-    /// Promises that were not kept. Events that name what one is about are marked.
+    /// Invariant violations. Events that mention the subject of one are highlighted.
     pub broken: Vec<InvariantViolation>,
 }
 
-/// Something that happened.
+/// A point event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mark {
-    /// When.
+    /// When it happened.
     pub at: Duration,
     /// Where: a node, the store, the client.
     pub lane: String,
-    /// What.
+    /// The description.
     pub text: String,
 }
 
@@ -74,11 +75,11 @@ pub struct Mark {
 pub struct Span {
     /// When it began.
     pub from: Duration,
-    /// When it was over.
+    /// When it ended.
     pub to: Duration,
     /// Where: a node, the store, the client.
     pub lane: String,
-    /// What.
+    /// The description.
     pub text: String,
 }
 
@@ -87,7 +88,7 @@ pub struct Span {
 pub struct Call {
     /// When it began.
     pub at: Duration,
-    /// Who was called, or who called.
+    /// The callee or the caller.
     pub lane: String,
     /// How long it took.
     pub took: Duration,
@@ -95,16 +96,16 @@ pub struct Call {
     pub ok: bool,
 }
 
-/// Bytes that arrived, or a try to reach somebody that failed.
+/// Bytes that were delivered, or a failed attempt to reach a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// When.
+    /// When it was recorded.
     pub at: Duration,
-    /// Who sent it.
+    /// The sender.
     pub from: String,
-    /// Whom it was for.
+    /// The receiver.
     pub to: String,
-    /// How much there was of it.
+    /// The size in bytes.
     pub bytes: u64,
     /// Whether it arrived.
     pub arrived: bool,
@@ -112,15 +113,16 @@ pub struct Message {
 
 impl Page {
     /// The page as HTML.
-    pub fn html(&self) -> String {
+    pub fn html(&self, summary: &Summary) -> String {
         let title = escaped(&self.title);
         let mut page = format!(
             "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\
              <meta name=\"viewport\" content=\"width=device-width\">\n<title>{title}</title>\n<style>\n{}</style>\n\
-             <h1>{title}</h1>\n{}{}{}",
+             <h1>{title}</h1>\n{}{}{}{}",
             include_str!("page/style.css"),
-            self.promises(),
+            self.verdict(summary),
             self.stated(),
+            impact_table(&summary.faults),
             self.key(),
         );
         let lanes = self.lanes();
@@ -140,14 +142,17 @@ impl Page {
         page
     }
 
-    /// The verdict, and which promises were broken.
-    fn promises(&self) -> String {
+    /// The verdict, the checked invariants and the violations.
+    fn verdict(&self, summary: &Summary) -> String {
         let count = self.broken.len();
+        let class = if count == 0 && summary.error.is_none() { "verdict" } else { "verdict bad" };
+        let verdict = escaped(&summary.verdict(self.broken.iter().map(|broken| broken.invariant)));
+        let mut told = format!("<p class=\"{class}\">{verdict}</p>\n");
+        told.extend(summary.checked_line().map(|checked| format!("<p class=\"key\">{checked}</p>\n")));
         if count == 0 {
-            return "<p class=\"verdict\">Every promise was kept.</p>\n".to_owned();
+            return told;
         }
-        let promises = if count == 1 { "promise was" } else { "promises were" };
-        let mut told = format!("<p class=\"verdict bad\">{count} {promises} broken.</p>\n<ul class=\"broken\">\n");
+        told.push_str("<ul class=\"broken\">\n");
         for InvariantViolation { invariant, about, found } in self.broken.iter().take(BROKEN_MAX) {
             let (about, found) = (escaped(about), escaped(found));
             told.push_str(&format!("<li><b>{invariant}</b> {about}: {found}</li>\n"));
@@ -165,24 +170,24 @@ impl Page {
         format!("<dl>{}</dl>\n", self.facts.iter().map(fact).collect::<String>())
     }
 
-    /// What colours mean, of those that there are.
+    /// The legend, with only the colours that are used.
     fn key(&self) -> String {
         let entries = [
-            (!self.spans.is_empty(), "fault", "a fault, as long as it lasts"),
-            (!self.events.is_empty(), "event", "an event"),
+            (!self.spans.is_empty(), "fault", "fault duration"),
+            (!self.events.is_empty(), "event", "event"),
             (!self.calls.is_empty(), "calls", "calls, median latency"),
             (!self.calls.is_empty(), "slow", "slowest call"),
             (!self.calls.is_empty(), "bad", "failed calls"),
-            (!self.broken.is_empty(), "bad", "about a broken promise"),
-            (!self.messages.is_empty(), "calls", "messages, the darker the more"),
-            (!self.messages.is_empty(), "bad", "messages that did not arrive"),
+            (!self.broken.is_empty(), "bad", "involved in a violation"),
+            (!self.messages.is_empty(), "calls", "messages (darker is more)"),
+            (!self.messages.is_empty(), "bad", "undelivered messages"),
         ];
         let shown = entries.into_iter().filter(|(there, ..)| *there);
         let key: String = shown.map(|(_, class, text)| format!("<i class=\"{class}\"></i>{text}")).collect();
         format!("<p class=\"key\">{key}</p>\n")
     }
 
-    /// When the last thing happened, in seconds. A little is left behind it, and the line is never empty.
+    /// The end of the timeline in seconds: slightly after the last event, and never zero.
     fn end(&self) -> f64 {
         let events = self.events.iter().map(|event| event.at);
         let spans = self.spans.iter().map(|span| span.to.max(span.from));
@@ -192,10 +197,10 @@ impl Page {
         last.as_secs_f64().max(0.1) * 1.005
     }
 
-    /// What there is in each lane.
+    /// The items of each lane.
     fn lanes(&self) -> BTreeMap<Name<'_>, Vec<Item<'_>>> {
         let abouts: BTreeSet<&str> = self.broken.iter().take(BROKEN_MAX).map(|broken| broken.about.as_str()).collect();
-        let is_broken = |text: &str| abouts.iter().any(|about| tells_of(text, about));
+        let is_broken = |text: &str| abouts.iter().any(|about| mentions(text, about));
         let mut lanes: BTreeMap<Name<'_>, Vec<Item<'_>>> = BTreeMap::new();
         for Span { from, to, lane, text } in &self.spans {
             let (from, to) = (from.as_secs_f64(), to.as_secs_f64());
@@ -209,7 +214,7 @@ impl Page {
         lanes
     }
 
-    /// Everything in a window, and how many texts found no room.
+    /// Draws a time window. Also returns the number of labels that did not fit.
     fn picture(&self, lanes: &BTreeMap<Name<'_>, Vec<Item<'_>>>, window: Window, writing: Writing) -> (String, usize) {
         let (mut below, mut above, mut y, mut unwritten) = (String::new(), String::new(), window::AXIS, 0);
         if !self.calls.is_empty() {
@@ -247,16 +252,16 @@ impl Page {
         (picture, unwritten)
     }
 
-    /// Events and faults in the order in which they happened.
+    /// A table of events and faults in chronological order.
     fn list(&self) -> String {
         let events = self.events.iter().map(|event| (event.at, None, &event.lane, &event.text));
         let spans = self.spans.iter().map(|span| (span.from, Some(span.to), &span.lane, &span.text));
         let mut all: Vec<_> = events.chain(spans).collect();
         all.sort();
         let before = all.len().saturating_sub(LISTED_MAX);
-        let mut list = "<details><summary>Everything that happened, in order</summary>\n<table>\n".to_owned();
+        let mut list = "<details><summary>All events</summary>\n<table>\n".to_owned();
         if before > 0 {
-            list.push_str(&format!("<tr><td><td><td>{before} before\n"));
+            list.push_str(&format!("<tr><td><td><td>{before} earlier events\n"));
         }
         for (at, until, lane, text) in &all[before..] {
             let until = until.map_or_else(String::new, |until| format!(" (until {:.3} s)", until.as_secs_f64()));
@@ -265,6 +270,26 @@ impl Page {
         }
         list + "</table></details>\n"
     }
+}
+
+/// The failed calls and the longest outage of each fault.
+fn impact_table(faults: &[Impact]) -> String {
+    if faults.is_empty() {
+        return String::new();
+    }
+    let row = |Impact { fault, failed_calls, longest_outage }: &Impact| {
+        format!(
+            "<tr><td>{:.1} s<td>{}<td>{}<td>{failed_calls}<td>{:.1} s\n",
+            fault.from.as_secs_f64(),
+            escaped(&fault.lane),
+            escaped(&fault.text),
+            longest_outage.as_secs_f64()
+        )
+    };
+    let rows: String = faults.iter().take(LISTED_MAX).map(row).collect();
+    format!(
+        "<table class=\"faults\">\n<tr><th>Start<th>Target<th>Fault<th>Failed calls<th>Longest outage\n{rows}</table>\n"
+    )
 }
 
 /// A lane's name. `node-10` comes after `node-9`.
@@ -282,8 +307,8 @@ impl<'a> Name<'a> {
     }
 }
 
-/// Whether a text names `about` as a word of its own: `order-1` is not in "order-17 was started".
-fn tells_of(text: &str, about: &str) -> bool {
+/// True if `text` contains `about` as a whole word: `order-1` is not in "order-17 was started".
+fn mentions(text: &str, about: &str) -> bool {
     let in_word = |letter: Option<char>| letter.is_some_and(char::is_alphanumeric);
     !about.is_empty()
         && text.match_indices(about).any(|(at, found)| {
@@ -291,7 +316,7 @@ fn tells_of(text: &str, about: &str) -> bool {
         })
 }
 
-/// A text from outside as HTML shows it.
+/// Escapes and truncates untrusted text for HTML.
 fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len().min(TEXT_MAX));
     for (number, letter) in text.chars().enumerate() {
@@ -327,14 +352,24 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_a_page_too() {
-        let page = Page::default().html();
-        assert!(page.contains("Every promise was kept."));
+    fn an_empty_page_renders() {
+        let page = Page::default().html(&Summary::default());
+        assert!(page.contains("No invariant was violated"));
         assert!(!page.contains("NaN") && !page.contains("inf"));
     }
 
     #[test]
-    fn texts_from_outside_stay_texts() {
+    fn a_failed_run_shows_its_error_and_the_impact_of_its_faults() {
+        let fault =
+            Span { from: Duration::ZERO, to: Duration::ZERO, lane: "node-1".to_owned(), text: "<b>".to_owned() };
+        let faults = vec![Impact { fault, failed_calls: 7, longest_outage: Duration::from_millis(2500) }];
+        let html = Page::default().html(&Summary { faults, error: Some("stopped".to_owned()), checked: Vec::new() });
+        assert!(html.contains("<p class=\"verdict bad\">The run failed: stopped</p>"));
+        assert!(html.contains("<td>node-1<td>&lt;b&gt;<td>7<td>2.5 s"));
+    }
+
+    #[test]
+    fn untrusted_text_is_escaped() {
         let evil = "</title><script>alert('1')</script>\n\"&";
         let page = Page {
             title: evil.to_owned(),
@@ -356,23 +391,23 @@ mod tests {
             }],
             broken: vec![lost(evil)],
         };
-        let html = page.html();
+        let html = page.html(&Summary::default());
         assert_eq!(html.matches("<script>").count(), 1, "the page's own");
         assert!(html.contains("&lt;script&gt;alert(&#39;1&#39;)"));
     }
 
     #[test]
-    fn what_a_broken_promise_is_about_is_marked() {
+    fn the_subject_of_a_violation_is_highlighted() {
         let events = vec![at(1.0, "client", "order-17 was started"), at(2.0, "client", "order-1 was started")];
-        let html = Page { events, broken: vec![lost("order-1")], ..Page::default() }.html();
+        let html = Page { events, broken: vec![lost("order-1")], ..Page::default() }.html(&Summary::default());
         let marked: Vec<&str> = html.split("<g>").filter(|mark| mark.contains("tick bad")).collect();
         assert_eq!(marked.len(), 1);
         assert!(marked[0].contains("order-1 was started"));
-        assert!(html.contains("1 promise was broken."));
+        assert!(html.contains("1 invariant was violated: nothing_acknowledged_is_lost"));
     }
 
     #[test]
-    fn a_page_has_a_bound() {
+    fn page_size_is_bounded() {
         let (mut page, text) = (Page::default(), "x".repeat(500));
         for number in 0..10_000_u32 {
             let lane = format!("node-{}", number % 50);
@@ -384,7 +419,7 @@ mod tests {
             page.messages.push(Message { at: from, from: lane, to, bytes: number.into(), arrived: true });
             page.broken.push(lost("order-1"));
         }
-        let length = page.html().len();
+        let length = page.html(&Summary::default()).len();
         assert!(length < 40_000_000, "{length}");
     }
 

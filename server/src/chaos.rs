@@ -1,4 +1,4 @@
-//! `perdure chaos`: a plan of faults and load for a real cluster, made for it or the user's.
+//! `perdure chaos`: runs a plan of faults and load against a temporary cluster or an existing one.
 
 use std::{
     fs::{self, OpenOptions},
@@ -10,12 +10,16 @@ use std::{
 
 use clap::Args;
 use hyper_util::rt::TokioIo;
-use perdure_chaos::cluster::{Cluster, Options, Plan, SAMPLES, enter, run as follow};
+use perdure_chaos::{
+    cluster::{Cluster, Ended, Options, Plan, SAMPLES, enter, run as follow},
+    summary::{Impact, Summary, violation_json},
+};
 use perdure_proto::{
     api::workflowservice::DescribeNamespaceRequest,
     temporal::api::workflowservice::v1::workflow_service_client::WorkflowServiceClient,
 };
 use perdure_tls::{ClientSide, dial};
+use serde_json::{Value, json};
 use tokio::task::LocalSet;
 use tonic::{
     Request,
@@ -25,101 +29,171 @@ use tonic::{
 
 use crate::{StartError, files, operator::credentials::Credentials, signals};
 
-/// How long a cluster of the user's may take to answer at first.
+/// Timeout of the first call to an existing cluster, and of each connection attempt.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(5);
 
-/// Clients notice a host that is gone after this, as SDKs do.
+/// HTTP/2 keep-alive interval, by which clients detect a dead host as SDKs do.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  Three nodes and a PostgreSQL, made for it and removed after; nodes die:
+  Start a temporary cluster of three nodes on PostgreSQL, and kill nodes under load:
       perdure chaos --plan kill-nodes
-  A plan of your own, from one that is built in (kill-nodes, kill-server, rolling-restart, partition,
+  Write your own plan, starting from a built-in one (kill-nodes, kill-server, rolling-restart, partition,
   slow-network, database, pooler, lossy-failover, restore-drill, full-disk, certificates, clocks, own-cluster):
       perdure chaos --show partition > plan.yaml
+      perdure chaos --plan plan.yaml --check
       perdure chaos --plan plan.yaml
-  A cluster of yours; its faults are commands of yours:
+  Test an existing cluster, with your own commands as faults:
       perdure chaos --plan own-cluster --i-own-this-cluster localhost:7233
 
 Exit codes:
-  0  every promise was kept
-  1  one was broken, or the plan did not come to its end
+  0  no invariant was violated; with --check, the plan is valid
+  1  an invariant was violated, or the run failed
   2  bad flag, flag value or plan
-  4  a cluster of yours does not answer";
+  4  the existing cluster does not respond";
 
-/// What is done to which cluster.
+/// The options of `perdure chaos`.
 #[derive(Args, Debug, PartialEq)]
 pub struct ChaosOptions {
-    /// The plan: a file, or the name of one that is built in.
+    /// The plan to run: a file, or the name of a built-in plan.
     #[arg(long, value_name = "FILE", required_unless_present = "show")]
     plan: Option<PathBuf>,
-    /// Print a plan that is built in, to begin your own with.
+    /// Validate the plan and report all its errors, without running it.
+    #[arg(long, conflicts_with = "show")]
+    check: bool,
+    /// Print a built-in plan, as a starting point for your own.
     #[arg(long, value_name = "NAME", conflicts_with = "plan")]
     show: Option<String>,
-    /// Address of a cluster of yours that may be put under load and made to fail; may be given again, for each frontend.
-    /// Without it nothing is touched but what this command starts by itself.
+    /// Address of an existing cluster that may be put under load and made to fail. Repeat it for each frontend.
+    /// Without it, the command touches only a cluster that it starts itself.
     #[arg(long, value_name = "HOST:PORT")]
     i_own_this_cluster: Vec<String>,
-    /// Namespace of the workload. A cluster of yours must have it.
+    /// Namespace of the workload. On an existing cluster it must already exist.
     #[arg(long, short, value_name = "NAME", default_value = "default")]
     namespace: String,
-    /// File of the page that tells what happened.
+    /// Where to write the HTML report.
     #[arg(long, value_name = "FILE", default_value = "chaos-report.html")]
     report: PathBuf,
-    /// What is drawn follows from it. Drawn and printed unless it is given.
+    /// Seed for random choices. By default a random seed is chosen and printed.
     #[arg(long)]
     seed: Option<u64>,
     #[command(flatten)]
     credentials: Credentials,
+    #[arg(skip)]
+    json: bool,
 }
 
-/// Follows a plan, tells what happens on stdout, and leaves a page that shows it.
+impl ChaosOptions {
+    /// Applies the global `-o json`: stdout gets one JSON object, and progress goes to stderr.
+    #[must_use]
+    pub fn with_json(self, json: bool) -> Self {
+        Self { json, ..self }
+    }
+}
+
+/// Runs a plan, prints its progress and verdict, and writes the HTML report.
 ///
 /// # Errors
 ///
-/// A promise was broken, or the plan cannot be followed.
+/// An invariant was violated, or the plan is invalid or cannot be run.
 pub fn run(options: &ChaosOptions) -> Result<(), StartError> {
     if let Some(name) = &options.show {
-        say(sample(name)?.trim_end());
+        let text = sample(name)?;
+        if options.json {
+            say(&format!("{:#}", json!({ "name": name, "yaml": text })));
+        } else {
+            say(text.trim_end());
+        }
         return Ok(());
     }
-    let plan = options.plan.as_deref().map(read).transpose()?;
-    let plan = plan.ok_or_else(|| StartError::Usage("--plan is missing".to_owned()))?;
-    plan.fits(!options.i_own_this_cluster.is_empty()).map_err(StartError::Usage)?;
-    // Before the work, not after it.
+    let path = options.plan.as_deref().ok_or_else(|| StartError::Usage("--plan is missing".to_owned()))?;
+    let plan = read(path).and_then(|plan| plan.fits(!options.i_own_this_cluster.is_empty()).map(|()| plan));
+    if options.check && options.json {
+        let errors: Vec<&str> = plan.as_ref().err().map(|problems| problems.lines().collect()).unwrap_or_default();
+        say(&format!("{:#}", json!({ "valid": plan.is_ok(), "errors": errors })));
+    }
+    let plan = plan.map_err(|problems| invalid(path, &problems))?;
+    if options.check {
+        if !options.json {
+            say(&format!("{}: the plan is valid", path.display()));
+        }
+        return Ok(());
+    }
+    // Fail before the run if its report cannot be written.
     let unwritable = |error: io::Error| {
         StartError::Usage(format!("--report {}: it cannot be written: {error}", options.report.display()))
     };
     OpenOptions::new().create(true).append(true).open(&options.report).map_err(unwritable)?;
-    // This may start the program anew, so there is nothing yet that would be lost.
+    // `enter` may re-execute the program, so it comes before any state that would be lost.
     let hosts =
         if options.i_own_this_cluster.is_empty() { Some(enter(&plan).map_err(StartError::Usage)?) } else { None };
     let failed = |error: io::Error| StartError::Failed(format!("the runtime cannot be started: {error}"));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
-    let ended = LocalSet::new().block_on(&runtime, async {
+    let seed = options.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
+    let progress: fn(&str) = if options.json { say_on_stderr } else { say };
+    let (ended, summary) = LocalSet::new().block_on(&runtime, async {
         let cluster = match hosts {
             Some(hosts) => Cluster::Own { program: std::env::current_exe().map_err(failed)?, hosts },
             None => users(options).await?,
         };
         let stop = signals::stop_requested().map_err(failed)?;
-        let seed = options.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
-        say(&format!("{}: seed {seed}", plan.name));
+        progress(&format!("{}: seed {seed}", plan.name));
         let options = Options { plan, cluster, namespace: options.namespace.clone(), seed };
-        let ended = follow(options, Box::new(say), async { _ = stop.await });
+        let ended = follow(options, Box::new(progress), async { _ = stop.await });
         Ok::<_, StartError>(ended.await)
     })?;
     runtime.shutdown_background();
-    fs::write(&options.report, ended.page.html()).map_err(unwritable)?;
-    say(&format!("what happened, on one page: {}", options.report.display()));
-    if let Some(kept) = ended.kept {
-        say(&format!("logs of its nodes, and its database: {}", kept.display()));
+    fs::write(&options.report, ended.page.html(&summary)).map_err(unwritable)?;
+    if options.json {
+        say(&format!("{:#}", result_json(&ended, &summary, seed, &options.report)));
+    } else {
+        say(&result_text(&ended, &summary, &options.report));
     }
     ended.failed.map_or(Ok(()), |why| Err(StartError::Failed(why)))
 }
 
-/// A line on stdout. A reader that has gone is no failure.
-fn say(text: &str) {
+/// The impact of each fault, the files that were written, the checked invariants and the verdict.
+fn result_text(ended: &Ended, summary: &Summary, report: &Path) -> String {
+    let mut lines = vec![String::new()];
+    if !summary.faults.is_empty() {
+        lines.push("     START  FAILED CALLS  LONGEST OUTAGE  FAULT".to_owned());
+        lines.extend(summary.faults.iter().map(|Impact { fault, failed_calls, longest_outage }| {
+            let (start, outage) = (fault.from.as_secs_f64(), longest_outage.as_secs_f64());
+            format!("{start:>8.1} s  {failed_calls:>12}  {outage:>12.1} s  {}: {}", fault.lane, fault.text)
+        }));
+        lines.push(String::new());
+    }
+    lines.push(format!("Report: {}", report.display()));
+    lines.extend(ended.kept.iter().map(|kept| format!("Node logs and database: {}", kept.display())));
+    lines.extend(summary.checked_line());
+    lines.push(summary.verdict(ended.page.broken.iter().map(|broken| broken.invariant)));
+    lines.join("\n")
+}
+
+fn result_json(ended: &Ended, summary: &Summary, seed: u64, report: &Path) -> Value {
+    let violations = &ended.page.broken;
+    json!({
+        "plan": ended.page.title,
+        "seed": seed,
+        "passed": ended.failed.is_none(),
+        "verdict": summary.verdict(violations.iter().map(|broken| broken.invariant)),
+        "error": summary.error,
+        "checked": summary.checked.iter().map(|invariant| invariant.name()).collect::<Vec<_>>(),
+        "violations": violations.iter().map(violation_json).collect::<Vec<_>>(),
+        "faults": summary.faults.iter().map(Impact::json).collect::<Vec<_>>(),
+        "report": report.display().to_string(),
+        "keptFiles": ended.kept.as_ref().map(|kept| kept.display().to_string()),
+    })
+}
+
+/// Prints a line on stderr. A closed pipe is not an error.
+pub(crate) fn say_on_stderr(text: &str) {
+    let _ = writeln!(io::stderr(), "{text}");
+}
+
+/// Prints a line on stdout. A closed pipe is not an error.
+pub(crate) fn say(text: &str) {
     let mut out = io::stdout().lock();
     let _ = writeln!(out, "{text}").and_then(|()| out.flush());
 }
@@ -128,25 +202,33 @@ fn sample(name: &str) -> Result<&'static str, StartError> {
     let sample = SAMPLES.iter().find(|(known, _)| *known == name).map(|(_, text)| *text);
     sample.ok_or_else(|| {
         let names = SAMPLES.map(|(name, _)| name).join(", ");
-        StartError::Usage(format!("no plan {name:?} is built in; there are {names}"))
+        StartError::Usage(format!("there is no built-in plan {name:?}; choose one of {names}"))
     })
 }
 
-/// The plan in a file, or one that is built in.
-fn read(path: &Path) -> Result<Plan, StartError> {
-    let wrong = |problem: String| StartError::Usage(format!("--plan {}: {problem}", path.display()));
+/// Reads the plan in a file, or a built-in plan. The error has one line for each problem.
+fn read(path: &Path) -> Result<Plan, String> {
     let text = match files::read(path) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => match path.to_str() {
-            Some(name) if !name.contains(['.', '/']) => sample(name)?.to_owned(),
-            _ => return Err(wrong("there is no such file".to_owned())),
+            Some(name) if !name.contains(['.', '/']) => sample(name).map_err(|error| error.to_string())?.to_owned(),
+            _ => return Err("there is no such file".to_owned()),
         },
-        Err(error) => return Err(wrong(format!("it cannot be read: {error}"))),
+        Err(error) => return Err(format!("it cannot be read: {error}")),
     };
-    Plan::read(&text).map_err(wrong)
+    Plan::read(&text)
 }
 
-/// The way to a cluster of the user's, which has to answer.
+/// The usage error for the problems of a plan, given one a line.
+fn invalid(path: &Path, problems: &str) -> StartError {
+    let path = path.display();
+    StartError::Usage(match problems.lines().count() {
+        0 | 1 => format!("--plan {path}: {problems}"),
+        count => format!("--plan {path}: {count} errors\n  {}", problems.replace('\n', "\n  ")),
+    })
+}
+
+/// Connects to an existing cluster and checks that each address responds.
 async fn users(options: &ChaosOptions) -> Result<Cluster, StartError> {
     let tls = options.credentials.tls()?.map(Arc::new);
     let token: Option<MetadataValue<Ascii>> = options
@@ -177,7 +259,7 @@ async fn users(options: &ChaosOptions) -> Result<Cluster, StartError> {
     Ok(Cluster::Users { channels, token })
 }
 
-/// Connections to an address, made when they are needed.
+/// A channel to `address` that connects lazily.
 fn channel(address: &str, tls: Option<Arc<ClientSide>>) -> Result<Channel, StartError> {
     let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|error| {
         StartError::Usage(format!("invalid --i-own-this-cluster {address:?}: it takes HOST:PORT ({error})"))

@@ -1,10 +1,10 @@
-//! `perdure simulate`: a cluster of this program on one thread, whose fate follows from a seed.
+//! `perdure simulate`: deterministic simulation of a cluster on one thread, driven by a seed.
 
 mod served;
 
 use std::{
+    collections::BTreeSet,
     fs,
-    io::{self, Write},
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
@@ -12,62 +12,78 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use futures::future::LocalBoxFuture;
-use perdure_chaos::simulate::{NAMESPACE, NodeSlot, Options, Outcome, Profile, Program, Report, Running, Seeds};
+use perdure_chaos::{
+    simulate::{NAMESPACE, NodeSlot, Options, Outcome, Profile, Program, Report, Running, Seeds},
+    summary::{Summary, seconds, violation_json},
+};
 use perdure_execution::archetype::Registry;
 use perdure_membership::Services;
 use perdure_runtime::Placement;
+use serde_json::{Value, json};
 
 use crate::{
     Node, StartError,
+    chaos::{say, say_on_stderr},
     node::{Between, ClusterParts, Entry, Machine, Parts, PeerParts, Security, Stores},
 };
 
-/// Events that are shown of a seed in which a promise was broken: the last ones.
+/// How many of a seed's last events are printed.
 const EVENTS_SHOWN: usize = 40;
 
-/// Seeds between two lines on how it goes: about a minute.
+/// Seeds between two progress lines: about a minute.
 const SEEDS_A_LINE: u64 = 500;
+
+/// The most failed seeds that the JSON output lists.
+const FAILURES_MAX: usize = 1000;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  A thousand clusters, each with a fate of its own:
+  Simulate a thousand clusters, each with different faults:
       perdure simulate --seeds 1000
-  One of them again, with all that its nodes log:
+  Reproduce one of them, with the logs of its nodes:
       perdure simulate --seed 42 --log-level debug
-  A picture of what befell it, for a browser:
+  Write its timeline as an HTML page:
       perdure simulate --seed 42 --trace 42.html
 
 Exit codes:
-  0  every promise was kept
-  1  one was broken; its seed is named
+  0  no invariant was violated
+  1  an invariant was violated; the seed is printed
   2  bad flag or flag value";
 
-/// What to simulate.
+/// The options of `perdure simulate`.
 #[derive(Args, Debug, PartialEq)]
 pub struct SimulateOptions {
-    /// The seed, or the first of them. Drawn and printed unless it is given.
+    /// The first seed. By default a random seed is chosen and printed.
     #[arg(long)]
     pub seed: Option<u64>,
-    /// How many seeds.
+    /// Number of consecutive seeds to simulate.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub seeds: u64,
-    /// Stop at the first seed that breaks a promise.
+    /// Stop at the first seed that violates an invariant.
     #[arg(long)]
     pub until_broken: bool,
-    /// Which faults there are. Also as --profile.
+    /// The faults to inject. --profile is an alias.
     #[arg(long, value_enum, default_value = "all")]
     pub faults: Profile,
-    /// How many nodes.
+    /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=16))]
     pub nodes: u8,
-    /// Draws nodes, messages and faults over time into this HTML file. Of several seeds it is the first that is found to
-    /// break a promise.
+    /// Write a timeline of nodes, messages and faults to this HTML file. With several seeds, it shows the first one
+    /// found to violate an invariant.
     #[arg(long, value_name = "FILE")]
     pub trace: Option<PathBuf>,
+    #[arg(skip)]
+    json: bool,
 }
 
 impl SimulateOptions {
-    /// With the faults that `--profile` names, which is a flag of all commands.
+    /// Applies the global `-o json`: stdout gets one JSON object, and progress goes to stderr.
+    #[must_use]
+    pub fn with_json(self, json: bool) -> Self {
+        Self { json, ..self }
+    }
+
+    /// Takes the fault profile from the global `--profile` flag.
     pub(crate) fn with_profile(self, profile: Option<&str>) -> Result<Self, StartError> {
         let Some(profile) = profile else { return Ok(self) };
         let faults = Profile::from_str(profile, false).map_err(|_| {
@@ -78,16 +94,16 @@ impl SimulateOptions {
     }
 }
 
-/// As the command line has it.
+/// The name of a profile on the command line.
 fn name_of(profile: Profile) -> String {
     profile.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
 }
 
-/// Simulates, and prints what was found to stdout.
+/// Runs the simulations and prints the results and the verdict.
 ///
 /// # Errors
 ///
-/// A promise was broken, or the picture cannot be written.
+/// An invariant was violated, or the trace file cannot be written.
 pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
     let first = options.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
     let simulated = Options {
@@ -97,53 +113,87 @@ pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
         ..Options::default()
     };
     let program: Arc<dyn Program> = Arc::new(ThisProgram);
-    let (began, mut out) = (Instant::now(), io::stdout().lock());
-    let mut say = |text: &str| {
-        // A reader that has gone is no failure.
-        let _ = writeln!(out, "{text}").and_then(|()| out.flush());
-    };
+    let began = Instant::now();
+    let progress: fn(&str) = if options.json { say_on_stderr } else { say };
     if options.seeds > 1 {
-        say(&format!("{} seeds from {first} on", options.seeds));
+        progress(&format!("simulating {} seeds, starting at {first}", options.seeds));
     }
     let seeds = Seeds { first, count: options.seeds, until_broken: options.until_broken };
-    let mut drawn = None;
+    let summary = Summary { checked: options.faults.checked(), ..Summary::default() };
+    let (mut drawn, mut violated, mut failures) = (None, BTreeSet::new(), Vec::new());
     let seen = |outcome: &Outcome, so_far: &Report| {
+        violated.extend(outcome.broken.iter().map(|broken| broken.invariant));
+        if !outcome.broken.is_empty() && failures.len() < FAILURES_MAX {
+            failures.push(failure_json(outcome, options));
+        }
         if !outcome.broken.is_empty() || options.seeds == 1 {
-            say(&told(outcome, options));
+            progress(&describe(outcome, options));
             if let (Some(file), None) = (&options.trace, &drawn) {
-                drawn = Some(draw(outcome, options, file));
+                drawn = Some(draw(outcome, options, &summary, file));
             }
         }
         if so_far.seeds.is_multiple_of(SEEDS_A_LINE) && so_far.seeds < options.seeds {
-            say(&format!("{} of {} seeds are through, {} broke a promise", so_far.seeds, options.seeds, so_far.failed));
+            progress(&format!(
+                "{} of {} seeds done, {} violated an invariant",
+                so_far.seeds, options.seeds, so_far.failed
+            ));
         }
     };
     let report = seeds.simulate(&simulated, &program, seen).map_err(|error| StartError::Failed(error.to_string()))?;
+    let drawn = drawn.transpose()?;
     if let Some(file) = &options.trace {
-        say(&drawn
-            .transpose()?
-            .unwrap_or_else(|| format!("no seed broke a promise: {} is not written", file.display())));
+        progress(&drawn.clone().unwrap_or_else(|| format!("no seed failed, so {} was not written", file.display())));
     }
-    tracing::debug!(calls = ?report.calls, "what clients and workers have called");
-    let took = began.elapsed().as_secs_f64();
-    say(&format!("{:.0} s simulated in {took:.1} s", report.seconds));
-    // One seed does not have to reach everything.
-    if options.seeds > 1 {
-        say(&summed_up(&report, options.faults));
+    tracing::debug!(calls = ?report.calls, "calls by clients and workers");
+    let (took, verdict) = (began.elapsed(), summary.verdict(violated));
+    if options.json {
+        let result = json!({
+            "firstSeed": first,
+            "seeds": report.seeds,
+            "failedSeeds": report.failed,
+            "profile": name_of(options.faults),
+            "nodes": options.nodes,
+            "passed": report.failed == 0,
+            "verdict": verdict,
+            "checked": summary.checked.iter().map(|invariant| invariant.name()).collect::<Vec<_>>(),
+            "failures": failures,
+            "calls": report.calls,
+            "uncalled": served::left_out(&report.calls),
+            "unreached": options.faults.unreached(&report.reached),
+            "fingerprint": format!("{:x}", report.fingerprint),
+            "simulatedSeconds": report.seconds.round(),
+            "elapsedSeconds": seconds(took),
+            "trace": drawn.and(options.trace.as_ref()).map(|file| file.display().to_string()),
+        });
+        say(&format!("{result:#}"));
+    } else {
+        say(&format!("{:.0} s simulated in {:.1} s", report.seconds, took.as_secs_f64()));
+        // A single seed is not expected to cover everything.
+        if options.seeds > 1 {
+            say(&totals(&report, options.faults));
+        }
+        say(&summary.checked_line().unwrap_or_default());
+        say(&verdict);
     }
     match report.failed {
         0 => Ok(()),
-        failed => Err(StartError::Failed(format!("{failed} of {} seeds broke a promise", report.seeds))),
+        failed => Err(StartError::Failed(format!("{failed} of {} seeds violated an invariant", report.seeds))),
     }
 }
 
-/// What all seeds came to, and what none of them did.
-fn summed_up(report: &Report, faults: Profile) -> String {
+/// A failed seed as `-o json` prints it.
+fn failure_json(outcome: &Outcome, options: &SimulateOptions) -> Value {
+    let violations: Vec<Value> = outcome.broken.iter().map(violation_json).collect();
+    json!({ "seed": outcome.seed, "violations": violations, "reproduce": reproduce_command(outcome, options) })
+}
+
+/// Totals over all seeds, and what no seed covered.
+fn totals(report: &Report, faults: Profile) -> String {
     let calls: u64 = report.calls.values().sum();
     let mut lines = vec![format!("{} seeds, {calls} calls ({:x})", report.seeds, report.fingerprint)];
     let left_out = served::left_out(&report.calls);
     if !left_out.is_empty() {
-        lines.push(format!("served, and called by no seed: {}", left_out.join(", ")));
+        lines.push(format!("RPCs called by no seed: {}", left_out.join(", ")));
     }
     let unreached = faults.unreached(&report.reached);
     if !unreached.is_empty() {
@@ -152,43 +202,44 @@ fn summed_up(report: &Report, faults: Profile) -> String {
     lines.join("\n")
 }
 
-/// What happened, which promises were broken, and how to see it again.
-fn told(outcome: &Outcome, options: &SimulateOptions) -> String {
+/// A seed's last events, its violations, and the command that reproduces it.
+fn describe(outcome: &Outcome, options: &SimulateOptions) -> String {
     let skipped = outcome.events.len().saturating_sub(EVENTS_SHOWN);
     let mut lines: Vec<String> = vec![format!("seed {} ({:x})", outcome.seed, outcome.fingerprint)];
-    lines.extend((skipped > 0).then(|| format!("  ({skipped} events before)")));
+    lines.extend((skipped > 0).then(|| format!("  ({skipped} earlier events)")));
     lines.extend(outcome.events[skipped..].iter().map(|event| format!("  {event}")));
     lines.extend(outcome.broken.iter().map(|broken| format!("  BROKEN {broken}")));
     if !outcome.broken.is_empty() {
-        lines.push(format!("  again: {}", again(outcome, options)));
+        lines.push(format!("  reproduce: {}", reproduce_command(outcome, options)));
     }
     lines.join("\n")
 }
 
-/// The command that simulates a seed once more.
-fn again(outcome: &Outcome, options: &SimulateOptions) -> String {
+/// The command that reproduces a seed.
+fn reproduce_command(outcome: &Outcome, options: &SimulateOptions) -> String {
     let faults = name_of(options.faults);
     format!("perdure simulate --seed {} --faults {faults} --nodes {}", outcome.seed, options.nodes)
 }
 
-/// Writes the picture of a seed, and says where it is.
-fn draw(outcome: &Outcome, options: &SimulateOptions, file: &Path) -> Result<String, StartError> {
+/// Writes a seed's timeline to `file`. Returns the message to print.
+fn draw(outcome: &Outcome, options: &SimulateOptions, summary: &Summary, file: &Path) -> Result<String, StartError> {
     let mut page = outcome.page();
-    page.facts.push(("again".to_owned(), again(outcome, options)));
+    page.facts.push(("Reproduce".to_owned(), reproduce_command(outcome, options)));
     let (seed, name) = (outcome.seed, file.display());
-    fs::write(file, page.html()).map_err(|error| StartError::Failed(format!("{name} cannot be written: {error}")))?;
-    Ok(format!("seed {seed} is drawn in {name}"))
+    fs::write(file, page.html(summary))
+        .map_err(|error| StartError::Failed(format!("{name} cannot be written: {error}")))?;
+    Ok(format!("the timeline of seed {seed} is in {name}"))
 }
 
-/// Nodes as `perdure start` makes them.
+/// Starts nodes the way `perdure start` does.
 struct ThisProgram;
 
 struct Started(Node);
 
 impl Program for ThisProgram {
-    fn start(&self, seat: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
+    fn start(&self, slot: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
         Box::pin(async move {
-            let node = start(seat).await.map_err(|error| error.to_string())?;
+            let node = start(slot).await.map_err(|error| error.to_string())?;
             Ok(Box::new(Started(node)) as _)
         })
     }
@@ -200,8 +251,8 @@ impl Running for Started {
     }
 }
 
-async fn start(seat: NodeSlot) -> Result<Node, StartError> {
-    let NodeSlot { system, store, internal, peers, public, clients, shards, seed } = seat;
+async fn start(slot: NodeSlot) -> Result<Node, StartError> {
+    let NodeSlot { system, store, internal, peers, public, clients, shards, seed } = slot;
     let mut incoming = clients.listen().map_err(|error| StartError::Failed(error.to_string()))?;
     let node = Node::assemble(Parts {
         stores: Stores { main: store, lists: None },
@@ -252,14 +303,14 @@ mod tests {
 
     use super::*;
 
-    /// Remembers the clock of each process, which nearly all of its parts lead to.
+    /// Keeps a weak reference to each process's clock, which nearly every part of a node holds.
     #[derive(Default)]
     struct Watched(Mutex<Vec<Weak<dyn Clock>>>);
 
     impl Program for Watched {
-        fn start(&self, seat: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
-            self.0.lock().unwrap().push(Arc::downgrade(seat.system.clock()));
-            ThisProgram.start(seat)
+        fn start(&self, slot: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
+            self.0.lock().unwrap().push(Arc::downgrade(slot.system.clock()));
+            ThisProgram.start(slot)
         }
     }
 
@@ -269,7 +320,7 @@ mod tests {
             (Arc::<Watched>::default(), Options { profile: Profile::Crashes, ..Options::default() });
         simulate(1, &options, Arc::clone(&watched) as _).unwrap();
         let left: Vec<usize> = watched.0.lock().unwrap().iter().map(Weak::strong_count).collect();
-        assert!(left.len() > options.nodes, "no node was started again");
+        assert!(left.len() > options.nodes, "no node was restarted");
         assert_eq!(left, vec![0; left.len()]);
     }
 }

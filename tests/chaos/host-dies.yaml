@@ -1,4 +1,4 @@
-# For stores.sh. The first host is the one that the node was told of first; it does not come back.
+# For stores.sh. host-1 is the node's first contact point, and is not restarted.
 name: A host of Cassandra dies
 lasts: 50s
 workflows: 100

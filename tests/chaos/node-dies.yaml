@@ -1,4 +1,4 @@
-# For stores.sh, which starts the node again.
+# For stores.sh, which restarts the node.
 name: A node on a database server dies
 lasts: 40s
 workflows: 200

@@ -1,4 +1,4 @@
-# As short as a plan can be: one node of three dies, and a clock is wrong.
+# A minimal plan: one of three nodes is killed, and one clock is skewed.
 name: A node dies
 nodes: 3
 lasts: 10s

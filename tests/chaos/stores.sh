@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # The workload of `perdure chaos` on a node that keeps its state in a database server.
 #
-#   stores.sh postgres | mysql | cassandra    the node is killed again and again
-#   stores.sh cassandra-hosts                 of three hosts of Cassandra one stands still, and another dies
+#   stores.sh postgres | mysql | cassandra    the node is killed repeatedly
+#   stores.sh cassandra-hosts                 one of three Cassandra hosts is paused, and another is killed
 #
-# Everything lives in namespaces of its own, which takes root, and ends with them.
+# Everything runs in private network and PID namespaces, which needs root, and ends with them.
 # PERDURE_BIN is the server under test (default: target/debug/perdure, built beforehand).
 set -euo pipefail
 
@@ -23,7 +23,7 @@ case $store in
 esac
 
 if [[ ${2:-} != inside ]]; then
-    # There is no way out of the namespaces: what comes from outside comes first.
+    # The namespaces have no network access, so download everything first.
     SERVICES_INSTALL_ONLY=1 "${service[@]}"
     folder=$(mktemp -d "${TMPDIR:-/tmp}/perdure-stores.XXXXXX")
     chmod 711 "$folder"
@@ -69,7 +69,7 @@ case $store in
         for host in 1 2 3; do CASSANDRA_HOST=$host serve "host-$host"; done
         main="{cassandra: {hosts: '127.0.0.1,127.0.0.2', port: $port, keyspace: chaos, datacenter: datacenter1}}" lists=$file
         plan=host-dies replicas=(--replicas datacenter1=3)
-        # A host serves before the others have heard of it.
+        # A host accepts connections before gossip has announced it to the others.
         for host in 1 2 3; do
             until (($(grep -o '[0-9.:]* is now UP' "host-$host/log" | sort -u | wc -l) == 2)); do sleep 0.1; done
         done
@@ -85,7 +85,7 @@ $(sed -n '/^services:/,$s/{{.*}}/127.0.0.1/;/^services:/,$p' "$root/config/clust
 END
 "$perdure" db create --config-file node.yaml "${replicas[@]}"
 
-# As a service manager does: a node that was killed is started again.
+# Restarts the node when it is killed, as a service manager would.
 keep() {
     local status=137
     while ((status == 137)); do

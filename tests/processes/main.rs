@@ -1,4 +1,4 @@
-//! Black-box tests of the built server, with official SDKs and SIGKILL. They need the SDKs' toolchains and take
+//! Black-box tests of the built server, with the official SDKs and SIGKILL. They need the SDKs' toolchains and take
 //! minutes, so plain `cargo test` skips them; `make test` runs them.
 //!
 //! `PERDURE_BIN` names the binary under test.
@@ -7,6 +7,7 @@
 
 mod package;
 mod simulations;
+mod verdicts;
 
 use std::{
     env,
@@ -17,20 +18,20 @@ use std::{
     time::Instant,
 };
 
-/// Several times the duration of the slowest test.
+/// Timeout of one test: several times what the slowest takes.
 const LONGEST: &str = "15m";
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_path_buf()
 }
 
-/// A binary that the caller has built.
+/// The path of a prebuilt program, from an environment variable.
 fn program(variable: &str) -> PathBuf {
     let path = env::var_os(variable).unwrap_or_else(|| panic!("set {variable}; `make test` does"));
     root().join(path)
 }
 
-/// A command with a timeout, so that a hang is logged by name and does not block other tests.
+/// A command with a timeout, so that a hung test is named in the log and does not block the others.
 fn limited<W: AsRef<OsStr>>(words: &[W]) -> Command {
     let mut command = Command::new("timeout");
     command.args(["--verbose", "--kill-after=10s", LONGEST]).args(words);
@@ -38,7 +39,7 @@ fn limited<W: AsRef<OsStr>>(words: &[W]) -> Command {
     command
 }
 
-/// Runs a command that must succeed. Prints its output in one piece, because tests run in parallel.
+/// Runs a command that must succeed. Its output is printed in one piece, because tests run in parallel.
 fn run<W: AsRef<OsStr>>(words: &[W]) {
     let (log, began) = (tempfile::NamedTempFile::new().unwrap(), Instant::now());
     let mut command = limited(words);
@@ -59,13 +60,13 @@ fn sdk(part: &str) {
 }
 
 #[test]
-#[ignore = "needs a built server and npm, which brings PostgreSQL"]
-fn a_real_cluster_keeps_its_promises_while_a_node_dies() {
+#[ignore = "needs a built server and npm, which installs PostgreSQL"]
+fn a_real_cluster_violates_no_invariant_while_a_node_dies() {
     let folder = tempfile::tempdir().unwrap();
     let report = folder.path().join("report.html");
     run(&["tests/chaos/run.sh", "--plan", "tests/chaos/short.yaml", "--report", report.to_str().unwrap()]);
     let page = fs::read_to_string(report).unwrap();
-    assert!(page.contains("every promise was kept") && page.contains("killed"), "{page}");
+    assert!(page.contains("No invariant was violated") && page.contains("killed"), "{page}");
 }
 
 #[test]
@@ -78,7 +79,7 @@ fn nothing_acknowledged_is_lost_to_sigkill() {
 
 #[test]
 #[ignore = "needs a built server, Python, libfaketime and the database servers of tests/services"]
-fn what_releases_have_stored_opens_whole() {
+fn data_of_earlier_releases_opens_intact() {
     run(&["tests/releases/run.sh"]);
 }
 
@@ -108,13 +109,13 @@ fn java_sdk() {
 
 #[test]
 #[ignore = "needs a built server, Python and Node"]
-fn official_clients_get_in_with_what_they_should_have() {
+fn official_clients_authenticate_with_valid_credentials() {
     run(&["tests/security/run.sh"]);
 }
 
 #[test]
 #[ignore = "needs a built server, Python, Go and Chromium"]
-fn people_do_their_tasks_in_a_browser() {
+fn console_tasks_work_in_a_browser() {
     run(&["tests/browser/run.sh"]);
 }
 
@@ -132,7 +133,7 @@ fn histories_equal_those_of_temporal() {
 
 #[test]
 #[ignore = "needs a built server and Python; runs Temporal's own server beside it"]
-fn the_command_line_says_what_it_says_to_temporal() {
+fn the_temporal_cli_prints_the_same_as_against_temporal() {
     run(&["tests/cli/run.sh"]);
 }
 

@@ -1,4 +1,4 @@
-//! Installs the package into an empty root and runs the README's example against it.
+//! Installs the Debian package into an empty root and runs the README's example against it.
 
 use std::{
     fs,
@@ -9,7 +9,7 @@ use std::{
 
 use crate::{program, root, run};
 
-/// A process that is killed when its test ends.
+/// A process that is killed when the test ends.
 struct Running(Child);
 
 impl Drop for Running {
@@ -24,21 +24,21 @@ fn replaced(text: &str, old: &str, new: &str) -> String {
     text.replace(old, new)
 }
 
-/// Returns the output of a command that must succeed.
+/// Runs a command that must succeed, and returns its stdout.
 fn output(command: &mut Command) -> String {
     let output = command.current_dir(root()).stderr(Stdio::inherit()).output().unwrap();
     assert!(output.status.success(), "{command:?}: {}", output.status);
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// Builds the Debian package of the binary under test.
+/// Builds the Debian package of the program under test.
 fn package() -> PathBuf {
     let program = format!("PROGRAM={}", program("PERDURE_BIN").display());
     let made = output(Command::new("make").args(["--no-print-directory", "package", &program]));
     made.lines().find(|line| line.ends_with(".deb")).expect("no Debian package; dpkg-deb makes it").into()
 }
 
-/// Installs it under the empty root `system`, which has neither its dependencies nor a shell for its scripts.
+/// Installs the package into the empty root `system`, which has neither its dependencies nor a shell for its scripts.
 fn install(package: &Path, system: &Path) {
     fs::create_dir_all(system.join("var/lib/dpkg")).unwrap();
     fs::write(system.join("var/lib/dpkg/status"), "").unwrap();
@@ -55,7 +55,7 @@ fn the_package_runs_the_example_of_the_readme() {
     let completions = system.join("usr/share/bash-completion/completions/perdure");
     output(Command::new("bash").arg("-c").arg("source \"$0\" && complete -p perdure").arg(completions));
 
-    // The packaged configuration, moved under that root and to free ports.
+    // Use the shipped configuration, with paths under that root and free ports.
     let config = system.join("etc/perdure/perdure.yaml");
     let below = |path: &str| system.join(path).display().to_string();
     let text = fs::read_to_string(&config).unwrap();
@@ -69,7 +69,7 @@ fn the_package_runs_the_example_of_the_readme() {
     let mut log = BufReader::new(server.0.stdout.take().unwrap()).lines().map(Result::unwrap);
     let serving = log.find(|line| line.contains(" serving ")).expect("the server ended");
     let address = serving.split("address=").nth(1).and_then(|rest| rest.split_whitespace().next()).unwrap();
-    // Keep draining the log.
+    // Keep draining the log, so that the server never writes to a closed pipe.
     std::thread::spawn(move || log.for_each(drop));
 
     let example = fs::read_to_string(system.join("usr/share/doc/perdure/hello.py")).unwrap();
@@ -77,8 +77,8 @@ fn the_package_runs_the_example_of_the_readme() {
     fs::write(&hello, replaced(&example, "127.0.0.1:7233", address)).unwrap();
     let packages = "venv=$PWD/tests/sdk/.venv && source tests/sdk/packages.sh && python_packages tests/sdk/python";
     run(&["bash", "-c", packages]);
-    // Ignore the exit status: an SDK thread may abort a program that exits right after its worker, also with Temporal's
-    // server. Output is unbuffered, so it is complete by then.
+    // The exit status is ignored: an SDK thread may abort a program that exits right after its worker, also against
+    // Temporal's server. With unbuffered output, it has printed everything by then.
     let said = Command::new("tests/sdk/.venv/bin/python").arg("-u").arg(&hello).current_dir(root()).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&said.stdout), "Hello, world\n", "{}", String::from_utf8_lossy(&said.stderr));
 

@@ -1,11 +1,11 @@
-//! Tests `perdure simulate`. They are CPU-bound, so `make test` runs them at low priority alongside tests that mostly
+//! `perdure simulate`. These tests are CPU-bound, so `make test` runs them at low priority beside those that mostly
 //! wait.
 
 use std::thread;
 
 use crate::{limited, program};
 
-/// Seeds that once violated an invariant. The code has changed since, and so have the runs they produce.
+/// Seeds that once violated an invariant. The code has changed since, so they no longer replay the same run.
 const ONCE_BROKEN: &[u64] = &[
     5138, 7009, 7108, 30_110, 30_339, 40_063, 900_007, 900_022, 910_094, 910_122, 910_212, 2_100_116, 2_100_533,
     4_003_478, 4_004_162, 4_004_544, 4_005_927, 4_005_928, 4_006_351, 4_006_372, 4_006_573, 4_006_894, 4_007_089,
@@ -14,7 +14,7 @@ const ONCE_BROKEN: &[u64] = &[
     5_018_280, 5_028_846,
 ];
 
-/// Simulates clusters, none of which may violate an invariant. Returns the output.
+/// Runs simulations that must violate no invariant. Returns their stdout.
 fn simulate(arguments: &[&str]) -> String {
     let perdure = program("PERDURE_BIN");
     let output = limited(&[perdure.to_str().unwrap(), "simulate"]).args(arguments).output().unwrap();
@@ -25,13 +25,13 @@ fn simulate(arguments: &[&str]) -> String {
 
 #[test]
 #[ignore = "needs a built server"]
-fn simulated_clusters_keep_their_promises_and_repeat_themselves() {
+fn simulations_violate_no_invariant_and_are_deterministic() {
     let events = |text: String| text.lines().filter(|line| !line.contains(" simulated in ")).collect::<String>();
     for faults in ["calm", "clocks", "restarts"] {
         let text = simulate(&["--faults", faults, "--seed", "100", "--seeds", "12"]);
         assert!(!text.contains("called by no seed"), "{text}");
     }
-    // These dispatched a workflow task to two workers.
+    // These seeds once dispatched a workflow task to two workers.
     for seed in ["71", "75", "78"] {
         simulate(&["--faults", "restarts", "--seed", seed]);
     }
@@ -46,15 +46,15 @@ fn the_log_of_a_simulation_has_the_time_of_its_report() {
     let words = [perdure.to_str().unwrap(), "simulate", "--seed", "1", "--faults", "calm", "--log-level", "info"];
     let output = limited(&words).output().unwrap();
     for text in [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap()) {
-        let healed = text.lines().find(|line| line.ends_with("is whole again")).unwrap();
+        let healed = text.lines().find(|line| line.ends_with("faults have ended")).unwrap();
         assert!(healed.trim_start().starts_with("117.000 s "), "{healed}");
     }
 }
 
-/// Uses new seeds each time. Prints the first, and any failing seed with the command to reproduce it.
+/// Uses new seeds on each run. The first seed is printed, and a failing one with the command that reproduces it.
 #[test]
 #[ignore = "needs a built server"]
-fn simulated_clusters_keep_their_promises_under_all_faults() {
+fn simulations_violate_no_invariant_under_all_faults() {
     let share = ONCE_BROKEN.len().div_ceil(thread::available_parallelism().unwrap().get());
     thread::scope(|scope| {
         for seeds in ONCE_BROKEN.chunks(share) {

@@ -1,4 +1,4 @@
-//! Certificates of a plan's own cluster: nodes can be given ones that have expired.
+//! TLS certificates for a temporary cluster. Nodes can be given expired ones.
 
 use std::{fs, io, net::Ipv4Addr, path::PathBuf, sync::Arc, time::Duration};
 
@@ -7,23 +7,23 @@ use perdure_kernel::{Clock, Timestamp};
 use perdure_runtime::SystemClock;
 use perdure_tls::{Authority, ClientSide, Issued, Purpose};
 
-/// How long those hold that hold: longer than any plan.
+/// Lifetime of a valid certificate: longer than any plan.
 const VALID: Duration = Duration::from_secs(24 * 3600);
 
-/// When those expired that have.
+/// How long ago an expired certificate expired.
 const EXPIRED: Duration = Duration::from_secs(3600);
 
-/// The name that nodes know each other by, as the configuration has it.
+/// The server name that nodes verify on their peers, as in the configuration.
 const NODE: &str = "perdure-node";
 
 pub(super) struct Certificates {
-    /// Files are called as `perdure tls init` calls them.
+    /// The files have the same names as those of `perdure tls init`.
     pub(super) folder: PathBuf,
     authority: Authority,
 }
 
 impl Certificates {
-    /// Makes those of an authority, of nodes at these addresses and of clients.
+    /// Creates the CAs, a certificate for each of these node addresses, and a client certificate.
     pub(super) fn new(folder: PathBuf, nodes: impl IntoIterator<Item = Ipv4Addr>) -> Result<Self, String> {
         fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
         let authority = Authority::new("Perdure nodes", now(), VALID).map_err(|error| error.to_string())?;
@@ -39,7 +39,7 @@ impl Certificates {
         Ok(certificates)
     }
 
-    /// Gives a node a new one, which holds or has expired. It takes it over by itself.
+    /// Issues a new certificate for a node, valid or expired. The node reloads it by itself.
     pub(super) fn renew(&self, node: Ipv4Addr, expired: bool) -> Result<(), String> {
         let from = if expired { now() - EXPIRED - EXPIRED } else { now() };
         let valid = if expired { EXPIRED } else { VALID };
@@ -48,7 +48,7 @@ impl Certificates {
         self.write(&names[0], &issued.map_err(|error| error.to_string())?)
     }
 
-    /// What clients show and trust.
+    /// The TLS configuration of clients: their certificate and trusted CA.
     pub(super) fn client(&self) -> Result<Option<Arc<ClientSide>>, String> {
         let file = |name: &str| Item::from(self.folder.join(name).display().to_string());
         let client = ClientTls { root_ca_files: vec![file("ca.pem")], ..ClientTls::default() };
@@ -60,7 +60,7 @@ impl Certificates {
     fn write(&self, name: &str, issued: &Issued) -> Result<(), String> {
         let write = |ending: &str, text: &str| -> io::Result<()> {
             let file = self.folder.join(format!("{name}.{ending}"));
-            // In one step: nodes may read it at any time.
+            // Replace the file atomically: nodes may read it at any time.
             let new = file.with_extension("new");
             fs::write(&new, text)?;
             fs::rename(new, file)

@@ -1,5 +1,5 @@
-//! A clock for each node. Linux has one time of day for all its processes, so nodes ask libfaketime, which adds what a file
-//! says. Time that is measured is left alone, as it is when a real clock is set.
+//! A separate clock for each node. Linux has one wall clock for all processes, so nodes run under libfaketime, which
+//! adds an offset from a file. The monotonic clock is unaffected, as it is when a real clock is set.
 
 use std::{
     env::consts::ARCH,
@@ -9,7 +9,7 @@ use std::{
 
 use super::plan::Shift;
 
-/// The library for programs with threads, below a folder of libraries.
+/// The multithreaded variant of the library, relative to a library directory.
 const LIBRARY: &str = "faketime/libfaketimeMT.so.1";
 
 /// The clocks of a cluster's nodes.
@@ -19,7 +19,7 @@ pub(super) struct Clocks {
 }
 
 impl Clocks {
-    /// Clocks that are right, whose files are in `folder`.
+    /// Creates clocks without skew, whose offset files are in `folder`.
     ///
     /// # Errors
     ///
@@ -27,13 +27,13 @@ impl Clocks {
     pub(super) fn new(folder: PathBuf, nodes: u8) -> Result<Self, String> {
         let places = [&format!("/usr/lib/{ARCH}-linux-gnu"), "/usr/lib64", "/usr/lib", "/usr/local/lib"];
         let library = places.iter().map(|place| Path::new(place).join(LIBRARY)).find(|library| library.exists());
-        let library = library.ok_or("to set clocks takes libfaketime. On Debian: apt-get install libfaketime")?;
+        let library = library.ok_or("set-clock needs libfaketime. On Debian: apt-get install libfaketime")?;
         let clocks = Self { library, folder };
         (1..=nodes).try_for_each(|node| clocks.set(node, Shift::NONE))?;
         Ok(clocks)
     }
 
-    /// What has a process go by the clock of a node.
+    /// The environment variables that make a process use a node's clock.
     pub(super) fn variables(&self, node: u8) -> [(&'static str, String); 4] {
         [
             ("LD_PRELOAD", self.library.display().to_string()),
@@ -43,13 +43,13 @@ impl Clocks {
         ]
     }
 
-    /// Has the clock of a node be so far from the machine's.
+    /// Sets the offset of a node's clock from the machine's.
     pub(super) fn set(&self, node: u8, shift: Shift) -> Result<(), String> {
         let text = match shift {
             Shift::Ahead(by) => format!("+{}\n", by.as_secs_f64()),
             Shift::Behind(by) => format!("-{}\n", by.as_secs_f64()),
         };
-        // It is read at any moment: never half of it.
+        // Replace the file atomically: it may be read at any time.
         let (file, next) = (self.file(node), self.file(node).with_extension("next"));
         let written = fs::write(&next, text).and_then(|()| fs::rename(&next, &file));
         written.map_err(|error| format!("{}: {error}", file.display()))
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_goes_by_the_clock_of_its_node() {
+    fn a_process_uses_the_clock_of_its_node() {
         const DAY: u64 = 86_400;
         let folder = tempfile::tempdir().unwrap();
         let clocks = Clocks::new(folder.path().to_owned(), 3).unwrap();

@@ -1,4 +1,5 @@
-//! A PostgreSQL of the plan's own: its data in a temporary folder, its address in the plan's own network.
+//! The PostgreSQL server of a temporary cluster. Its data is in a temporary directory, and its address is in the
+//! cluster's private network.
 
 mod tools;
 
@@ -20,10 +21,10 @@ use super::{
     process::{Process, Words, run, tail},
 };
 
-/// Where packages put its programs, in a folder for each version.
+/// Where Debian packages install the binaries, with one directory for each version.
 const PACKAGED: &str = "/usr/lib/postgresql";
 
-/// Its port.
+/// The server's port.
 pub(super) const PORT: u16 = 5432;
 
 /// The role that nodes use.
@@ -32,31 +33,31 @@ pub(super) const USER: &str = "perdure";
 /// The database that the cluster uses.
 pub(super) const NAME: &str = "perdure";
 
-/// How long a start or an end may take.
+/// Timeout of startup and of shutdown.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Between two looks at whether it is ready.
+/// Interval between readiness checks.
 pub(super) const LOOK_PAUSE: Duration = Duration::from_millis(50);
 
-/// Who has no rights: PostgreSQL refuses to run as root.
+/// The id of the user `nobody`: PostgreSQL refuses to run as root.
 const NOBODY: &str = "65534";
 
-/// The size of its disk where that is made to fill, in MiB.
+/// The size of the disk in plans that fill it, in MiB.
 const DISK_MIB: usize = 256;
 
 pub(super) struct Database {
     programs: PathBuf,
-    /// Has all of its files.
+    /// The directory with all its files.
     home: PathBuf,
     address: Ipv4Addr,
     pub(super) password: String,
-    /// Whether the folder is a disk of its own.
+    /// True if that directory is a separate tmpfs mount.
     disk: bool,
     process: RefCell<Option<Process>>,
 }
 
 impl Database {
-    /// Makes one and starts it. It has what the faults of `plan` need, such as a disk of its own that can be filled.
+    /// Initializes and starts a server with what the faults of `plan` need, such as a small disk that can be filled.
     pub(super) async fn new(home: PathBuf, address: Ipv4Addr, plan: &Plan, seed: u64) -> Result<Self, String> {
         let mut needed = vec!["initdb", "postgres"];
         needed.extend(tools::programs_for(plan));
@@ -67,7 +68,7 @@ impl Database {
         let mut random = SplitMix::new(seed);
         let password = format!("{:016x}{:016x}", random.next_u64(), random.next_u64());
         let database = Self { programs, home, address, password, disk, process: RefCell::default() };
-        database.make().await.map_err(|problem| format!("no database could be made: {problem}"))?;
+        database.make().await.map_err(|problem| format!("cannot create the database: {problem}"))?;
         database.start().await?;
         Ok(database)
     }
@@ -84,10 +85,10 @@ impl Database {
         give_away(&self.home).await?;
         let flags = ["-U", USER, "-A", "scram-sha-256", "-E", "UTF8", "--locale=C", "--nosync", "--pwfile"];
         let mut command = self.program("initdb").and(flags).and([secret]).and(["-D"]).and([self.data()]).command();
-        // Whoever runs it may not see this folder.
+        // The database user may not have access to the current directory.
         command.current_dir("/");
         run(command).await?;
-        // Otherwise it only lets in who is on its own host.
+        // By default it accepts only local connections.
         let allowed = self.data().join("pg_hba.conf");
         fs::write(
             &allowed,
@@ -105,12 +106,12 @@ impl Database {
         self.home.with_extension("log")
     }
 
-    /// One of its programs, as somebody who may run it.
+    /// The command line for a PostgreSQL binary, run as an unprivileged user.
     fn program(&self, name: &str) -> Words {
         unprivileged(&self.programs.join(name))
     }
 
-    /// Starts it, and waits until it takes connections.
+    /// Starts the server and waits until it accepts connections.
     pub(super) async fn start(&self) -> Result<(), String> {
         let data = self.data();
         let options = [
@@ -118,9 +119,9 @@ impl Database {
             format!("port={PORT}"),
             "unix_socket_directories=".to_owned(),
             "max_connections=400".to_owned(),
-            // Its log alone would fill a small disk.
+            // The default WAL size alone would fill the small disk.
             "max_wal_size=64MB".to_owned(),
-            // Processes die here, never the machine: what the operating system has is safe.
+            // Only processes are killed here, never the machine, so the page cache is durable enough.
             "fsync=off".to_owned(),
             "full_page_writes=off".to_owned(),
         ];
@@ -138,7 +139,7 @@ impl Database {
         Ok(())
     }
 
-    /// Has it end: with SIGINT as its operators do, with SIGQUIT as if it had crashed.
+    /// Stops the server: SIGINT is a fast shutdown, and SIGQUIT simulates a crash.
     pub(super) async fn end(&self, signal: Signal) {
         let process = self.process.take();
         if let Some(process) = process {
@@ -146,33 +147,33 @@ impl Database {
         }
     }
 
-    /// Whether it ended by itself.
+    /// True if the server exited unexpectedly.
     pub(super) fn has_ended(&self) -> bool {
         self.process.borrow_mut().as_mut().is_some_and(|process| process.ended().is_some())
     }
 
-    /// Has all of its processes stand still, or go on.
+    /// Pauses or resumes all its processes.
     pub(super) fn hold(&self, hold: bool) {
         let signal = if hold { Signal::STOP } else { Signal::CONT };
         if let Some(process) = self.process.borrow_mut().as_mut() {
-            // The first one is held first: then there are no new ones.
+            // Pause the postmaster first, so that it forks no new children.
             process.signal(signal);
             for child in children(process.pid()) {
-                // One that has just ended needs no signal.
+                // A child that has just exited needs no signal.
                 let _ = rustix::process::kill_process(child, signal);
             }
         }
     }
 
-    /// Fills its disk to the last byte.
+    /// Fills the disk completely.
     pub(super) async fn fill(&self) -> Result<(), String> {
         let filler = self.filler();
-        // Clients go on meanwhile.
+        // On another thread, so that clients keep running.
         let filled = tokio::task::spawn_blocking(move || fill(&filler)).await;
         filled.map_err(io::Error::other).flatten().map_err(|error| format!("the database's disk: {error}"))
     }
 
-    /// Makes room on its disk again.
+    /// Frees the disk space again.
     pub(super) fn make_room(&self) -> Result<(), String> {
         fs::remove_file(self.filler()).map_err(|error| format!("the database's disk: {error}"))
     }
@@ -181,7 +182,7 @@ impl Database {
         self.home.join("filler")
     }
 
-    /// Ends it, and gives its disk back. What is on that is saved where it is to be looked at.
+    /// Stops the server and unmounts its disk. With `is_kept`, the data is copied out first for inspection.
     pub(super) async fn remove(&self, is_kept: bool) {
         self.end(Signal::QUIT).await;
         if self.disk {
@@ -189,7 +190,7 @@ impl Database {
             if is_kept {
                 let _ = run(Words::new(["cp", "-a"]).and([self.data(), saved.clone()]).command()).await;
             }
-            // Otherwise it goes with the namespace that it is in.
+            // If this fails, the mount goes away with its namespace.
             let _ = run(Words::new(["umount"]).and([&self.home]).command()).await;
             if is_kept {
                 let _ = fs::rename(saved, self.data());
@@ -206,13 +207,13 @@ pub(super) fn unprivileged(program: &Path) -> Words {
         let nobody = ["--reuid", NOBODY, "--regid", NOBODY, "--clear-groups"];
         Words::default().guarded().and(nobody).and([program])
     } else {
-        // Root is only what this user is called in a namespace of its own.
+        // This user is root only inside its own user namespace.
         let renamed = ["unshare", "--user", "--map-user=1000", "--map-group=1000"];
         Words::new(renamed).guarded().and([program])
     }
 }
 
-/// Gives a folder to the user that [`unprivileged`] programs run as.
+/// Changes the owner of a directory to the user that [`unprivileged`] programs run as.
 pub(super) async fn give_away(folder: &Path) -> Result<(), String> {
     if is_root() {
         run(Words::new(["chown", "-R", NOBODY]).and([folder]).command()).await?;
@@ -220,11 +221,11 @@ pub(super) async fn give_away(folder: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// Writes a file until the disk that it is on has no room.
+/// Writes to a file until its disk is full.
 fn fill(filler: &Path) -> io::Result<()> {
     static BLOCK: [u8; 1 << 16] = [0; 1 << 16];
     let mut file = fs::File::create(filler)?;
-    // As often as the disk has blocks, and then less than one.
+    // Write large blocks until the disk is full, then small ones.
     for size in [BLOCK.len(), 1 << 12] {
         for _ in 0..DISK_MIB * (1 << 20) / size {
             match file.write_all(&BLOCK[..size]) {
@@ -237,7 +238,7 @@ fn fill(filler: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// A folder that has all these programs: the first on the path, or the newest that a package brought.
+/// A directory with all these binaries: the first on `PATH`, or else the newest packaged version.
 fn programs(needed: &[&str]) -> Option<PathBuf> {
     let has = |folder: &PathBuf| needed.iter().all(|name| folder.join(name).is_file());
     let on_path = env::var_os("PATH").and_then(|path| env::split_paths(&path).find(has));
@@ -248,7 +249,7 @@ fn programs(needed: &[&str]) -> Option<PathBuf> {
     })
 }
 
-/// Whether this process may take other users: the root of a namespace that knows no others may not.
+/// True if this process can switch users. Root in a user namespace that maps no other users cannot.
 fn is_root() -> bool {
     const SHORTEST_OF_ROOT: u32 = 65_536;
     let users = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();
@@ -256,23 +257,23 @@ fn is_root() -> bool {
     rustix::process::geteuid().is_root() && known.max().is_some_and(|known| known >= SHORTEST_OF_ROOT)
 }
 
-/// Whether the server of this process takes connections: it writes that down, for its own tools.
+/// True if the server with this pid accepts connections, according to its `postmaster.pid`.
 fn is_ready(data: &Path, pid: Pid) -> bool {
     const STATUS_LINE: usize = 7;
     let written = fs::read_to_string(data.join("postmaster.pid")).unwrap_or_default();
     let lines: Vec<&str> = written.lines().map(str::trim).collect();
-    // In a namespace of users it has the same number.
+    // A user namespace does not change the pid.
     lines.first() == Some(&pid.as_raw_nonzero().to_string().as_str()) && lines.get(STATUS_LINE) == Some(&"ready")
 }
 
-/// The processes that a process has started.
+/// The child processes of a process.
 fn children(parent: Pid) -> Vec<Pid> {
     let processes = fs::read_dir("/proc").into_iter().flatten().filter_map(Result::ok);
     let pids = processes.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
     let parent = parent.as_raw_nonzero().to_string();
     let is_child = |pid: &Pid| {
         let stat = fs::read_to_string(format!("/proc/{}/stat", pid.as_raw_nonzero())).unwrap_or_default();
-        // After the name, which may have brackets and spaces of its own: the state, then the parent.
+        // The name may contain brackets and spaces. After it come the state and the parent pid.
         stat.rsplit(')').next().and_then(|rest| rest.split_whitespace().nth(1)) == Some(parent.as_str())
     };
     pids.filter(is_child).collect()

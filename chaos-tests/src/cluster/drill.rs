@@ -1,6 +1,7 @@
-//! A restore drill: a further node runs on a copy of the database, in the network of the live cluster.
+//! A restore drill: an extra node runs on a copy of the database, in the network of the live cluster.
 //!
-//! The copy has the cluster's id and its member table, so the node finds the live nodes. Neither side may admit the other.
+//! The copy has the cluster's id and its member table, so the node finds the live nodes. Neither side may admit the
+//! other.
 
 use std::{rc::Rc, time::Duration};
 
@@ -14,14 +15,14 @@ use super::{
     Own,
     database::Database,
     nodes::{Node, STARTS_WITHIN},
-    story::Story,
+    timeline::Timeline,
 };
 use crate::operators::{check_database, view};
 
 /// The database that the dump is restored into.
 pub(super) const COPY: &str = "drill";
 
-/// Pause between two comparisons of the members.
+/// Interval between two comparisons of the membership views.
 const COMPARED_EVERY: Duration = Duration::from_millis(500);
 
 pub(super) struct Drill {
@@ -40,14 +41,14 @@ impl Drill {
         own: &Own,
         database: &Database,
         lasts: Duration,
-        story: &Story,
+        timeline: &Timeline,
     ) -> Result<(), String> {
         let Self { node } = self;
         let _turn = node.turn.lock().await;
-        let _running = story.begin(&node.name, "runs on a restored dump");
+        let _running = timeline.begin(&node.name, "runs on a restored dump");
         restore(database, &own.database_turn).await?;
         node.start_once(Instant::now() + STARTS_WITHIN).await?;
-        story.mark(&node.name, "serves the copy");
+        timeline.mark(&node.name, "serves the copy");
         let address = format!("{}:", own.hosts.address(node.number));
         let until = Instant::now() + lasts;
         loop {
@@ -62,13 +63,14 @@ impl Drill {
             return Err(format!("the restored dump fails its check: {violation}"));
         }
         if !node.stop().await {
-            return Err(format!("{} was asked to stop, and did not", node.name));
+            return Err(format!("{} did not stop in time", node.name));
         }
-        story.mark(&node.name, "has stayed out of the cluster, and stops");
+        timeline.mark(&node.name, "has stayed out of the cluster, and stops");
         Ok(())
     }
 
-    /// `address` is what the internal address of the drill's node begins with. A node that is down is skipped.
+    /// Checks that the drill's node and the live nodes have not joined. `address` is the prefix of the internal address
+    /// of the drill's node. A node that is down is skipped.
     async fn is_apart(&self, address: &str, live: &[Rc<Node>]) -> Result<(), String> {
         if let Some(end) = self.node.failed() {
             return Err(format!("{} {end}", self.node.name));
@@ -87,7 +89,7 @@ impl Drill {
     }
 }
 
-/// Other faults of the database wait meanwhile: they would fail the dump.
+/// Restores a dump. Other database faults wait meanwhile, because they would fail the dump.
 async fn restore(database: &Database, turn: &Mutex<()>) -> Result<(), String> {
     let _turn = turn.lock().await;
     database.restore_as(COPY).await

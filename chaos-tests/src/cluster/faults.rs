@@ -1,4 +1,4 @@
-//! Does to a cluster what its plan says, and mends it again.
+//! Injects the faults of a plan into a cluster, and reverts them.
 
 use std::{rc::Rc, time::Duration};
 
@@ -13,7 +13,7 @@ use super::{
     nodes::Node,
     plan::{Fault, From, Plan, Shift, Target, ToDatabase, ToNetwork, ToNode, What},
     process::{Words, run},
-    story::Story,
+    timeline::Timeline,
     wires::{LinkFault, Way},
 };
 use crate::workload::{Workload, failovers::Phase};
@@ -22,23 +22,23 @@ use crate::workload::{Workload, failovers::Phase};
 /// their first attempt fails on a connection to the old server.
 const NOTICED_WITHIN: Duration = Duration::from_secs(18);
 
-/// How long a command of the user's may take.
+/// Timeout of a user's command.
 const COMMAND_LIMIT: Duration = Duration::from_secs(120);
 
-/// Lanes of the story.
+/// Timeline lanes.
 const NETWORK: &str = "network";
 const DATABASE: &str = "database";
 const POOLER: &str = "pooler";
 const COMMAND: &str = "command";
 
-/// Lets the faults of a plan loose until it ends. `own`: the cluster, if it was made for the plan.
+/// Injects the faults of a plan until the plan ends. `own` is the cluster, if it is a temporary one.
 ///
 /// # Errors
 ///
-/// One could not be brought about, or what it hit does not come back.
-pub(super) async fn rage(
+/// A fault could not be injected, or its target did not recover.
+pub(super) async fn inject(
     plan: &Plan,
-    story: &Story,
+    timeline: &Timeline,
     own: Option<&Own>,
     workload: &Workload,
     seed: u64,
@@ -47,24 +47,24 @@ pub(super) async fn rage(
     let until = began + plan.lasts;
     let faults = plan.faults.iter().map(|fault| {
         let fault_runner =
-            FaultRunner { story, own, workload, random: std::cell::RefCell::new(SplitMix::new(random.next_u64())) };
-        async move { fault_runner.again_and_again(fault, began, until).await }
+            FaultRunner { timeline, own, workload, random: std::cell::RefCell::new(SplitMix::new(random.next_u64())) };
+        async move { fault_runner.run_on_schedule(fault, began, until).await }
     });
     try_join_all(faults).await?;
     sleep_until(until).await;
     Ok(())
 }
 
-/// One fault at its work.
+/// Runs one fault of the plan.
 struct FaultRunner<'a> {
-    story: &'a Story,
+    timeline: &'a Timeline,
     own: Option<&'a Own>,
     workload: &'a Workload,
     random: std::cell::RefCell<SplitMix>,
 }
 
 impl FaultRunner<'_> {
-    async fn again_and_again(&self, fault: &Fault, began: Instant, until: Instant) -> Result<(), String> {
+    async fn run_on_schedule(&self, fault: &Fault, began: Instant, until: Instant) -> Result<(), String> {
         let mut next = began + fault.at;
         while next < until {
             sleep_until(next).await;
@@ -75,7 +75,7 @@ impl FaultRunner<'_> {
                 }
                 (What::Database(how), Some(own)) => self.to_database(own, *how, fault.lasts).await?,
                 (What::Command(run, undo), _) => self.command(run, undo.as_deref(), fault.lasts).await?,
-                // `Plan::fits` has refused it.
+                // `Plan::fits` has rejected this.
                 (What::Node(..) | What::Network(..) | What::Database(_), None) => {}
             }
             let Some(every) = fault.every else { return Ok(()) };
@@ -84,7 +84,7 @@ impl FaultRunner<'_> {
         Ok(())
     }
 
-    /// The nodes that are meant: groups, one after the other.
+    /// The target nodes, as groups that are hit one after another.
     fn targets<'a>(&self, own: &'a Own, target: Target) -> Vec<Vec<&'a Rc<Node>>> {
         match target {
             Target::Any => {
@@ -107,31 +107,31 @@ impl FaultRunner<'_> {
     }
 
     async fn to_node(&self, own: &Own, node: &Node, how: ToNode, lasts: Duration) -> Result<(), String> {
-        // One thing at a time.
+        // One fault at a time for each node.
         let _turn = node.turn.lock().await;
         match how {
             ToNode::Kill => {
-                let _away = self.story.begin(&node.name, "killed");
+                let _away = self.timeline.begin(&node.name, "killed");
                 node.kill().await;
                 sleep(lasts).await;
-                node.start(self.story).await?;
+                node.start(self.timeline).await?;
             }
             ToNode::Hold => {
-                let _held = self.story.begin(&node.name, "stands still");
+                let _held = self.timeline.begin(&node.name, "paused");
                 node.hold(true);
                 sleep(lasts).await;
                 node.hold(false);
             }
             ToNode::Restart => {
-                let _away = self.story.begin(&node.name, "restarts");
+                let _away = self.timeline.begin(&node.name, "restarts");
                 if !node.stop().await {
-                    return Err(format!("{} was asked to stop, and did not", node.name));
+                    return Err(format!("{} did not stop in time", node.name));
                 }
                 sleep(lasts).await;
-                node.start(self.story).await?;
+                node.start(self.timeline).await?;
             }
             ToNode::Expire => {
-                let _expired = self.story.begin(&node.name, "its certificate has expired");
+                let _expired = self.timeline.begin(&node.name, "certificate expired");
                 if let Some(certificates) = &own.certificates {
                     certificates.renew(own.hosts.address(node.number), true)?;
                     sleep(lasts).await;
@@ -139,7 +139,7 @@ impl FaultRunner<'_> {
                 }
             }
             ToNode::SetClock(shift) => {
-                let _wrong = self.story.begin(&node.name, format!("its clock is {shift}"));
+                let _wrong = self.timeline.begin(&node.name, format!("clock is {shift}"));
                 if let Some(clocks) = &own.clocks {
                     clocks.set(node.number, shift)?;
                     sleep(lasts).await;
@@ -147,7 +147,7 @@ impl FaultRunner<'_> {
                 }
             }
         }
-        self.story.mark(&node.name, "is well again");
+        self.timeline.mark(&node.name, "recovered");
         Ok(())
     }
 
@@ -162,7 +162,7 @@ impl FaultRunner<'_> {
             let names: Vec<&str> = group.iter().map(|node| node.name.as_str()).collect();
             let names = names.join(", ");
             if from == From::Database {
-                let _lost = self.story.begin(NETWORK, format!("{names} and the database do not reach each other"));
+                let _lost = self.timeline.begin(NETWORK, format!("partition between {names} and the database"));
                 try_join_all(group.iter().map(|node| own.hosts.lose_database(node.number, true))).await?;
                 sleep(lasts).await;
                 try_join_all(group.iter().map(|node| own.hosts.lose_database(node.number, false))).await?;
@@ -173,24 +173,24 @@ impl FaultRunner<'_> {
                     From::Others | From::Database => format!("{names} and the others"),
                 };
                 let (text, link_fault) = match how {
-                    ToNetwork::Part => (format!("{ends} do not reach each other"), LinkFault::Lost),
-                    ToNetwork::Mute => (format!("{ends}: what the first sends gets lost"), LinkFault::Lost),
-                    ToNetwork::Delay(by) => (format!("{ends} are {by:?} apart"), LinkFault::Late(by)),
+                    ToNetwork::Part => (format!("partition between {ends}"), LinkFault::Lost),
+                    ToNetwork::Mute => (format!("one-way partition between {ends}"), LinkFault::Lost),
+                    ToNetwork::Delay(by) => (format!("{by:?} delay between {ends}"), LinkFault::Late(by)),
                     ToNetwork::Lose(percent) => {
-                        (format!("{ends}: {percent} % of the packets get lost"), LinkFault::LostAtTimes(percent))
+                        (format!("{percent}% packet loss between {ends}"), LinkFault::LostAtTimes(percent))
                     }
                 };
-                let _lasting = self.story.begin(NETWORK, text);
-                let _link_fault = own.hosts.wires().map(|wires| wires.befall(ways(own, &group, how, from), link_fault));
+                let _lasting = self.timeline.begin(NETWORK, text);
+                let _link_fault = own.hosts.wires().map(|wires| wires.inject(ways(own, &group, how, from), link_fault));
                 sleep(lasts).await;
             }
-            self.story.mark(NETWORK, format!("{names}: well again"));
+            self.timeline.mark(NETWORK, format!("{names}: recovered"));
         }
         Ok(())
     }
 
     async fn to_database(&self, own: &Own, how: ToDatabase, lasts: Duration) -> Result<(), String> {
-        // `Plan::read` has refused it where there is none.
+        // `Plan::read` rejects database faults if there is no database server.
         let Some(database) = &own.database else { return Ok(()) };
         let turn = own.database_turn.lock().await;
         match how {
@@ -198,68 +198,68 @@ impl FaultRunner<'_> {
                 // Other faults may hit the database while the drill's node runs.
                 drop(turn);
                 let Some(drill) = &own.drill else { return Ok(()) };
-                return drill.run(own, database, lasts, self.story).await;
+                return drill.run(own, database, lasts, self.timeline).await;
             }
             ToDatabase::KillPooler | ToDatabase::HoldPooler => return self.to_pooler(own, how, lasts).await,
             ToDatabase::LossyFailover => self.fail_over(database, lasts).await?,
             ToDatabase::Restart | ToDatabase::Kill => {
                 let (text, signal) =
                     if how == ToDatabase::Kill { ("crashes", Signal::QUIT) } else { ("restarts", Signal::INT) };
-                let _away = self.story.begin(DATABASE, text);
+                let _away = self.timeline.begin(DATABASE, text);
                 database.end(signal).await;
                 sleep(lasts).await;
                 database.start().await?;
             }
             ToDatabase::Hold => {
-                let _held = self.story.begin(DATABASE, "stands still");
+                let _held = self.timeline.begin(DATABASE, "paused");
                 database.hold(true);
                 sleep(lasts).await;
                 database.hold(false);
             }
             ToDatabase::Full => {
-                let _full = self.story.begin(DATABASE, "has a full disk");
+                let _full = self.timeline.begin(DATABASE, "disk full");
                 database.fill().await?;
                 sleep(lasts).await;
                 database.make_room()?;
-                // It gives up when it cannot write its log; `mind` starts it again.
+                // PostgreSQL exits when it cannot write its WAL; `supervise` restarts it.
             }
         }
-        self.story.mark(DATABASE, "well again");
+        self.timeline.mark(DATABASE, "recovered");
         Ok(())
     }
 
     async fn to_pooler(&self, own: &Own, how: ToDatabase, lasts: Duration) -> Result<(), String> {
         let Some(pooler) = &own.pooler else { return Ok(()) };
         if how == ToDatabase::KillPooler {
-            let _away = self.story.begin(POOLER, "killed");
+            let _away = self.timeline.begin(POOLER, "killed");
             pooler.kill().await;
             sleep(lasts).await;
             pooler.start().await?;
         } else {
-            let _held = self.story.begin(POOLER, "stands still");
+            let _held = self.timeline.begin(POOLER, "paused");
             pooler.hold(true);
             sleep(lasts).await;
             pooler.hold(false);
         }
-        self.story.mark(POOLER, "well again");
+        self.timeline.mark(POOLER, "recovered");
         Ok(())
     }
 
     /// Promotes a replica that is `lag` behind.
     async fn fail_over(&self, database: &Database, lag: Duration) -> Result<(), String> {
         {
-            let _lagging = self.story.begin(DATABASE, "its replica falls behind");
+            let _lagging = self.timeline.begin(DATABASE, "replica lags");
             self.workload.enter(Phase::Lagging);
             database.make_replica().await?;
             sleep(lag).await;
         }
         {
-            let _away = self.story.begin(DATABASE, "dies; the replica is promoted, and workers restart");
+            let _away = self.timeline.begin(DATABASE, "crashes; the replica is promoted, and workers restart");
             database.end(Signal::QUIT).await;
             self.workload.enter(Phase::FailedOver);
             database.promote_replica().await?;
         }
-        self.story.mark(DATABASE, format!("is promoted; nodes must answer from it within {NOTICED_WITHIN:?}"));
+        self.timeline.mark(DATABASE, format!("replica promoted; nodes must serve from it within {NOTICED_WITHIN:?}"));
         sleep(NOTICED_WITHIN).await;
         self.workload.enter(Phase::Steady);
         Ok(())
@@ -267,19 +267,19 @@ impl FaultRunner<'_> {
 
     async fn command(&self, run: &str, undo: Option<&str>, lasts: Duration) -> Result<(), String> {
         {
-            let _lasting = self.story.begin(COMMAND, run);
+            let _lasting = self.timeline.begin(COMMAND, run);
             shell(run).await?;
             sleep(lasts).await;
         }
         if let Some(undo) = undo {
-            self.story.mark(COMMAND, undo);
+            self.timeline.mark(COMMAND, undo);
             shell(undo).await?;
         }
         Ok(())
     }
 }
 
-/// The ways between a group of nodes and the other end.
+/// The directed links between a group of nodes and the other end.
 fn ways(own: &Own, group: &[&Rc<Node>], how: ToNetwork, from: From) -> Vec<Way> {
     let is_other = |number: u8| match from {
         From::One(other) => number == other,
@@ -298,32 +298,32 @@ fn ways(own: &Own, group: &[&Rc<Node>], how: ToNetwork, from: From) -> Vec<Way> 
     ways
 }
 
-/// Runs a command of the user's.
+/// Runs a user's command.
 async fn shell(command: &str) -> Result<(), String> {
     let done = timeout(COMMAND_LIMIT, run(Words::new(["sh", "-c", command]).command())).await;
-    let done = done.unwrap_or_else(|_elapsed| Err(format!("it was not over after {COMMAND_LIMIT:?}")));
+    let done = done.unwrap_or_else(|_elapsed| Err(format!("timed out after {COMMAND_LIMIT:?}")));
     done.map_err(|problem| format!("the command {command:?}: {problem}"))
 }
 
-/// Starts again whatever has ended without being asked, until this is dropped.
-pub(super) async fn mind(own: &Own, story: &Story) -> Result<(), String> {
-    /// Between two looks.
+/// Restarts nodes and the database when they exit unexpectedly, until the future is dropped.
+pub(super) async fn supervise(own: &Own, timeline: &Timeline) -> Result<(), String> {
+    /// Interval between checks.
     const PAUSE: Duration = Duration::from_millis(500);
     loop {
         sleep(PAUSE).await;
         if let (Some(database), Ok(_turn)) = (&own.database, own.database_turn.try_lock())
             && database.has_ended()
         {
-            story.mark(DATABASE, "ended by itself, and is started");
+            timeline.mark(DATABASE, "exited unexpectedly; restarting");
             database.start().await?;
         }
         let minded = own.nodes.iter().map(|node| async move {
-            // Whoever has its turn looks after it.
+            // A fault that holds the lock restarts the node itself.
             let Ok(_turn) = node.turn.try_lock() else { return Ok(()) };
             match node.failed() {
                 Some(end) => {
-                    story.mark(&node.name, end);
-                    node.start(story).await
+                    timeline.mark(&node.name, end);
+                    node.start(timeline).await
                 }
                 None => Ok(()),
             }

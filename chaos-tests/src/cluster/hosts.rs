@@ -1,7 +1,8 @@
-//! Where the nodes of a plan's own cluster are: on hosts that are made for it, or on loopback addresses.
+//! The hosts of a temporary cluster: network namespaces, or loopback addresses.
 //!
-//! A host is a network namespace inside of one that this process has for itself, so nothing outside can notice. It has two
-//! devices: `eth0` leads home, where clients and the database are, `net0` to the other hosts, over [`Wires`].
+//! A host is a network namespace nested in this process's private one, so nothing outside is affected. It has two
+//! devices: `eth0` leads to the home network of clients and the database, and `net0` leads to the other hosts through
+//! [`Wires`].
 
 use std::{
     collections::BTreeMap,
@@ -22,16 +23,16 @@ use super::{
     wires::{self, Wires},
 };
 
-/// Says which network namespace was left for the one that this process has for itself.
+/// The environment variable that names the network namespace that this process left when it re-executed itself.
 const LEFT: &str = "PERDURE_CHAOS_LEFT";
 
-/// Link address of nobody: frames to it get lost on the way.
+/// An unused MAC address: frames sent to it are dropped.
 const NOBODY: &str = "02:00:00:00:00:fe";
 
-/// Where clients are, as hosts see it.
+/// The last octet of the clients' address.
 const CLIENTS: u8 = 254;
 
-/// Where the database is.
+/// The last octet of the database's address.
 const DATABASE: u8 = 253;
 
 /// Hosts of one cluster.
@@ -40,32 +41,33 @@ pub(super) enum Hosts {
     Local,
 }
 
-/// A network namespace. It lasts as long as the process that holds it, which ends with this one.
+/// A network namespace. It lives as long as its holder process, which exits with this one.
 pub(super) struct Host {
     number: u8,
     holder: Child,
     pid: u32,
 }
 
-/// Has this process in a network namespace of its own, starting the program anew if it is not. Whether it is: where that
-/// cannot be, a plan that needs no hosts goes on without.
+/// Moves this process into a private network namespace by re-executing the program, unless it is already in one.
+/// Returns the kind of hosts to use: without namespaces, a plan that needs no separate hosts runs on loopback
+/// addresses.
 ///
 /// # Errors
 ///
-/// The plan needs hosts and there are none.
+/// The plan needs separate hosts, and namespaces are not available.
 pub fn enter(plan: &plan::Plan) -> Result<plan::Hosts, String> {
     if plan.hosts == Some(plan::Hosts::Local) {
         return Ok(plan::Hosts::Local);
     }
-    let failed = |error: io::Error| format!("cannot see its own network: {error}");
+    let failed = |error: io::Error| format!("cannot read the network namespace: {error}");
     let here = fs::read_link("/proc/self/ns/net").map_err(failed)?.into_os_string();
     if let Some(left) = env::var_os(LEFT) {
-        // Nobody but this program may say so, and hosts are never made in a network that is in use.
+        // Do not trust the variable alone: hosts must never be created in a network that is in use.
         let unused = fs::read_to_string("/proc/self/net/route").map_err(failed)?.lines().count() <= 1;
         return if left != here && unused {
             Ok(plan::Hosts::Apart)
         } else {
-            Err(format!("{LEFT} is set, which is for this program alone; unset it"))
+            Err(format!("{LEFT} is set, but is for internal use; unset it"))
         };
     }
     let mut left = Command::new("unshare");
@@ -75,18 +77,19 @@ pub fn enter(plan: &plan::Plan) -> Result<plan::Hosts, String> {
     left.args(["--net", "--mount", "--"]);
     match (try_out(&left), plan.needs_hosts().or(plan.hosts.map(|_| "hosts: apart"))) {
         (Ok(()), _) => {
-            let program = env::current_exe().map_err(|error| format!("cannot find itself: {error}"))?;
+            let program =
+                env::current_exe().map_err(|error| format!("cannot find the path of this program: {error}"))?;
             let error = left.arg(program).args(env::args_os().skip(1)).env(LEFT, here).exec();
             Err(format!("unshare: {error}"))
         }
         (Err(_), None) => Ok(plan::Hosts::Local),
         (Err(why), Some(what)) => {
-            Err(format!("{what}: they take network namespaces, and this machine allows none here ({why})"))
+            Err(format!("network namespaces are needed for {what}, but are not available on this machine ({why})"))
         }
     }
 }
 
-/// Whether hosts can be made by whoever is started so.
+/// Checks that a process started with this `unshare` command can create hosts.
 fn try_out(left: &Command) -> Result<(), String> {
     let mut tried = Command::new(left.get_program());
     let script = "ip link add switch type bridge; ip link add net0 type vxlan id 1 dstport 4789 dev switch";
@@ -100,7 +103,7 @@ fn try_out(left: &Command) -> Result<(), String> {
 }
 
 impl Hosts {
-    /// Makes `count` of them.
+    /// Creates `count` hosts.
     pub(super) async fn new(kind: plan::Hosts, count: u8, seed: u64) -> Result<Self, String> {
         match kind {
             plan::Hosts::Local => Ok(Self::Local),
@@ -122,7 +125,7 @@ impl Hosts {
                 let addresses: BTreeMap<_, _> =
                     (1..=count).map(|number| (number, SocketAddrV4::new(home(number), wires::PORT))).collect();
                 let wires = Wires::new(SocketAddrV4::new(home(CLIENTS), wires::PORT), addresses, seed);
-                Ok(Self::Apart { hosts, wires: wires.map_err(|error| format!("no wires between hosts: {error}"))? })
+                Ok(Self::Apart { hosts, wires: wires.map_err(|error| format!("cannot connect the hosts: {error}"))? })
             }
         }
     }
@@ -143,7 +146,7 @@ impl Hosts {
         }
     }
 
-    /// What a command line begins with that runs on a host.
+    /// The command prefix that runs a program on a host.
     pub(super) fn words(&self, number: u8) -> Words {
         match self {
             Self::Apart { hosts, .. } => {
@@ -153,7 +156,7 @@ impl Hosts {
         }
     }
 
-    /// The wires between them, if anything can happen to them.
+    /// The links between the hosts, if faults can be injected into them.
     pub(super) fn wires(&self) -> Option<&Wires> {
         match self {
             Self::Apart { wires, .. } => Some(wires),
@@ -161,7 +164,7 @@ impl Hosts {
         }
     }
 
-    /// Has a host lose whatever it sends to the database, or has it not any more.
+    /// Starts or stops dropping everything that a host sends to the database.
     pub(super) async fn lose_database(&self, number: u8, lose: bool) -> Result<(), String> {
         let database = self.database();
         let script = if lose {
@@ -175,13 +178,13 @@ impl Hosts {
 
 impl Host {
     async fn new(number: u8) -> Result<Self, String> {
-        let failed = |error: io::Error| format!("cannot make a host: {error}");
-        // It repeats what it is told: so the namespace is known to be there, and it ends when this process does.
+        let failed = |error: io::Error| format!("cannot create a host: {error}");
+        // `cat` holds the namespace. Its echo proves that the namespace exists, and it exits when this process does.
         let mut hold = Words::new(["unshare", "--net", "cat"]).command();
         let mut holder = hold.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(failed)?;
         let pid = holder.id();
         let (Some(input), Some(output), Some(pid)) = (&mut holder.stdin, &mut holder.stdout, pid) else {
-            return Err("a host ended at once".to_owned());
+            return Err("a host exited immediately".to_owned());
         };
         input.write_all(b"!").await.map_err(failed)?;
         output.read_u8().await.map_err(failed)?;
@@ -192,7 +195,7 @@ impl Host {
              ip link set port{number} master switch up
              ip route add {address}/32 via {outside}"
         );
-        // One packet a segment: nobody here takes larger ones apart.
+        // Disable segmentation offload: the relay does not split oversized packets.
         let devices = format!(
             "ip link set lo up
              ip link set eth0 up
@@ -216,17 +219,17 @@ impl Host {
 
 impl Drop for Host {
     fn drop(&mut self) {
-        // Its network goes with it.
+        // The namespace is removed with its holder.
         let _ = self.holder.start_kill();
     }
 }
 
-/// An address in the network that leads home.
+/// An address in the home network.
 fn home(number: u8) -> Ipv4Addr {
     Ipv4Addr::new(10, 98, 0, number)
 }
 
-/// Runs lines of a shell. Each must succeed.
+/// Runs a shell script in which every line must succeed.
 async fn shell(on: &Words, script: &str) -> Result<(), String> {
     run(on.clone().and(["sh", "-ec", script]).command()).await
 }

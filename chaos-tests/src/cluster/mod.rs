@@ -1,8 +1,8 @@
-//! The same workload on a real cluster: processes of this program that are started for it, or a cluster of the user's.
+//! Runs the workload against a real cluster: a temporary one made of processes of this program, or an existing one.
 //!
-//! A [`Plan`] is data: what befalls the cluster and what it has to do meanwhile. Nothing is touched that was not started
-//! here (`hosts`, `database`, `nodes`), but for the cluster that its owner names. What happens is told at once and is a
-//! [page](crate::page) at the end.
+//! A [`Plan`] describes the faults and the load. Only resources that were created here (`hosts`, `database`, `nodes`)
+//! are touched, apart from an existing cluster that the user names. Events are printed as they happen and collected in
+//! a [page](crate::page) at the end.
 
 mod certificates;
 mod clocks;
@@ -16,33 +16,33 @@ mod pooler;
 mod process;
 mod run;
 mod samples;
-mod story;
+mod timeline;
 mod wires;
 
 pub use hosts::enter;
 pub use plan::Plan;
 pub use run::{Cluster, Ended, Options, run};
 pub use samples::SAMPLES;
-pub use story::Say;
+pub use timeline::Say;
 
 use std::rc::Rc;
 
 use tokio::sync::Mutex;
 
-/// A cluster that was made for a plan.
+/// A temporary cluster, created for a plan.
 struct Own {
     hosts: hosts::Hosts,
-    /// If the plan has to do with them.
+    /// Present if the plan expires certificates.
     certificates: Option<certificates::Certificates>,
-    /// Likewise.
+    /// Present if the plan sets clocks.
     clocks: Option<clocks::Clocks>,
-    /// Unless its one node has a file.
+    /// Absent if the single node uses SQLite.
     database: Option<database::Database>,
-    /// Whoever does something to the database has it for that time.
+    /// Held for the duration of a database fault.
     database_turn: Mutex<()>,
     /// In front of the database, if the plan has a fault for it.
     pooler: Option<pooler::Pooler>,
-    /// Likewise.
+    /// Present if the plan has a restore drill.
     drill: Option<drill::Drill>,
     nodes: Vec<Rc<nodes::Node>>,
 }

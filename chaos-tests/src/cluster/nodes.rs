@@ -1,4 +1,4 @@
-//! Nodes: processes of this very program, each started again whenever it has ended.
+//! The nodes of a temporary cluster: processes of this program that are restarted when they exit.
 
 use std::{
     cell::{Cell, RefCell},
@@ -25,56 +25,56 @@ use tower::service_fn;
 use super::{
     clocks::Clocks,
     process::{Process, Words, tail},
-    story::Story,
+    timeline::Timeline,
 };
 use crate::workload::calls::with_deadline;
 
-/// What every node is started from, as `make cluster` starts them.
+/// The configuration of every node, the same that `make cluster` uses.
 const CONFIGURATION: &str = include_str!("../../../config/cluster.yaml");
 
-/// Nodes look so often whether their certificates have changed.
+/// How often nodes reload their certificates.
 const CERTIFICATES_READ_EVERY: &str = "1s";
 
-/// The port for clients in it.
+/// The client port in that configuration.
 const PORT: u16 = 7233;
 
-/// How long a node may take until it serves.
+/// Timeout for a node to start serving.
 pub(super) const STARTS_WITHIN: Duration = Duration::from_secs(60);
 
-/// A node that ended while it started is started again after this, as service managers do.
+/// Delay before a node that exited during startup is restarted, as by a service manager.
 const START_PAUSE: Duration = Duration::from_secs(1);
 
-/// How long one that is asked to stop may take.
+/// Timeout of a graceful shutdown.
 const STOPS_WITHIN: Duration = Duration::from_secs(60);
 
-/// Between two questions whether it serves.
+/// Interval between readiness checks.
 const ASK_PAUSE: Duration = Duration::from_millis(20);
 
-/// How long an answer may take.
+/// Timeout of a readiness check, and of a connection attempt.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(2);
 
-/// Clients notice a host that is gone after this, as SDKs do.
+/// HTTP/2 keep-alive interval, by which clients detect a dead host as SDKs do.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
-/// What all nodes have in common.
+/// The settings that all nodes share.
 pub(super) struct Common {
     /// The program.
     pub(super) program: PathBuf,
-    /// Where their files go.
+    /// The directory for their files.
     pub(super) folder: PathBuf,
     pub(super) namespace: String,
-    /// Address and password of their database; without it they have a file.
+    /// Address and password of the database. `None` for SQLite.
     pub(super) database: Option<(Ipv4Addr, String)>,
     /// The port of the database, or of the pooler in front of it.
     pub(super) database_port: u16,
-    /// The folder of their certificates, and what clients have.
+    /// The directory of the certificates, and the clients' TLS configuration.
     pub(super) tls: Option<(PathBuf, Arc<ClientSide>)>,
-    /// Without them they go by the machine's.
+    /// `None` if nodes use the machine's clock.
     pub(super) clocks: Option<Clocks>,
 }
 
 impl Common {
-    /// Writes the configuration that they are started from.
+    /// Writes the nodes' configuration file.
     pub(super) fn write(&self) -> std::io::Result<()> {
         std::fs::write(self.configuration(), CONFIGURATION)
     }
@@ -83,7 +83,7 @@ impl Common {
         self.folder.join("cluster.yaml")
     }
 
-    /// What the program is told to start a node at `address`.
+    /// The arguments that start a node at `address`.
     fn arguments(&self, address: Ipv4Addr) -> Words {
         let words = match self.database {
             Some(_) => Words::new(["start", "--allow-no-auth", "--config-file"]).and([self.configuration()]),
@@ -98,24 +98,24 @@ impl Common {
 /// One node.
 pub(super) struct Node {
     pub(super) number: u8,
-    /// Its name in the story.
+    /// Its name in the timeline.
     pub(super) name: String,
     pub(super) channel: Channel,
     namespace: String,
     log: PathBuf,
     words: Words,
     variables: Vec<(&'static str, String)>,
-    /// Whoever does something to it has it for that time.
+    /// Held for the duration of a fault on this node.
     pub(super) turn: Mutex<()>,
     process: RefCell<Option<Process>>,
-    /// How often it ended without being asked.
+    /// How often it exited unexpectedly.
     pub(super) failures: Cell<u32>,
-    /// How long it took each time until it served.
+    /// The duration of each startup.
     pub(super) starts: RefCell<Vec<Duration>>,
 }
 
 impl Node {
-    /// The node `number` at `address`, not yet started. `host` is what commands on its host begin with.
+    /// The node `number` at `address`, not yet started. `host` is the command prefix for its host.
     pub(super) fn new(number: u8, address: Ipv4Addr, host: Words, common: &Common) -> Self {
         let name = format!("node-{number}");
         let mut variables = vec![("BIND_ON_IP", address.to_string())];
@@ -156,31 +156,32 @@ impl Node {
         self
     }
 
-    /// Starts it, and waits until it serves. One that ends meanwhile is started again: its database may be away.
+    /// Starts the node and waits until it serves. If it exits meanwhile it is restarted, since its database may be
+    /// down.
     ///
     /// # Errors
     ///
-    /// It does not serve in time; with the end of its log.
-    pub(super) async fn start(&self, story: &Story) -> Result<(), String> {
+    /// The node does not serve in time. The error includes the end of its log.
+    pub(super) async fn start(&self, timeline: &Timeline) -> Result<(), String> {
         let give_up = Instant::now() + STARTS_WITHIN;
         while let Err(problem) = self.start_once(give_up).await {
             if Instant::now() > give_up {
                 return Err(problem);
             }
-            story.mark(&self.name, "ended while it started");
+            timeline.mark(&self.name, "exited during startup");
             sleep(START_PAUSE).await;
         }
         Ok(())
     }
 
-    /// Starts it, and waits until it serves.
+    /// Starts the node once and waits until it serves.
     ///
     /// # Errors
     ///
-    /// It ends or has to be given up; with the end of its log.
+    /// The node exits, or does not serve by `give_up`. The error includes the end of its log.
     pub(super) async fn start_once(&self, give_up: Instant) -> Result<(), String> {
         let mut command = self.words.command();
-        // What this process was given may not be for them.
+        // Do not leak this process's environment into the node's configuration.
         command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
         let began = Instant::now();
@@ -195,38 +196,38 @@ impl Node {
         Err(format!("{} does not serve:\n{}", self.name, tail(&self.log)))
     }
 
-    /// A node listens before it can serve, so it is asked.
+    /// A node listens before it can serve, so readiness is checked with a call.
     async fn serves(&self) -> bool {
         let request = DescribeNamespaceRequest { namespace: self.namespace.clone(), ..Default::default() };
         let mut rpc = WorkflowServiceClient::new(self.channel.clone());
         rpc.describe_namespace(with_deadline(request, ANSWERS_WITHIN)).await.is_ok()
     }
 
-    /// Whether its process is gone.
+    /// True if its process is not running.
     pub(super) fn has_ended(&self) -> bool {
         self.process.borrow_mut().as_mut().is_none_or(|process| process.ended().is_some())
     }
 
-    /// How its process ended by itself, if it did.
+    /// If its process exited unexpectedly, counts that and describes it.
     pub(super) fn failed(&self) -> Option<String> {
         let end = self.process.borrow_mut().as_mut()?.ended()?;
         self.failures.set(self.failures.get() + 1);
-        Some(format!("ended by itself ({end})"))
+        Some(format!("exited unexpectedly ({end})"))
     }
 
-    /// Has it stand still, or go on.
+    /// Pauses or resumes the process.
     pub(super) fn hold(&self, hold: bool) {
         if let Some(process) = self.process.borrow_mut().as_mut() {
             process.signal(if hold { Signal::STOP } else { Signal::CONT });
         }
     }
 
-    /// Asks it to stop; whether it did in time.
+    /// Sends SIGTERM. Returns true if the node stopped in time.
     pub(super) async fn stop(&self) -> bool {
         self.end(Signal::TERM).await
     }
 
-    /// It dies without a word.
+    /// Sends SIGKILL.
     pub(super) async fn kill(&self) {
         self.end(Signal::KILL).await;
     }
@@ -240,7 +241,7 @@ impl Node {
     }
 }
 
-/// The way to a node. Connections are made when they are needed.
+/// A channel to a node that connects lazily.
 fn channel(address: Ipv4Addr, tls: Option<Arc<ClientSide>>) -> Channel {
     let address = format!("{address}:{PORT}");
     let dialled = service_fn(move |_| {

@@ -1,4 +1,4 @@
-//! What a plan says, and what it may.
+//! Chaos plans and their limits.
 
 mod written;
 
@@ -8,132 +8,132 @@ use serde::Deserialize;
 
 use written::Written;
 
-/// Nodes of a cluster that is made for a plan.
+/// The most nodes of a temporary cluster.
 pub const NODES_MAX: u8 = 9;
 
-/// How long clients begin new work.
+/// The longest duration of a plan.
 pub const LASTS_MAX: Duration = Duration::from_secs(3600);
 
-/// Workflows and activities that begin in a second, on average.
+/// The highest average rate of workflow and activity starts, per second.
 pub const STARTS_A_SECOND_MAX: u64 = 50;
 
-/// Workflows and activities, all in all: the ledger remembers each.
+/// The most workflows and activities in total: the ledger keeps each in memory.
 pub const STARTS_MAX: u64 = 20_000;
 
-/// Workers at a time.
+/// The most concurrent workers.
 pub const WORKERS_MAX: u32 = 64;
 
-/// Faults of a plan.
+/// The most faults in a plan.
 pub const FAULTS_MAX: usize = 100;
 
-/// How long a fault lasts: clients wait longer than that.
+/// The longest duration of a fault. Clients retry for longer than this.
 pub const FAULT_LASTS_MAX: Duration = Duration::from_secs(120);
 
-/// Between two turns of a fault, at least.
+/// The shortest interval at which a fault repeats.
 pub const EVERY_MIN: Duration = Duration::from_secs(1);
 
-/// How late the network may be.
+/// The largest network delay.
 pub const DELAY_MAX: Duration = Duration::from_secs(5);
 
-/// How wrong a clock may be.
+/// The largest clock skew.
 pub const SHIFT_MAX: Duration = Duration::from_secs(30);
 
-/// What is done to a cluster, and what it has to do meanwhile.
+/// The faults and the load of a chaos run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
-    /// What the report is called.
+    /// The title of the report.
     pub name: String,
-    /// Nodes of a cluster that is made for the plan.
+    /// The number of nodes of a temporary cluster.
     pub nodes: u8,
-    /// Where they are; without it apart if they can be.
+    /// Where the nodes run. By default on separate hosts, if namespaces are available.
     pub hosts: Option<Hosts>,
-    /// What keeps their state.
+    /// The database.
     pub database: Kept,
-    /// How long clients begin new work, and faults begin.
+    /// How long clients start new work and new faults begin.
     pub lasts: Duration,
-    /// Workflows, all in all.
+    /// The total number of workflows.
     pub workflows: u32,
-    /// Standalone activities, all in all.
+    /// The total number of standalone activities.
     pub activities: u32,
-    /// Workers at a time.
+    /// The number of concurrent workers.
     pub workers: u32,
-    /// What befalls the cluster.
+    /// The faults to inject.
     pub faults: Vec<Fault>,
 }
 
-/// Where the nodes of a plan's own cluster are.
+/// Where the nodes of a temporary cluster run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hosts {
-    /// Each on a host of its own: a network namespace.
+    /// Each in its own network namespace.
     Apart,
-    /// All on this machine's loopback addresses, where no network can fail.
+    /// All on this machine's loopback addresses, which rules out network faults.
     Local,
 }
 
-/// What keeps the state of a plan's own cluster.
+/// The database of a temporary cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kept {
-    /// A server that all nodes share.
+    /// A PostgreSQL server that all nodes share.
     #[default]
     Postgresql,
-    /// A file, which is for one node.
+    /// A SQLite file, for a single node.
     File,
 }
 
-/// Something that befalls the cluster.
+/// A fault and its schedule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// After the clients have begun.
+    /// When it first begins, counted from the start of the load.
     pub at: Duration,
-    /// Again and again, so long after the last beginning.
+    /// The interval at which it repeats, from start to start.
     pub every: Option<Duration>,
-    /// Until it is mended.
+    /// How long until it is reverted.
     pub lasts: Duration,
-    /// What.
+    /// Its kind and target.
     pub what: What,
 }
 
-/// What befalls it.
+/// The kind and target of a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum What {
-    /// Processes of nodes.
+    /// A fault of node processes.
     Node(ToNode, Target),
-    /// The network between nodes.
+    /// A fault of the network.
     Network(ToNetwork, Target, From),
-    /// The database.
+    /// A fault of the database.
     Database(ToDatabase),
-    /// A command of the user's, and one that mends what it did.
+    /// A user's command, and an optional command that undoes it.
     Command(String, Option<String>),
 }
 
-/// What is done to a process.
+/// A fault of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ToNode {
-    /// It dies without a word, and is started again.
+    /// The node gets SIGKILL and is restarted.
     Kill,
-    /// It stands still, and goes on.
+    /// The node is paused with SIGSTOP and resumed.
     Hold,
-    /// It is asked to stop, and started again.
+    /// The node is stopped gracefully and restarted.
     Restart,
-    /// Its certificate has expired: nobody connects to it any more, and it to nobody.
+    /// The node's certificate expires, so new connections to and from it fail.
     Expire,
-    /// Its clock is set wrong, and right again.
+    /// The node's clock is skewed and then corrected.
     SetClock(Shift),
 }
 
-/// How wrong a clock is.
+/// A clock skew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shift {
-    /// It shows a later time.
+    /// The clock is ahead.
     Ahead(Duration),
-    /// It shows an earlier one.
+    /// The clock is behind.
     Behind(Duration),
 }
 
 impl Shift {
-    /// It is right.
+    /// No skew.
     pub(super) const NONE: Self = Self::Ahead(Duration::ZERO);
 }
 
@@ -146,50 +146,50 @@ impl fmt::Display for Shift {
     }
 }
 
-/// What is done to the network.
+/// A network fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ToNetwork {
-    /// Nothing arrives.
+    /// A partition: no packet arrives.
     Part,
-    /// What the node sends does not arrive; what others send does.
+    /// A one-way partition: the node receives packets, but those it sends are dropped.
     Mute,
-    /// Everything is late by so much, each way.
+    /// Added latency in each direction.
     Delay(Duration),
-    /// So many packets of a hundred get lost.
+    /// Packet loss, in percent.
     Lose(u8),
 }
 
-/// What is done to the database.
+/// A database fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ToDatabase {
-    /// It is asked to stop, and started again.
+    /// The database is shut down cleanly and restarted.
     Restart,
-    /// It dies, and recovers.
+    /// The database crashes and recovers.
     Kill,
-    /// It stands still, and goes on.
+    /// The database is paused and resumed.
     Hold,
-    /// Its disk is full.
+    /// The database's disk is full.
     Full,
-    /// It dies, and a replica is promoted that lacks what was committed while the fault lasted.
+    /// The database crashes, and a replica is promoted that lacks the commits made while the fault lasted.
     LossyFailover,
-    /// A dump of it is restored into another database, and a further node runs on that copy.
+    /// A dump is restored into another database, and an extra node runs on that copy.
     RestoreDrill,
-    /// The pooler in front of it dies, and is started again.
+    /// The connection pooler is killed and restarted.
     KillPooler,
-    /// The pooler in front of it stands still, and goes on.
+    /// The connection pooler is paused and resumed.
     HoldPooler,
 }
 
-/// Which nodes.
+/// The nodes that a fault targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// One of them, drawn anew each time.
+    /// One node, chosen at random each time.
     Any,
-    /// One after the other.
+    /// Every node in turn.
     Each,
     /// All at once.
     All,
-    /// This one; the first is 1.
+    /// The node with this number, counting from 1.
     One(u8),
 }
 
@@ -209,33 +209,29 @@ impl Plan {
     ///
     /// # Errors
     ///
-    /// What is wrong with it, with its line.
+    /// All errors in the plan, one a line, each with its line number.
     pub fn read(text: &str) -> Result<Self, String> {
         if text.lines().all(|line| line.trim_start().is_empty() || line.trim_start().starts_with('#')) {
             return Err("it is empty".to_owned());
         }
-        let written: Written = serde_saphyr::from_str(text).map_err(|error| {
-            let error = error.without_snippet();
-            error.to_string().replace('\n', " ")
-        })?;
-        written.checked()
+        Written::read(text).map_err(|problems| problems.join("\n"))
     }
 
-    /// Whether nothing is made to fail.
+    /// True if the plan has no faults.
     pub fn is_calm(&self) -> bool {
         self.faults.is_empty()
     }
 
-    /// Whether its nodes have to be on hosts of their own, and for what.
+    /// The reason why the nodes need separate hosts, if they do.
     pub fn needs_hosts(&self) -> Option<&'static str> {
         self.faults.iter().find_map(|fault| match fault.what {
-            What::Network(..) => Some("faults of the network"),
+            What::Network(..) => Some("network faults"),
             What::Database(ToDatabase::Full) => Some("a full disk"),
             What::Node(..) | What::Database(_) | What::Command(..) => None,
         })
     }
 
-    /// What a node on a file cannot suffer.
+    /// The first fault that a single node on SQLite does not support.
     fn needs_server(&self) -> Option<&Fault> {
         self.faults.iter().find(|fault| match fault.what {
             What::Node(ToNode::Expire, _) | What::Network(..) | What::Database(_) => true,
@@ -245,7 +241,7 @@ impl Plan {
         })
     }
 
-    /// Whether it has this fault of the database.
+    /// True if the plan has this database fault.
     pub(super) fn has(&self, how: ToDatabase) -> bool {
         self.faults.iter().any(|fault| fault.what == What::Database(how))
     }
@@ -270,43 +266,38 @@ impl Plan {
         self.faults.iter().any(|fault| matches!(fault.what, What::Node(ToNode::SetClock(_), _)))
     }
 
-    /// Whether it can be held against a cluster that was made for it, or (`users`) one of the user's.
+    /// Checks that the plan can run against a temporary cluster or, if `users` is set, an existing one.
     ///
     /// # Errors
     ///
-    /// The fault that cannot be, and why.
+    /// Each fault that cannot, and why, one a line.
     pub fn fits(&self, users: bool) -> Result<(), String> {
-        for fault in &self.faults {
-            match (&fault.what, users) {
-                (What::Command(command, _), false) => {
-                    return Err(format!(
-                        "the command {command:?} is for a cluster of yours, which --i-own-this-cluster names"
-                    ));
-                }
-                (What::Node(..) | What::Network(..) | What::Database(_), true) => {
-                    return Err(format!(
-                        "{fault} is for a cluster that this command starts by itself; to yours do it with a command, \
-                         such as {{at: 10s, do: command, run: kubectl delete pod perdure-0}}"
-                    ));
-                }
-                (What::Command(..), true) | (What::Node(..) | What::Network(..) | What::Database(_), false) => {}
-            }
-        }
-        Ok(())
+        let problem = |(fault, number): (&Fault, usize)| match (&fault.what, users) {
+            (What::Command(command, _), false) => Some(format!(
+                "fault {number}: the command {command:?} needs an existing cluster; name it with --i-own-this-cluster"
+            )),
+            (What::Node(..) | What::Network(..) | What::Database(_), true) => Some(format!(
+                "fault {number}: {fault} needs a cluster that this command starts; on an existing cluster use a \
+                 command, such as {{at: 10s, do: command, run: kubectl delete pod perdure-0}}"
+            )),
+            (What::Command(..), true) | (What::Node(..) | What::Network(..) | What::Database(_), false) => None,
+        };
+        let problems: Vec<String> = self.faults.iter().zip(1..).filter_map(problem).collect();
+        if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
     }
 }
 
-/// What the fault does, in words.
+/// The kind of the fault, for error messages.
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.what {
-            What::Node(ToNode::Kill, _) => f.write_str("to kill a node"),
-            What::Node(ToNode::Hold, _) => f.write_str("to hold a node"),
-            What::Node(ToNode::Restart, _) => f.write_str("to restart a node"),
+            What::Node(ToNode::Kill, _) => f.write_str("killing a node"),
+            What::Node(ToNode::Hold, _) => f.write_str("pausing a node"),
+            What::Node(ToNode::Restart, _) => f.write_str("restarting a node"),
             What::Node(ToNode::Expire, _) => f.write_str("an expired certificate"),
-            What::Node(ToNode::SetClock(_), _) => f.write_str("to set a clock"),
-            What::Network(..) => f.write_str("a fault of the network"),
-            What::Database(_) => f.write_str("a fault of the database"),
+            What::Node(ToNode::SetClock(_), _) => f.write_str("setting a clock"),
+            What::Network(..) => f.write_str("a network fault"),
+            What::Database(_) => f.write_str("a database fault"),
             What::Command(..) => f.write_str("a command"),
         }
     }

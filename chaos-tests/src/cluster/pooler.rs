@@ -53,7 +53,7 @@ impl Pooler {
         Ok(pooler)
     }
 
-    /// Starts it, and waits until it takes connections.
+    /// Starts PgBouncer and waits until it accepts connections.
     pub(super) async fn start(&self) -> Result<(), String> {
         let log = self.home.with_extension("log");
         let mut command = unprivileged(&self.program).and([self.home.join(CONFIGURATION)]).command();

@@ -1,4 +1,4 @@
-//! A process that was started here: known by its pid, gone when this one is.
+//! Child processes, which are tracked by pid and never outlive this process.
 
 use std::{
     ffi::{OsStr, OsString},
@@ -14,10 +14,10 @@ use tokio::{
     time::timeout,
 };
 
-/// Has the operating system kill the process that follows when this one ends, however it ends.
+/// A command prefix that makes the kernel kill the child when this process exits, for whatever reason.
 const GUARDED: [&str; 3] = ["setpriv", "--pdeathsig", "KILL"];
 
-/// How much of a log is told.
+/// How many lines of a log an error includes.
 const TAIL_LINES: usize = 3;
 
 /// A command line, word by word.
@@ -25,7 +25,7 @@ const TAIL_LINES: usize = 3;
 pub(super) struct Words(Vec<OsString>);
 
 impl Words {
-    /// What comes before a program: `nsenter` for another host, for example.
+    /// Starts a command line, for example with `nsenter` for another host.
     pub(super) fn new<W: AsRef<OsStr>>(words: impl IntoIterator<Item = W>) -> Self {
         Self::default().and(words)
     }
@@ -39,7 +39,7 @@ impl Words {
         self.and(others.0)
     }
 
-    /// The guard goes here: every word before it becomes the next, in the same process.
+    /// Appends [`GUARDED`]. Every program before it must exec the next one in the same process.
     pub(super) fn guarded(self) -> Self {
         self.and(GUARDED)
     }
@@ -47,17 +47,17 @@ impl Words {
     pub(super) fn command(&self) -> Command {
         let mut words = self.0.iter();
         let mut command = Command::new(words.next().map_or(OsStr::new("true"), OsString::as_os_str));
-        // Ctrl-C is for this process alone.
+        // A separate process group keeps Ctrl-C from reaching the child.
         command.args(words).process_group(0).stdin(Stdio::null()).kill_on_drop(true);
         command
     }
 }
 
-/// Runs a command to its end.
+/// Runs a command to completion.
 ///
 /// # Errors
 ///
-/// It cannot be run, or fails: what it says.
+/// The command cannot be started, or fails. The error includes the last line of its stderr.
 pub(super) async fn run(mut command: Command) -> Result<(), String> {
     let program = command.as_std().get_program().to_string_lossy().into_owned();
     let output = command.output().await.map_err(|error| format!("{program}: {error}"))?;
@@ -65,18 +65,18 @@ pub(super) async fn run(mut command: Command) -> Result<(), String> {
         return Ok(());
     }
     let told = String::from_utf8_lossy(&output.stderr);
-    let told = told.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("it does not say why");
+    let told = told.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no error output");
     Err(format!("{program} failed: {told}"))
 }
 
-/// A process that goes on until it is ended.
+/// A long-running child process.
 pub(super) struct Process {
     child: Child,
     pid: Pid,
 }
 
 impl Process {
-    /// Starts a guarded command. What it says goes to the end of `log`.
+    /// Starts a guarded command. Its output is appended to `log`.
     pub(super) fn start(command: &mut Command, log: &Path) -> Result<Self, String> {
         let told = |error: std::io::Error| format!("{}: {error}", log.display());
         let file = OpenOptions::new().create(true).append(true).open(log).map_err(told)?;
@@ -84,7 +84,7 @@ impl Process {
         let program = command.as_std().get_program().to_string_lossy().into_owned();
         let child = command.spawn().map_err(|error| format!("{program}: {error}"))?;
         let pid = child.id().and_then(|pid| Pid::from_raw(pid.cast_signed()));
-        let pid = pid.ok_or_else(|| format!("{program} ended at once; see {}", log.display()))?;
+        let pid = pid.ok_or_else(|| format!("{program} exited immediately; see {}", log.display()))?;
         Ok(Self { child, pid })
     }
 
@@ -92,20 +92,20 @@ impl Process {
         self.pid
     }
 
-    /// How it ended, if it has.
+    /// The exit status, if the process has exited.
     pub(super) fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
-    /// Sends it a signal. Its pid is its own until somebody has seen its end, and only this does.
+    /// Sends a signal. The pid cannot be reused until the child is reaped, and only this type reaps it.
     pub(super) fn signal(&mut self, signal: Signal) {
         if self.ended().is_none() {
-            // It may end this instant: then there is nobody to tell.
+            // This fails if the process has just exited, which is harmless.
             let _ = kill_process(self.pid, signal);
         }
     }
 
-    /// Sends a signal that ends it, and waits for the end. Whether it came in time; otherwise it was killed.
+    /// Sends `signal` and waits for the exit. Returns false if the process had to be killed after `limit`.
     pub(super) async fn end(mut self, signal: Signal, limit: Duration) -> bool {
         self.signal(signal);
         if timeout(limit, self.child.wait()).await.is_ok() {

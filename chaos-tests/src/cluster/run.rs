@@ -1,9 +1,13 @@
-//! One plan from its beginning to its end.
+//! Runs one plan from start to finish.
 
 use std::{collections::BTreeSet, future::Future, path::PathBuf, rc::Rc, time::Duration};
 
 use futures::future::{join_all, try_join_all};
-use perdure_kernel::{Clock, Random, invariants::InvariantViolation, random::SplitMix};
+use perdure_kernel::{
+    Clock, Random,
+    invariants::{Invariant, InvariantViolation},
+    random::SplitMix,
+};
 use perdure_runtime::SystemClock;
 use tempfile::TempDir;
 use tokio::{
@@ -27,109 +31,111 @@ use super::{
     nodes::{Common, Node, STARTS_WITHIN},
     plan::{self, Kept, ToDatabase, ToNode, What},
     pooler::{self, Pooler},
-    story::Story,
+    timeline::Timeline,
 };
 use crate::{
     operators::{agree, check_database},
     page::{Call, Page},
+    summary::{Stall, Summary, impacts},
     workload::{Load, Workload, calls::Counts, timers::TimerTolerance},
 };
 
-/// How long everything may take to end once it is whole.
+/// How long the workload may take to finish after the last fault.
 const ENDS_WITHIN: Duration = Duration::from_secs(180);
 
-/// How long reading everything back may take.
+/// Timeout of the audit.
 const AUDIT_WITHIN: Duration = Duration::from_secs(600);
 
-/// Between two looks at what has turned out broken.
+/// Interval between checks for new violations.
 const LOOKED_EVERY: Duration = Duration::from_secs(1);
 
-/// Looks between two lines on how it goes.
+/// Checks between two progress lines.
 const LOOKS_A_LINE: u32 = 10;
 
-/// Broken promises that are told one by one. The page has more of them.
+/// The most violations that are printed. The report lists more.
 const TOLD_MAX: usize = 20;
 
-/// The lane of clients.
+/// The timeline lane of clients.
 const CLIENTS: &str = "clients";
 
-/// What a plan is held against.
+/// The cluster that a plan runs against.
 pub enum Cluster {
-    /// One that is made for it, of this program, and removed after.
+    /// A temporary cluster of this program, removed after the run.
     Own {
         /// The program.
         program: PathBuf,
-        /// Where its nodes are.
+        /// Where its nodes run.
         hosts: plan::Hosts,
     },
-    /// One of the user's.
+    /// An existing cluster of the user's.
     Users {
-        /// The way to each of its frontends.
+        /// A channel to each of its frontends.
         channels: Vec<Channel>,
-        /// What calls show to it.
+        /// The value of the `authorization` header.
         token: Option<MetadataValue<Ascii>>,
     },
 }
 
-/// How a plan is followed.
+/// The options of a run.
 pub struct Options {
     /// The plan.
     pub plan: Plan,
-    /// What it is held against.
+    /// The cluster to run it against.
     pub cluster: Cluster,
     /// The namespace of clients and workers.
     pub namespace: String,
-    /// What is drawn follows from it.
+    /// The seed for random choices.
     pub seed: u64,
 }
 
-/// How it ended.
+/// The result of a run.
 pub struct Ended {
-    /// All that happened.
+    /// The report.
     pub page: Page,
-    /// Why it does not count as well done, in words.
+    /// Why the run failed, if it did.
     pub failed: Option<String>,
-    /// The files of nodes and database, which are kept if anything went wrong.
+    /// The directory with node logs and database files, which is kept after a failure.
     pub kept: Option<PathBuf>,
 }
 
-/// How long a run that ends early tries at each address to take back what it has begun.
-const WITHDRAWS_WITHIN: Duration = Duration::from_secs(20);
+/// Timeout, for each address, of the cleanup after a run that ends early.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Why it ended early when it was asked to.
-const STOPPED: &str = "it was stopped before it was over";
+/// The error of an interrupted run.
+const STOPPED: &str = "it was interrupted";
 
-/// Follows a plan on the thread of a `LocalSet`. `stop` ends it early.
-pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> Ended {
-    let (story, mut random, mut folder) = (Story::new(say), SplitMix::new(options.seed), None);
+/// Runs a plan. Must be called inside a `LocalSet`. `stop` ends the run early.
+pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> (Ended, Summary) {
+    let (timeline, mut random, mut folder) = (Timeline::new(say), SplitMix::new(options.seed), None);
     tokio::pin!(stop);
-    let course = tokio::select! {
+    let run = tokio::select! {
         biased;
-        begun = Course::begin(&options, &story, &mut random, &mut folder) => begun,
+        begun = Run::begin(&options, &timeline, &mut random, &mut folder) => begun,
         () = &mut stop => Err(STOPPED.to_owned()),
     };
-    let course = match course {
-        Ok(course) => course,
-        Err(problem) => return ended(&options, &story, Found::default(), Some(problem), folder),
+    let run = match run {
+        Ok(run) => run,
+        Err(problem) => return ended(&options, &timeline, Found::default(), Some(problem), folder),
     };
     let mut found = Found::default();
     let mut followed = tokio::select! {
         biased;
-        followed = course.follow(&options, &mut found, random.next_u64()) => followed,
+        followed = run.follow(&options, &mut found, random.next_u64()) => followed,
         () = &mut stop => Err(STOPPED.to_owned()),
     };
     if followed.is_err() {
-        found.broken = course.workload.broken_so_far();
+        found.broken = run.workload.broken_so_far();
     }
-    found.calls = course.calls();
-    if course.own.is_none() && (followed.is_err() || !found.broken.is_empty()) {
-        course.withdraw().await;
+    found.calls = run.calls();
+    found.stalls = run.workload.stalls(timeline.began());
+    if run.own.is_none() && (followed.is_err() || !found.broken.is_empty()) {
+        run.clean_up().await;
     }
-    found.facts.push(("Calls", course.workload.calls().values().sum::<u64>().to_string()));
-    if let Some(own) = &course.own {
+    found.facts.push(("Calls", run.workload.calls().values().sum::<u64>().to_string()));
+    if let Some(own) = &run.own {
         let crashes: u32 = own.nodes.iter().map(|node| node.failures.get()).sum();
         if crashes > 0 {
-            followed = followed.and(Err(format!("nodes ended by themselves, {crashes} times")));
+            followed = followed.and(Err(format!("unexpected node exits: {crashes}")));
         }
         found.facts.extend(restarts(&own.nodes).map(|text| ("Restarts", text)));
         let drill = own.drill.iter().map(|drill| &drill.node);
@@ -141,67 +147,74 @@ pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> 
             database.remove(followed.is_err() || !found.broken.is_empty()).await;
         }
     }
-    ended(&options, &story, found, followed.err(), folder)
+    ended(&options, &timeline, found, followed.err(), folder)
 }
 
-/// How often nodes came back, and how soon they served.
+/// The number of node restarts and how long they took.
 fn restarts(nodes: &[Rc<Node>]) -> Option<String> {
-    // The first start is none.
+    // The first start is not a restart.
     let again = |node: &Rc<Node>| node.starts.borrow().iter().skip(1).copied().collect::<Vec<_>>();
     let mut took: Vec<Duration> = nodes.iter().flat_map(again).collect();
     took.sort_unstable();
     let (median, longest) = (took.get(took.len() / 2)?.as_millis(), took.last()?.as_millis());
-    Some(format!("{}; served after {median} ms (median), {longest} ms (longest)", took.len()))
+    Some(format!("{}; startup took {median} ms (median), {longest} ms (longest)", took.len()))
 }
 
-/// What came out of it.
+/// The data collected during a run.
 #[derive(Default)]
 struct Found {
     broken: Vec<InvariantViolation>,
+    checked: Vec<Invariant>,
     calls: Vec<Call>,
+    stalls: Vec<Stall>,
     facts: Vec<(&'static str, String)>,
 }
 
-fn ended(options: &Options, story: &Story, found: Found, failed: Option<String>, folder: Option<TempDir>) -> Ended {
-    let Found { broken, calls, facts } = found;
+fn ended(
+    options: &Options,
+    timeline: &Timeline,
+    found: Found,
+    error: Option<String>,
+    folder: Option<TempDir>,
+) -> (Ended, Summary) {
+    let Found { broken, checked, calls, stalls, facts } = found;
     let count = match broken.len() {
         0 => None,
-        1 => Some("a promise was broken".to_owned()),
-        count => Some(format!("{count} promises were broken")),
+        1 => Some("1 invariant violation".to_owned()),
+        count => Some(format!("{count} invariant violations")),
     };
-    let failed = match (count, failed) {
+    let failed = match (count, error.clone()) {
         (Some(count), Some(why)) => Some(format!("{count}; {why}")),
         (count, why) => count.or(why),
     };
-    let verdict = failed.clone().unwrap_or_else(|| "every promise was kept".to_owned());
-    story.mark("all", verdict.clone());
     let cluster = match &options.cluster {
-        Cluster::Own { .. } if options.plan.database == Kept::File => "one node on a file".to_owned(),
-        Cluster::Own { hosts: plan::Hosts::Apart, .. } => format!("{} nodes, each on its host", options.plan.nodes),
+        Cluster::Own { .. } if options.plan.database == Kept::File => "one node on SQLite".to_owned(),
+        Cluster::Own { hosts: plan::Hosts::Apart, .. } => format!("{} nodes, on separate hosts", options.plan.nodes),
         Cluster::Own { hosts: plan::Hosts::Local, .. } => format!("{} nodes on one host", options.plan.nodes),
-        Cluster::Users { channels, .. } => format!("one of yours, by {} addresses", channels.len()),
+        Cluster::Users { channels, .. } => format!("existing, {} addresses", channels.len()),
     };
-    let first = [("Result", verdict), ("Cluster", cluster), ("Seed", options.seed.to_string())];
+    let first = [("Cluster", cluster), ("Seed", options.seed.to_string())];
     let facts = first.into_iter().chain(facts).map(|(name, text)| (name.to_owned(), text)).collect();
-    let (events, spans) = story.taken();
+    let (events, spans) = timeline.taken();
+    let summary = Summary { checked, faults: impacts(&spans, &stalls), error };
     let kept = folder.filter(|_| failed.as_deref().is_some_and(|why| why != STOPPED)).map(TempDir::keep);
     let page = Page { title: options.plan.name.clone(), facts, events, spans, calls, messages: Vec::new(), broken };
-    Ended { page, failed, kept }
+    (Ended { page, failed, kept }, summary)
 }
 
-/// A cluster, and who uses it.
-struct Course<'a> {
-    story: &'a Story,
+/// A cluster and its workload.
+struct Run<'a> {
+    timeline: &'a Timeline,
     own: Option<Own>,
     channels: Vec<Channel>,
     workload: Workload,
 }
 
-impl<'a> Course<'a> {
-    /// Makes the cluster, unless it is there already. Its files are in `folder`.
+impl<'a> Run<'a> {
+    /// Creates the cluster, unless it is an existing one. Its files go into `folder`.
     async fn begin(
         options: &Options,
-        story: &'a Story,
+        timeline: &'a Timeline,
         random: &mut SplitMix,
         folder: &mut Option<TempDir>,
     ) -> Result<Self, String> {
@@ -211,7 +224,7 @@ impl<'a> Course<'a> {
                 let folder = folder.insert(new_folder()?).path().to_owned();
                 let hosts = Hosts::new(*hosts, options.plan.host_count(), random.next_u64()).await?;
                 let files = (program.clone(), folder, options.namespace.clone());
-                let own = make(&options.plan, hosts, files, story, random.next_u64()).await?;
+                let own = make(&options.plan, hosts, files, timeline, random.next_u64()).await?;
                 let channels = own.nodes.iter().map(|node| node.channel.clone()).collect();
                 (Some(own), channels, None)
             }
@@ -220,7 +233,7 @@ impl<'a> Course<'a> {
         let (calm, lists_lag) = (options.plan.is_calm(), own.is_none());
         let load = Load { workflows, activities, workers, within: lasts, calm, operators: false, lists_lag };
         let counts = Counts::showing(token);
-        // Ids are used once: a cluster that is there already may have those of the same seed.
+        // Ids must be unique: an existing cluster may have those of an earlier run with the same seed.
         let fresh = if own.is_some() { 0 } else { SystemClock::new().time_of_day().as_nanos().cast_unsigned() };
         let seed = random.next_u64() ^ fresh;
         let workload = Workload::with(counts, channels.clone(), &options.namespace, load, seed);
@@ -231,88 +244,91 @@ impl<'a> Course<'a> {
             workload.expect_lossy_failovers();
         }
         if own.is_none() {
-            story.mark(CLIENTS, format!("will also make the namespace {}, and delete it", workload.own_namespace()));
+            timeline.mark(CLIENTS, format!("will also create and delete the namespace {}", workload.own_namespace()));
         }
-        Ok(Self { story, own, channels, workload })
+        Ok(Self { timeline, own, channels, workload })
     }
 
-    /// Leaves nothing running on a user's cluster, or says that it has.
-    async fn withdraw(&self) {
-        self.story.mark(CLIENTS, "end what they have begun");
-        let mut why = "it takes too long".to_owned();
+    /// Cleans up the workload on an existing cluster, and reports it if that fails.
+    async fn clean_up(&self) {
+        self.timeline.mark(CLIENTS, "cleaning up");
+        let mut why = "timed out".to_owned();
         for channel in &self.channels {
-            match timeout(WITHDRAWS_WITHIN, self.workload.withdraw(channel.clone())).await {
+            match timeout(CLEANUP_TIMEOUT, self.workload.clean_up(channel.clone())).await {
                 Ok(Ok(())) => return,
                 Ok(Err(status)) => status.message().clone_into(&mut why),
                 Err(_elapsed) => {}
             }
         }
         let namespace = self.workload.own_namespace();
-        self.story.mark(CLIENTS, format!("may have left workflows, a schedule and the namespace {namespace}: {why}"));
+        self.timeline
+            .mark(CLIENTS, format!("may have left workflows, a schedule and the namespace {namespace}: {why}"));
     }
 
-    /// Clients, workers and faults, until all has ended; then reads everything back.
+    /// Runs clients, workers and faults until everything has finished, then audits the result.
     async fn follow(&self, options: &Options, found: &mut Found, seed: u64) -> Result<(), String> {
         let told = BTreeSet::new();
         let told = std::cell::RefCell::new(told);
         tokio::select! {
             biased;
             worked = self.work(&options.plan, seed) => found.broken.extend(worked?),
-            minded = self.mind() => minded?,
+            minded = self.supervise() => minded?,
             () = self.tell(&told) => {}
         }
         let (begun, ended) = self.workload.progress();
-        found.facts.push(("Workflows and activities", format!("{ended} of {begun} ended")));
+        found.facts.push(("Workflows and activities", format!("{ended} of {begun} finished")));
         if let Some(losses) = self.workload.losses() {
-            self.story.mark(CLIENTS, format!("failovers have lost {losses}"));
+            self.timeline.mark(CLIENTS, format!("failovers have lost {losses}"));
             found.facts.push(("Lost by failovers", losses.to_string()));
         }
-        self.story.mark(CLIENTS, "read everything back");
+        self.timeline.mark(CLIENTS, "auditing the results");
         found.broken.extend(self.workload.audit(AUDIT_WITHIN).await);
-        // A user's database may be large, and his server another one.
+        // Skipped on an existing cluster: its database may be large, and its server may not be Perdure.
         if let (Some(_), Some(channel)) = (&self.own, self.channels.first()) {
             found.broken.extend(check_database(channel.clone()).await);
         }
+        found.checked = self.workload.checked();
         self.tell_broken(&found.broken, &told);
         Ok(())
     }
 
-    /// Lets clients and faults loose, and waits until all has ended. Gives what has not.
+    /// Runs clients and faults, and waits until the workload has finished. Returns a violation for each unfinished
+    /// part.
     async fn work(&self, plan: &Plan, seed: u64) -> Result<Vec<InvariantViolation>, String> {
-        self.story.mark(CLIENTS, format!("begin {} workflows, {} activities", plan.workflows, plan.activities));
+        self.timeline.mark(CLIENTS, format!("starting {} workflows, {} activities", plan.workflows, plan.activities));
         let workload = self.workload.clone();
         let working = spawn_local(async move { workload.run().await });
-        faults::rage(plan, self.story, self.own.as_ref(), &self.workload, seed).await?;
-        // Of a user's cluster neither the clocks are known, nor how long a command takes effect.
+        faults::inject(plan, self.timeline, self.own.as_ref(), &self.workload, seed).await?;
+        // For an existing cluster, the clock skew and the duration of a command's effect are unknown.
         if self.own.is_some() {
             let skew = if plan.needs_clocks() { 2 * plan::SHIFT_MAX } else { Duration::ZERO };
             self.workload.hold_timers_to(TimerTolerance::after_faults(SystemClock::new().time_of_day(), skew));
         }
-        self.story.mark(CLIENTS, "begin nothing new; everything has to end");
+        self.timeline.mark(CLIENTS, "waiting for all executions to finish");
         match timeout(ENDS_WITHIN, working).await {
             Ok(_) => {
-                self.story.mark(CLIENTS, "have done everything");
+                self.timeline.mark(CLIENTS, "finished");
                 if let Some(own) = &self.own {
                     agree(&self.channels, own.nodes.len()).await;
                 }
                 Ok(Vec::new())
             }
             Err(_elapsed) => {
-                self.story.mark(CLIENTS, "give up");
+                self.timeline.mark(CLIENTS, "timed out");
                 Ok(self.workload.unfinished())
             }
         }
     }
 
-    /// Has nodes of its own started again that end by themselves.
-    async fn mind(&self) -> Result<(), String> {
+    /// Restarts nodes of a temporary cluster that exit unexpectedly.
+    async fn supervise(&self) -> Result<(), String> {
         match &self.own {
-            Some(own) => faults::mind(own, self.story).await,
+            Some(own) => faults::supervise(own, self.timeline).await,
             None => std::future::pending().await,
         }
     }
 
-    /// Tells how it goes, and each broken promise as it turns out. Never ends.
+    /// Prints progress, and each violation as it is found. Never returns.
     async fn tell(&self, told: &std::cell::RefCell<BTreeSet<String>>) {
         loop {
             for _ in 0..LOOKS_A_LINE {
@@ -320,8 +336,8 @@ impl<'a> Course<'a> {
                 self.tell_broken(&self.workload.broken_so_far(), told);
             }
             let ((begun, ended), calls) = (self.workload.progress(), self.workload.calls().values().sum::<u64>());
-            let text = format!("{ended} of {begun} workflows and activities have ended, with {calls} calls");
-            self.story.pass(CLIENTS, &text);
+            let text = format!("{ended} of {begun} workflows and activities finished, {calls} calls");
+            self.timeline.pass(CLIENTS, &text);
         }
     }
 
@@ -329,13 +345,13 @@ impl<'a> Course<'a> {
         let mut told = told.borrow_mut();
         for text in broken.iter().map(InvariantViolation::to_string) {
             if told.len() < TOLD_MAX && told.insert(text.clone()) {
-                self.story.mark("broken", text);
+                self.timeline.mark("violation", text);
             }
         }
     }
 
     fn calls(&self) -> Vec<Call> {
-        let began = self.story.began();
+        let began = self.timeline.began();
         let calls = self.workload.latencies().taken().into_iter();
         let call = |call: crate::workload::latencies::Timed| Call {
             at: call.at.saturating_duration_since(began),
@@ -347,38 +363,38 @@ impl<'a> Course<'a> {
     }
 }
 
-/// A folder that other users may pass through: the database is not root's.
+/// A temporary directory that other users can traverse, because the database does not run as root.
 fn new_folder() -> Result<TempDir, String> {
     use std::os::unix::fs::PermissionsExt;
 
     let folder = tempfile::Builder::new().prefix("perdure-chaos-").tempdir();
-    let folder = folder.map_err(|error| format!("no folder for its files: {error}"))?;
+    let folder = folder.map_err(|error| format!("cannot create a temporary directory: {error}"))?;
     let passable = std::fs::Permissions::from_mode(0o711);
     std::fs::set_permissions(folder.path(), passable)
         .map_err(|error| format!("{}: {error}", folder.path().display()))?;
     Ok(folder)
 }
 
-/// Makes a database and nodes on `hosts`, and waits until all of them serve.
+/// Creates a database and nodes on `hosts`, and waits until all of them serve.
 async fn make(
     plan: &Plan,
     hosts: Hosts,
     (program, folder, namespace): (PathBuf, PathBuf, String),
-    story: &Story,
+    timeline: &Timeline,
     seed: u64,
 ) -> Result<Own, String> {
     let clocks = plan.needs_clocks().then(|| Clocks::new(folder.clone(), plan.host_count())).transpose()?;
     let database = match plan.database {
         Kept::File => None,
         Kept::Postgresql => {
-            story.mark("database", "starts");
+            timeline.mark("database", "starts");
             Some(Database::new(folder.join("database"), hosts.database(), plan, seed).await?)
         }
     };
     let pooler = match database.as_ref().filter(|_| plan.needs_pooler()) {
         Some(database) => {
-            story.mark("pooler", "starts");
-            // PgBouncer answers no login for 15 s after one to a database that is missing.
+            timeline.mark("pooler", "starts");
+            // PgBouncer rejects all logins for 15 s after a login to a missing database.
             database.create(database::NAME).await?;
             Some(Pooler::new(folder.join("pooler"), hosts.database(), &database.password).await?)
         }
@@ -406,9 +422,9 @@ async fn make(
     let drill =
         plan.has(ToDatabase::RestoreDrill).then(|| Drill { node: node(plan.host_count()).on_database(drill::COPY) });
     try_join_all(nodes.iter().map(|node| async move {
-        story.mark(&node.name, "starts");
+        timeline.mark(&node.name, "starts");
         node.start_once(Instant::now() + STARTS_WITHIN).await?;
-        story.mark(&node.name, "serves");
+        timeline.mark(&node.name, "serves");
         Ok::<_, String>(())
     }))
     .await?;

@@ -1,6 +1,6 @@
-//! Plans that are built in, to use and to begin one's own with.
+//! Built-in plans, to run as they are or to use as templates.
 
-/// Their names and texts.
+/// The name and YAML text of each built-in plan.
 pub const SAMPLES: [(&str, &str); 13] = [
     ("kill-nodes", include_str!("../../plans/kill-nodes.yaml")),
     ("kill-server", include_str!("../../plans/kill-server.yaml")),
@@ -23,7 +23,7 @@ mod tests {
     use crate::cluster::Plan;
 
     #[test]
-    fn all_of_them_can_be_followed() {
+    fn all_built_in_plans_are_valid() {
         for (name, text) in super::SAMPLES {
             let plan = Plan::read(text).unwrap_or_else(|problem| panic!("{name}: {problem}"));
             assert!(!plan.is_calm());

@@ -1,5 +1,5 @@
-//! The wires between hosts: each host's network device wraps its packets up (VXLAN) and sends them here, and what is lost,
-//! cut off or late is decided for each packet. So networks fail without help of the kernel that few have.
+//! A user-space relay between hosts. Each host's network device encapsulates its packets in VXLAN and sends them here,
+//! where each packet is forwarded, delayed or dropped. Network faults therefore need no optional kernel module.
 
 use std::{
     cmp::Reverse,
@@ -22,52 +22,52 @@ pub(super) const PORT: u16 = 4789;
 /// The largest datagram.
 const DATAGRAM_MAX: usize = 65_535;
 
-/// What VXLAN puts before a frame.
+/// Length of the VXLAN header.
 const WRAPPING: usize = 8;
 
-/// Packets on their way, at most. More get lost, as on any wire.
+/// The most delayed packets in flight. Further ones are dropped, as on a congested link.
 const IN_FLIGHT_MAX: usize = 50_000;
 
-/// How often the thread looks whether it is still needed.
+/// How often the relay thread checks for shutdown.
 const LOOKS_UP: Duration = Duration::from_millis(100);
 
-/// What befalls packets.
+/// A fault on a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LinkFault {
-    /// None arrives.
+    /// Every packet is dropped.
     Lost,
-    /// So many of a hundred do not.
+    /// This percentage of packets is dropped.
     LostAtTimes(u8),
-    /// They are late.
+    /// Packets are delayed.
     Late(Duration),
 }
 
-/// From one host to another, by their numbers.
+/// A directed link between two hosts, by host number.
 pub(super) type Way = (u8, u8);
 
-/// Fates in force, by the order in which they came.
+/// The faults in effect, in the order of injection.
 type LinkFaults = Arc<Mutex<BTreeMap<u64, (Vec<Way>, LinkFault)>>>;
 
-/// All wires.
+/// The links between all hosts.
 pub(super) struct Wires {
     link_faults: LinkFaults,
     next: std::cell::Cell<u64>,
     needed: Arc<AtomicBool>,
 }
 
-/// Holds until it is dropped.
+/// Reverts a fault when dropped.
 pub(super) struct LinkFaultGuard {
     link_faults: LinkFaults,
     id: u64,
 }
 
 impl Wires {
-    /// Wires between `hosts`, each where it takes packets. They send theirs to `home`.
+    /// Starts the relay at `home`. `hosts` has the address at which each host receives packets.
     pub(super) fn new(home: SocketAddrV4, hosts: BTreeMap<u8, SocketAddrV4>, seed: u64) -> io::Result<Self> {
         let socket = UdpSocket::bind(home)?;
         socket.set_read_timeout(Some(LOOKS_UP))?;
         let (link_faults, needed) = (LinkFaults::default(), Arc::new(AtomicBool::new(true)));
-        let carrier = Carrier {
+        let relay = Relay {
             socket,
             hosts,
             link_faults: Arc::clone(&link_faults),
@@ -76,12 +76,12 @@ impl Wires {
             count: 0,
         };
         let goes_on = Arc::clone(&needed);
-        thread::Builder::new().name("wires".to_owned()).spawn(move || carrier.carry(&goes_on))?;
+        thread::Builder::new().name("wires".to_owned()).spawn(move || relay.carry(&goes_on))?;
         Ok(Self { link_faults, next: std::cell::Cell::new(0), needed })
     }
 
-    /// Has packets on these ways meet a fate.
-    pub(super) fn befall(&self, ways: Vec<Way>, link_fault: LinkFault) -> LinkFaultGuard {
+    /// Injects a fault on these links until the guard is dropped.
+    pub(super) fn inject(&self, ways: Vec<Way>, link_fault: LinkFault) -> LinkFaultGuard {
         let id = self.next.replace(self.next.get() + 1);
         lock(&self.link_faults).insert(id, (ways, link_fault));
         LinkFaultGuard { link_faults: Arc::clone(&self.link_faults), id }
@@ -101,17 +101,17 @@ impl Drop for LinkFaultGuard {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // What is in it is whole after every step.
+    // The data is consistent after every step, so poisoning can be ignored.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A packet that arrives later, by when it does and the order in which it came.
+/// A delayed packet, ordered by due time and then by arrival.
 type Late = Reverse<(Instant, u64, u8, Vec<u8>)>;
 
-/// The thread that passes packets on.
-struct Carrier {
+/// The relay thread.
+struct Relay {
     socket: UdpSocket,
-    /// Addresses by the numbers of hosts.
+    /// Addresses by host number.
     hosts: BTreeMap<u8, SocketAddrV4>,
     link_faults: LinkFaults,
     random: SplitMix,
@@ -119,12 +119,12 @@ struct Carrier {
     count: u64,
 }
 
-impl Carrier {
+impl Relay {
     fn carry(mut self, needed: &AtomicBool) {
         let mut buffer = vec![0; DATAGRAM_MAX];
         while needed.load(Ordering::Relaxed) {
             let wait = self.deliver().map_or(LOOKS_UP, |wait| wait.min(LOOKS_UP));
-            // A timeout of nothing would be none at all.
+            // The socket rejects a zero timeout.
             let _ = self.socket.set_read_timeout(Some(wait.max(Duration::from_micros(100))));
             if let Ok((length, SocketAddr::V4(from))) = self.socket.recv_from(&mut buffer) {
                 self.take(&mut buffer[..length], *from.ip());
@@ -132,7 +132,7 @@ impl Carrier {
         }
     }
 
-    /// Sends what is due; says how long the next packet has to wait.
+    /// Sends the packets that are due. Returns the time until the next one is.
     fn deliver(&mut self) -> Option<Duration> {
         while let Some(Reverse((due, ..))) = self.late.peek() {
             let wait = due.saturating_duration_since(Instant::now());
@@ -151,7 +151,7 @@ impl Carrier {
         let Some((&from, _)) = hosts.find(|(_, address)| *address.ip() == from) else { return };
         let Some(frame) = packet.get_mut(WRAPPING..).filter(|frame| frame.len() >= ETHERNET) else { return };
         sum(frame);
-        // Hosts have their number at the end of their link address; broadcasts go to everybody.
+        // The last byte of a host's MAC address is its number. Broadcasts go to all other hosts.
         let (everybody, number) = (frame[0] & 1 == 1, frame[5]);
         let others: Vec<u8> =
             self.hosts.keys().copied().filter(|to| *to != from && (everybody || *to == number)).collect();
@@ -168,7 +168,7 @@ impl Carrier {
         }
     }
 
-    /// How late a packet arrives, if it does.
+    /// The delay of a packet on this link, or `None` if it is dropped.
     fn link_fault(&mut self, way: Way) -> Option<Duration> {
         let mut late = Duration::ZERO;
         for (_, link_fault) in lock(&self.link_faults).values().filter(|(ways, _)| ways.contains(&way)) {
@@ -184,7 +184,7 @@ impl Carrier {
 
     fn send(&self, to: u8, packet: &[u8]) {
         if let Some(address) = self.hosts.get(&to) {
-            // A host that takes none for the moment loses it.
+            // If the send fails, the packet is lost.
             let _ = self.socket.send_to(packet, address);
         }
     }
@@ -193,11 +193,11 @@ impl Carrier {
 /// Length of an Ethernet header.
 const ETHERNET: usize = 14;
 
-/// Puts the sum of a TCP segment into it. The kernel leaves that to a network card, and there is none.
+/// Fills in the TCP checksum. The kernel offloads it to the network card, and there is none here.
 fn sum(frame: &mut [u8]) {
     const IPV4: [u8; 2] = [8, 0];
     const TCP: u8 = 6;
-    /// Where a TCP header has its sum.
+    /// Offset of the checksum in the TCP header.
     const SUM: usize = 16;
     let (ethernet, packet) = frame.split_at_mut(ETHERNET);
     if ethernet[12..] != IPV4 || packet.len() < 20 || packet[9] != TCP {
@@ -227,7 +227,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    /// Two hosts and the wires between them, all on loopback addresses of their own.
+    /// Two hosts and the relay, each on its own loopback address.
     fn wired() -> (Wires, UdpSocket, UdpSocket) {
         let [one, two, free] = [1, 2, 3].map(|last| UdpSocket::bind((Ipv4Addr::new(127, 83, 99, last), 0)).unwrap());
         let address = |socket: &UdpSocket| match socket.local_addr().unwrap() {
@@ -255,14 +255,14 @@ mod tests {
     }
 
     #[test]
-    fn packets_arrive_late_or_never_as_they_are_fated() {
+    fn faults_delay_or_drop_packets() {
         let (wires, one, two) = wired();
-        let lost = wires.befall(vec![(1, 2)], LinkFault::Lost);
+        let lost = wires.inject(vec![(1, 2)], LinkFault::Lost);
         one.send(&packet(2, b"lost")).unwrap();
         two.send(&packet(1, b"the other way")).unwrap();
         assert_eq!(received(&one), b"the other way");
         drop(lost);
-        let late = wires.befall(vec![(1, 2)], LinkFault::Late(Duration::from_millis(50)));
+        let late = wires.inject(vec![(1, 2)], LinkFault::Late(Duration::from_millis(50)));
         let began = Instant::now();
         one.send(&packet(2, b"late")).unwrap();
         one.send(&packet(2, b"later")).unwrap();
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn segments_get_their_sum() {
+    fn tcp_checksums_are_filled_in() {
         // From 10.0.0.1 to 10.0.0.2: a header alone, and one with an odd number of bytes behind it.
         for (text, expected) in [(b"".as_slice(), 0x9bdf_u16), (b"abc", 0xd779)] {
             let length = u8::try_from(40 + text.len()).unwrap();
@@ -285,7 +285,7 @@ mod tests {
             let mut frame = [[0; 12].as_slice(), &[8, 0], &ip, &tcp, text].concat();
             sum(&mut frame);
             let sum = u16::from_be_bytes([frame[50], frame[51]]);
-            // Checked as a receiver does: with its sum, everything comes to nothing.
+            // Verify as a receiver does: with the checksum, the ones' complement sum is all ones.
             let whole = words(&frame[26..34]) + 6 + (20 + text.len()) as u64 + words(&frame[34..]);
             assert_eq!((whole & 0xffff) + (whole >> 16), 0xffff, "{sum:x}");
             assert_eq!(sum, expected);

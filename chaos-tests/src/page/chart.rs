@@ -1,11 +1,11 @@
-//! Load and latency: calls a second, and how long they took.
+//! The load and latency charts.
 
 use super::{
     Call,
     window::{LEFT, RIGHT, Window},
 };
 
-/// Bars beside each other.
+/// The most bars in a chart.
 const BARS_MAX: f64 = 160.0;
 
 /// Height of a chart in pixels.
@@ -14,18 +14,18 @@ const HIGH: f64 = 46.0;
 /// Pixels between the two charts.
 const BETWEEN: f64 = 12.0;
 
-/// Latencies are drawn from here on, in seconds, a power of ten as high as the other.
+/// The bottom of the logarithmic latency axis, in seconds.
 const FASTEST: f64 = 0.001;
 
 /// The calls of one bar.
 #[derive(Default)]
 struct Bar {
-    /// In seconds.
+    /// Latencies in seconds.
     took: Vec<f64>,
     failed: usize,
 }
 
-/// Draws both at `y`, and says how high they are.
+/// Draws both charts at `y`. Returns the SVG and its height.
 pub(super) fn draw(calls: &[Call], window: Window, y: f64) -> (String, f64) {
     let step = window.step(BARS_MAX);
     let bars = bars(calls, window, step);
@@ -55,7 +55,7 @@ fn bars(calls: &[Call], window: Window, step: f64) -> Vec<Bar> {
 
 fn load(bars: &[Bar], place: impl Fn(usize) -> (f64, f64), step: f64, y: f64) -> String {
     let most = bars.iter().map(|bar| bar.took.len()).max().unwrap_or(0).max(1) as f64;
-    let mut drawn = named("calls", "a second", y) + &scale(&short(most / step), y + 8.0) + &scale("0", y + HIGH);
+    let mut drawn = named("calls", "per second", y) + &scale(&short(most / step), y + 8.0) + &scale("0", y + HIGH);
     let bottom = y + HIGH;
     for (number, bar) in bars.iter().enumerate() {
         let (from, to) = place(number);
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn calls_are_summed_up_by_when_they_began() {
+    fn calls_are_bucketed_by_start_time() {
         let call = |at: f64, took: u64, ok| Call {
             at: Duration::from_secs_f64(at),
             lane: String::new(),

@@ -1,4 +1,4 @@
-// A line and the time wherever the pointer is, through all that a picture shows.
+// Draws a vertical line and its time at the pointer, across the whole chart.
 for (const picture of document.querySelectorAll("svg")) {
   const [line, time] = ["path", "text"].map((kind) => {
     const made = document.createElementNS("http://www.w3.org/2000/svg", kind);

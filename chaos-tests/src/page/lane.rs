@@ -1,4 +1,4 @@
-//! What happened in one place: faults as bars, events as ticks, each with its text where there is room.
+//! One lane of the timeline: faults as bars and events as ticks, each with a label if it fits.
 
 use std::collections::BTreeSet;
 
@@ -7,81 +7,81 @@ use super::{
     window::{RIGHT, Window, clock},
 };
 
-/// Rows of a lane.
+/// The most rows in a lane.
 const ROWS_MAX: usize = 7;
 
-/// Items of a lane for which a row is looked for.
+/// The most items of a lane that are placed in rows.
 const PLACED_MAX: usize = 500;
 
 /// Height of a row in pixels.
 const ROW: f64 = 17.0;
 
-/// Height of the ticks of what found no row.
+/// Height of the strip of ticks for items that fit in no row.
 const TICKS: f64 = 9.0;
 
-/// Width of a letter, about.
+/// Approximate width of a character.
 const LETTER: f64 = 6.2;
 
-/// Letters of a text that are written.
+/// The most characters in a label.
 const LETTERS_MAX: usize = 64;
 
-/// Letters of it that are shown when it is pointed at.
+/// The most characters in a tooltip.
 const POINTED_AT_MAX: usize = 300;
 
-/// Something in a lane, in seconds. What has no end has just happened.
+/// An item of a lane, with times in seconds. An item without an end is a point event.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Item<'a> {
     pub(super) from: f64,
     pub(super) to: Option<f64>,
     pub(super) text: &'a str,
-    /// Whether it tells of what a broken promise is about.
+    /// True if it mentions the subject of a violation.
     pub(super) broken: bool,
 }
 
-/// Which texts are written.
+/// Which labels are drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Writing {
-    /// All for which there is room.
+    /// All that fit.
     Texts,
-    /// Those that tell of a broken promise.
+    /// Only those that mention the subject of a violation.
     BrokenOnly,
 }
 
-/// A lane as it was drawn.
+/// A rendered lane.
 pub(super) struct Lane {
     pub(super) drawn: String,
     pub(super) height: f64,
-    /// How many items found no room for their text.
+    /// The number of items whose label did not fit.
     pub(super) unwritten: usize,
 }
 
-/// Where an item has its room.
-struct Room {
-    /// The bar's, or the tick's.
+/// The horizontal position of an item.
+struct Placement {
+    /// The start of the bar or tick.
     from: f64,
     to: f64,
-    /// Where the text begins, or ends when it stands before the rest.
+    /// Where the label starts, or where it ends if it is left of the item.
     text: f64,
     before: bool,
-    /// What nothing else may overlap.
+    /// The range that no other item may overlap.
     taken: (f64, f64),
 }
 
 /// Draws a lane at `y`.
 pub(super) fn draw(name: &str, items: &[Item<'_>], window: Window, y: f64, writing: Writing) -> Lane {
     let mut seen: Vec<&Item<'_>> = items.iter().filter(|item| window.shows(item.from, item.end())).collect();
-    // What matters most gets its room first: broken promises, then faults.
+    // Place the most important items first: violations, then faults.
     seen.sort_by(|a, b| (!a.broken, a.to.is_none()).cmp(&(!b.broken, b.to.is_none())).then(a.from.total_cmp(&b.from)));
     let (mut rows, mut ticks) = (Vec::<Vec<(f64, f64)>>::new(), BTreeSet::new());
     let (mut drawn, mut unwritten) = (String::new(), 0);
     for (number, item) in seen.into_iter().enumerate() {
         let text = if item.broken || writing == Writing::Texts { shortened(item.text) } else { String::new() };
-        let room = item.room(text.chars().count(), window);
-        match (number < PLACED_MAX).then(|| row(&mut rows, room.taken)).flatten() {
-            Some(row) => drawn.push_str(&item.drawn(&room, &text, y + 3.0 + row as f64 * ROW)),
+        let placement = item.placement(text.chars().count(), window);
+        match (number < PLACED_MAX).then(|| row(&mut rows, placement.taken)).flatten() {
+            Some(row) => drawn.push_str(&item.drawn(&placement, &text, y + 3.0 + row as f64 * ROW)),
             None => {
                 unwritten += 1;
-                ticks.insert(room.from.round() as i64);
+                ticks.insert(placement.from.round() as i64);
             }
         }
     }
@@ -98,7 +98,7 @@ pub(super) fn draw(name: &str, items: &[Item<'_>], window: Window, y: f64, writi
     Lane { drawn, height, unwritten }
 }
 
-/// The first row in which nothing else is there, if there is one.
+/// Reserves the range in the first row where it is free, if there is one.
 fn row(rows: &mut Vec<Vec<(f64, f64)>>, (from, to): (f64, f64)) -> Option<usize> {
     let free = |row: &Vec<(f64, f64)>| row.iter().all(|taken| to <= taken.0 || from >= taken.1);
     let row = rows.iter().position(free).unwrap_or(rows.len());
@@ -117,36 +117,36 @@ impl Item<'_> {
         self.to.unwrap_or(self.from)
     }
 
-    fn room(&self, letters: usize, window: Window) -> Room {
+    fn placement(&self, letters: usize, window: Window) -> Placement {
         let (from, to) = (window.x(self.from), window.x(self.end()));
         let long = if letters == 0 { 0.0 } else { letters as f64 * LETTER + 6.0 };
         if from + long <= RIGHT {
-            return Room { from, to, text: from + 4.0, before: false, taken: (from, to.max(from + long) + 2.0) };
+            return Placement { from, to, text: from + 4.0, before: false, taken: (from, to.max(from + long) + 2.0) };
         }
-        // At the right end there is room only before it.
-        Room { from, to, text: from - 4.0, before: true, taken: (from - long, to + 2.0) }
+        // Near the right edge, the label goes left of the item.
+        Placement { from, to, text: from - 4.0, before: true, taken: (from - long, to + 2.0) }
     }
 
-    fn drawn(&self, room: &Room, text: &str, y: f64) -> String {
-        let (from, high, bad) = (room.from, ROW - 3.0, if self.broken { " bad" } else { "" });
+    fn drawn(&self, placement: &Placement, text: &str, y: f64) -> String {
+        let (from, high, bad) = (placement.from, ROW - 3.0, if self.broken { " bad" } else { "" });
         let until = self.to.map_or_else(String::new, |to| format!(" to {}", clock(to)));
         let all: String = self.text.chars().take(POINTED_AT_MAX).collect();
         let mut drawn = format!("<g><title>{}{until}: {}</title>", clock(self.from), escaped(&all));
         if self.to.is_some() {
-            let to = room.to.max(from + 2.0);
+            let to = placement.to.max(from + 2.0);
             drawn.push_str(&format!("<path class=\"fault\" d=\"M{from:.1} {y:.1}H{to:.1}v{high}H{from:.1}\"/>"));
         }
         drawn.push_str(&format!("<path class=\"tick{bad}\" d=\"M{from:.1} {y:.1}v{high}\"/>"));
         if !text.is_empty() {
-            let (x, y, text) = (room.text, y + 11.0, escaped(text));
-            let anchor = if room.before { " text-anchor=\"end\"" } else { "" };
+            let (x, y, text) = (placement.text, y + 11.0, escaped(text));
+            let anchor = if placement.before { " text-anchor=\"end\"" } else { "" };
             drawn.push_str(&format!("<text class=\"said{bad}\" x=\"{x:.1}\" y=\"{y:.1}\"{anchor}>{text}</text>"));
         }
         drawn + "</g>"
     }
 }
 
-/// As much of a text as is written, on one line.
+/// Truncates a text to a one-line label.
 fn shortened(text: &str) -> String {
     let begins: String = text.chars().take(LETTERS_MAX + 1).map(|a| if a.is_whitespace() { ' ' } else { a }).collect();
     match begins.char_indices().nth(LETTERS_MAX - 1) {
@@ -174,13 +174,13 @@ mod tests {
     }
 
     #[test]
-    fn what_finds_no_row_is_a_tick_and_counted() {
+    fn items_that_fit_in_no_row_become_ticks() {
         let mut items = vec![event(1.0); ROWS_MAX + 3];
         items.push(Item { broken: true, ..event(1.0) });
         let lane = draw("node-1", &items, MINUTE, 0.0, Writing::Texts);
         assert_eq!(lane.unwritten, 4);
         assert!(lane.drawn.contains("and 4 more"));
-        assert!(lane.drawn.contains("said bad"), "a broken promise has its room first");
+        assert!(lane.drawn.contains("said bad"), "a violation is placed first");
     }
 
     #[test]

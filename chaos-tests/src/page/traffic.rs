@@ -1,19 +1,19 @@
-//! What went between two lanes: a strip for each direction, the darker the more. Silence is a gap.
+//! Traffic between lanes: one strip for each direction, darker for more bytes and blank for none.
 
 use std::collections::BTreeMap;
 
 use super::{Message, Name, escaped, window::Window};
 
-/// Strips that are drawn. Where there are more pairs, a strip holds all that one lane sent.
+/// The most strips that are drawn. With more pairs than this, there is one strip for each sender.
 const STRIPS_MAX: usize = 12;
 
-/// Cells beside each other in a strip.
+/// The most cells in a strip.
 const CELLS_MAX: f64 = 160.0;
 
 /// Height of a strip in pixels.
 const HIGH: f64 = 15.0;
 
-/// What there was in a cell.
+/// The traffic in one time bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Cell {
     bytes: u64,
@@ -23,7 +23,7 @@ struct Cell {
 /// By sender, and by receiver unless there are too many.
 type Strips<'a> = BTreeMap<(Name<'a>, Option<Name<'a>>), Vec<Cell>>;
 
-/// Draws the strips at `y`, and says how high they are.
+/// Draws the strips at `y`. Returns the SVG and its height.
 pub(super) fn draw(messages: &[Message], window: Window, y: f64) -> (String, f64) {
     let step = window.step(CELLS_MAX);
     let mut strips = summed(messages, window, step, true);
@@ -38,7 +38,7 @@ pub(super) fn draw(messages: &[Message], window: Window, y: f64) -> (String, f64
         drawn.push_str(&format!("<text class=\"faint\" x=\"4\" y=\"{:.1}\">{from} → {to}</text>", y + 10.0));
         let shades: Vec<&str> = cells.iter().map(|cell| cell.shade(most)).collect();
         let mut first = 0;
-        // Neighbours that look alike are one.
+        // Merge adjacent cells of the same shade.
         for alike in shades.chunk_by(|a, b| a == b) {
             let from = window.x(window.from + first as f64 * step);
             first += alike.len();
@@ -58,7 +58,7 @@ fn summed(messages: &[Message], window: Window, step: f64, by_receiver: bool) ->
     let mut strips = Strips::new();
     for message in messages {
         let to = by_receiver.then(|| Name::of(&message.to));
-        // A strip without anything in this window says that there was nothing.
+        // Keep a strip that is empty in this window, to show that there was no traffic.
         let cells = strips.entry((Name::of(&message.from), to)).or_insert_with(|| vec![Cell::default(); count]);
         let at = message.at.as_secs_f64();
         if window.shows(at, at)
@@ -79,7 +79,7 @@ impl Cell {
         if self.bytes == 0 {
             return "";
         }
-        // Most cells hold a hundredth of what the fullest does.
+        // The scale is logarithmic: most cells hold a hundredth of the maximum.
         match (self.bytes as f64).ln() / most.ln() {
             share if share < 0.5 => "sent few",
             share if share < 0.7 => "sent some",

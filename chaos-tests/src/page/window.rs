@@ -1,25 +1,25 @@
-//! The part of the time that a picture shows, and where in it an instant is.
+//! The time window of a chart, and the mapping from time to pixels.
 
-/// Pixels from a picture's left side to its right one.
+/// Width of a chart in pixels.
 pub(super) const WIDTH: f64 = 1350.0;
 
-/// Time begins here: names stand before it.
+/// Where the time axis starts. Lane names are left of it.
 pub(super) const LEFT: f64 = 130.0;
 
-/// Time ends here.
+/// Where the time axis ends.
 pub(super) const RIGHT: f64 = WIDTH - 12.0;
 
-/// Height of the line that names instants.
+/// Height of the axis labels.
 pub(super) const AXIS: f64 = 20.0;
 
-/// Names of instants that fit beside each other.
+/// The most labels on the axis.
 const NAMED_MAX: f64 = 14.0;
 
-/// Steps that people count time in, in seconds.
+/// Round step sizes, in seconds.
 const STEPS: [f64; 18] =
     [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1800.0, 3600.0];
 
-/// From one instant to a later one, in seconds.
+/// A time range in seconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Window {
     pub(super) from: f64,
@@ -27,18 +27,18 @@ pub(super) struct Window {
 }
 
 impl Window {
-    /// Where an instant is; the nearest end for one outside.
+    /// The x coordinate of a time, clamped to the window.
     pub(super) fn x(self, at: f64) -> f64 {
         let share = (at - self.from) / (self.to - self.from);
         LEFT + share.clamp(0.0, 1.0) * (RIGHT - LEFT)
     }
 
-    /// Whether something that lasted from one instant to another is to be seen.
+    /// True if a time range overlaps the window.
     pub(super) fn shows(self, from: f64, to: f64) -> bool {
         from < self.to && to >= self.from
     }
 
-    /// Equal parts that follow each other.
+    /// Splits the window into `count` equal parts.
     pub(super) fn parts(self, count: usize) -> impl Iterator<Item = Self> {
         let length = (self.to - self.from) / count as f64;
         (0..count).map(move |number| {
@@ -47,13 +47,13 @@ impl Window {
         })
     }
 
-    /// The shortest usual step of which at most so many fit.
+    /// The smallest round step that divides the window into at most `most` steps.
     pub(super) fn step(self, most: f64) -> f64 {
         let length = self.to - self.from;
         STEPS.into_iter().find(|step| length / step <= most).unwrap_or(length / most)
     }
 
-    /// The instants that have names, with a line down from each.
+    /// Draws the axis labels, each with a grid line.
     pub(super) fn axis(self, height: f64) -> String {
         let step = self.step(NAMED_MAX);
         let first = (self.from / step).ceil() * step;
@@ -69,7 +69,7 @@ impl Window {
     }
 }
 
-/// An instant as people say it: `12.5 s`, `3:05`, `1:00:00`.
+/// Formats a time: `12.5 s`, `3:05`, `1:00:00`.
 pub(super) fn clock(seconds: f64) -> String {
     if seconds < 59.995 {
         return format!("{} s", (seconds * 100.0).round() / 100.0);
@@ -84,13 +84,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn instants_have_the_names_that_people_use() {
+    fn times_are_formatted() {
         let instants = [0.0, 0.30000000000000004, 59.0, 59.999, 61.0, 3599.9, 3725.0];
         assert_eq!(instants.map(clock), ["0 s", "0.3 s", "59 s", "1:00", "1:01", "1:00:00", "1:02:05"]);
     }
 
     #[test]
-    fn an_axis_has_few_names_however_long_it_is() {
+    fn an_axis_has_few_labels_however_long_it_is() {
         for length in [0.1, 1.0, 59.0, 3600.0, 1e6, 1e9] {
             let named = Window { from: length / 3.0, to: length }.axis(10.0).matches("<text").count();
             assert!((2..=15).contains(&named), "{length}: {named}");

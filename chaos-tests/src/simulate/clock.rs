@@ -1,4 +1,4 @@
-//! Clocks of hosts: each goes a little wrong, and is set right or wrong by somebody now and then.
+//! Simulated clocks. Each drifts, and faults step it forward or back.
 
 use std::{
     sync::{
@@ -11,16 +11,16 @@ use std::{
 use perdure_kernel::{Clock, Timestamp};
 use tokio::time::Instant;
 
-/// A host's own clock.
+/// A host's wall clock.
 #[derive(Debug)]
 pub(super) struct Wall {
     origin: Instant,
     base: Timestamp,
-    /// Nanoseconds that it was set forward in all; negative when it was set back.
+    /// The net offset from steps, in nanoseconds. Negative if the clock was set back.
     set: AtomicI64,
-    /// Nanoseconds that it was set in all, either way.
+    /// The sum of the absolute sizes of all steps, in nanoseconds.
     moved: AtomicU64,
-    /// Nanoseconds that it goes wrong in a second.
+    /// Drift in nanoseconds per second.
     drift: i64,
 }
 
@@ -37,24 +37,24 @@ impl Wall {
         Timestamp::from_nanos((self.base + elapsed).as_nanos() + off)
     }
 
-    /// Sets it forward, or back.
+    /// Steps the clock by `by` nanoseconds.
     pub(super) fn set(&self, by: i64) {
         self.set.fetch_add(by, Ordering::Relaxed);
         self.moved.fetch_add(by.unsigned_abs(), Ordering::Relaxed);
     }
 
-    /// How far it was set in all, either way.
+    /// The sum of the absolute sizes of all steps.
     pub(super) fn moved(&self) -> Duration {
         Duration::from_nanos(self.moved.load(Ordering::Relaxed))
     }
 }
 
-/// The clock of one process: it never goes back.
+/// The clock of one process. It is monotonic.
 #[derive(Debug)]
 pub(super) struct ProcessClock {
     wall: Arc<Wall>,
     latest: AtomicI64,
-    /// How far the wall clock was seen behind, in nanoseconds.
+    /// How far this clock is ahead of the wall clock, in nanoseconds.
     ahead: AtomicI64,
 }
 
@@ -69,7 +69,7 @@ impl Clock for ProcessClock {
         let (wall, latest) = (self.wall.now().as_nanos(), self.latest.load(Ordering::Relaxed));
         let mut now = wall + self.ahead.load(Ordering::Relaxed);
         if now < latest {
-            // It was set back: the process goes on from where it is.
+            // The wall clock was set back: continue from the latest reading.
             now = latest;
         }
         self.ahead.store((now - wall).max(0), Ordering::Relaxed);

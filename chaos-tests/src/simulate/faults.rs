@@ -1,45 +1,45 @@
-//! What befalls a simulated cluster.
+//! The faults of a simulated cluster.
 
 use std::{rc::Rc, time::Duration};
 
 use clap::ValueEnum;
 use futures::{StreamExt, stream::FuturesUnordered};
-use perdure_kernel::{Random, random::SplitMix};
+use perdure_kernel::{Random, invariants::Invariant, random::SplitMix};
 use perdure_runtime::lock;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{World, host::Host, store::StoreCondition};
 use crate::workload::reached::{Reached, unreached};
 
-/// Pause between the beginnings of two faults, in milliseconds: at least, and at most so much more.
+/// Interval between the starts of two faults, in milliseconds: the minimum and the random range above it.
 const PAUSE_MS: (u64, u64) = (300, 6000);
 
-/// How long a fault lasts, in milliseconds: at least, and at most so much more.
+/// Duration of a fault, in milliseconds: the minimum and the random range above it.
 const LASTS_MS: (u64, u64) = (200, 12_000);
 
-/// A clock is set by up to so much, in milliseconds.
+/// The largest clock step, in milliseconds.
 const CLOCK_MS: u64 = 5000;
 
-/// Bytes between two nodes take up to so much longer, in milliseconds.
+/// The largest delay between two nodes, in milliseconds.
 const SLOW_MS: u64 = 1500;
 
-/// Which faults there are.
+/// A set of faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Profile {
-    /// All that follow.
+    /// All of the faults below.
     #[default]
     All,
-    /// None.
+    /// No faults.
     Calm,
-    /// Nodes die, stop and stand still; actors panic.
+    /// Nodes are killed, stopped and paused; actors panic.
     Crashes,
-    /// Nodes do not reach each other, or slowly, or one way only.
+    /// Full and one-way partitions, delays and dropped connections.
     Partitions,
-    /// The store is slow, away or full, or fails.
+    /// The store is slow, unavailable or full, or returns errors.
     Store,
-    /// Clocks are set.
+    /// Clocks jump forward and back.
     Clocks,
-    /// Nodes are stopped in good order and started again.
+    /// Nodes are stopped gracefully and restarted.
     Restarts,
 }
 
@@ -70,12 +70,23 @@ impl Fault {
 }
 
 impl Profile {
-    /// What was not reached of all that simulations with these faults can reach.
+    /// The faults, transitions and error codes that this profile can cover but that are not in `reached`.
     pub fn unreached(self, reached: &Reached) -> Vec<String> {
         let mut faults: Vec<String> = self.faults().into_iter().map(Fault::name).collect();
         faults.dedup();
         faults.retain(|name| !reached.contains(name));
         faults.into_iter().chain(unreached(reached)).collect()
+    }
+
+    /// The invariants that a simulation with these faults checks.
+    pub fn checked(self) -> Vec<Invariant> {
+        let is_checked = |invariant: &Invariant| *invariant != Invariant::TasksAreGivenOnce || self.is_graceful();
+        Invariant::ALL.into_iter().filter(is_checked).collect()
+    }
+
+    /// True if shards and task queues move only by graceful handover.
+    pub(super) fn is_graceful(self) -> bool {
+        matches!(self, Self::Calm | Self::Restarts)
     }
 
     fn faults(self) -> Vec<Fault> {
@@ -95,8 +106,8 @@ impl Profile {
     }
 }
 
-/// Lets faults loose until `until`. When it returns everything is whole again. Gives the names of those that took effect.
-pub(super) async fn rage(world: &Rc<World>, profile: Profile, mut random: SplitMix, until: Instant) -> Reached {
+/// Injects faults until `until`, and returns when all are reverted. Returns the names of those that took effect.
+pub(super) async fn inject(world: &Rc<World>, profile: Profile, mut random: SplitMix, until: Instant) -> Reached {
     let (faults, mut reached) = (profile.faults(), Reached::new());
     if faults.is_empty() {
         sleep_until(until).await;
@@ -109,7 +120,7 @@ pub(super) async fn rage(world: &Rc<World>, profile: Profile, mut random: SplitM
         if next >= until {
             break;
         }
-        // They end while others begin.
+        // Faults overlap: drive those in flight while waiting for the next.
         while let Ok(Some(ended)) = tokio::time::timeout_at(next, in_flight.next()).await {
             reached.extend(ended);
         }
@@ -117,7 +128,7 @@ pub(super) async fn rage(world: &Rc<World>, profile: Profile, mut random: SplitM
         let fault = faults[usize::try_from(random.below(faults.len() as u64)).unwrap_or(0)];
         let lasts = Duration::from_millis(LASTS_MS.0 + random.below(LASTS_MS.1));
         let end = (Instant::now() + lasts).min(until);
-        in_flight.push(suffer(world, fault, SplitMix::new(random.next_u64()), end));
+        in_flight.push(inject_one(world, fault, SplitMix::new(random.next_u64()), end));
     }
     while let Some(ended) = in_flight.next().await {
         reached.extend(ended);
@@ -125,8 +136,8 @@ pub(super) async fn rage(world: &Rc<World>, profile: Profile, mut random: SplitM
     reached
 }
 
-/// Brings a fault about, and mends it. Gives its name, unless it came at a node that suffers already.
-async fn suffer(world: &Rc<World>, fault: Fault, mut random: SplitMix, until: Instant) -> Option<String> {
+/// Injects and reverts one fault. Returns its name, or `None` if its node was down or already had a fault.
+async fn inject_one(world: &Rc<World>, fault: Fault, mut random: SplitMix, until: Instant) -> Option<String> {
     let pick = |random: &mut SplitMix| {
         let index = random.below(world.hosts.len() as u64);
         Rc::clone(&world.hosts[usize::try_from(index).unwrap_or(0)])
@@ -152,7 +163,7 @@ async fn suffer(world: &Rc<World>, fault: Fault, mut random: SplitMix, until: In
         }
         Fault::SetClock => {
             let by = i64::try_from(random.below(2 * CLOCK_MS)).unwrap_or(0) - i64::try_from(CLOCK_MS).unwrap_or(0);
-            world.trace.say(&one.name, format!("its clock is set by {by} ms"));
+            world.trace.say(&one.name, format!("clock jumps by {by} ms"));
             one.wall.set(by * 1_000_000);
         }
     }
@@ -162,18 +173,18 @@ async fn suffer(world: &Rc<World>, fault: Fault, mut random: SplitMix, until: In
 async fn to_process(world: &World, fault: Fault, host: &Host, random: &mut SplitMix, until: Instant) {
     match fault {
         Fault::Stop => {
-            world.trace.say(&host.name, "is asked to stop");
+            world.trace.say(&host.name, "stops gracefully");
             host.want(false);
             host.stop().await;
             sleep_until(until).await;
             host.want(true);
         }
         Fault::Hold => {
-            let still = world.trace.begin(&host.name, "stands still");
+            let still = world.trace.begin(&host.name, "paused");
             host.hold(true);
             sleep_until(until).await;
             host.hold(false);
-            world.trace.end(still, &host.name, "goes on");
+            world.trace.end(still, &host.name, "resumed");
         }
         Fault::Panic => {
             world.trace.say(&host.name, "one of its actors will panic");
@@ -193,39 +204,39 @@ async fn between(world: &World, fault: Fault, (one, other): (&Host, &Host), rand
     let (a, b) = (one.internal.as_str(), other.internal.as_str());
     match fault {
         Fault::Isolate => {
-            let alone = world.trace.begin(&one.name, "reaches no other node");
+            let alone = world.trace.begin(&one.name, "is isolated");
             let others = || world.hosts.iter().filter(|host| host.internal != a);
             others().for_each(|host| network.part(a, &host.internal, true));
             sleep_until(until).await;
             others().for_each(|host| network.part(a, &host.internal, false));
-            world.trace.end(alone, &one.name, "reaches other nodes");
+            world.trace.end(alone, &one.name, "is no longer isolated");
         }
         _ if a == b => {}
         Fault::PartOneWay => {
-            let unheard = world.trace.begin(&one.name, format!("is not heard by {}", other.name));
+            let unheard = world.trace.begin(&one.name, format!("cannot send to {}", other.name));
             network.mute(a, b, true);
             sleep_until(until).await;
             network.mute(a, b, false);
-            world.trace.end(unheard, &one.name, format!("is heard by {}", other.name));
+            world.trace.end(unheard, &one.name, format!("can send to {} again", other.name));
         }
         Fault::Slow => {
             let delay = Duration::from_millis(random.below(SLOW_MS));
-            let far = world.trace.begin(&one.name, format!("is {delay:?} from {}", other.name));
+            let far = world.trace.begin(&one.name, format!("has {delay:?} of latency to {}", other.name));
             network.delay(a, b, delay);
             sleep_until(until).await;
             network.delay(a, b, super::NEAR);
-            world.trace.end(far, &one.name, format!("is near {}", other.name));
+            world.trace.end(far, &one.name, format!("has normal latency to {}", other.name));
         }
         Fault::Cut => {
             world.trace.say(&one.name, format!("loses its connections to {}", other.name));
             network.cut(a, b);
         }
         _ => {
-            let parted = world.trace.begin(&one.name, format!("and {} do not reach each other", other.name));
+            let parted = world.trace.begin(&one.name, format!("is partitioned from {}", other.name));
             network.part(a, b, true);
             sleep_until(until).await;
             network.part(a, b, false);
-            world.trace.end(parted, &one.name, format!("and {} reach each other", other.name));
+            world.trace.end(parted, &one.name, format!("is no longer partitioned from {}", other.name));
         }
     }
 }
@@ -237,21 +248,21 @@ async fn to_store(world: &World, fault: Fault, random: &mut SplitMix, until: Ins
             let delay = Duration::from_millis(random.below(800));
             (format!("takes up to {delay:?} each way"), StoreCondition { delay, ..fair })
         }
-        Fault::StoreAway => ("is away".to_owned(), StoreCondition { away: true, ..fair }),
+        Fault::StoreAway => ("is unavailable".to_owned(), StoreCondition { away: true, ..fair }),
         Fault::StoreFull => {
             let full = 500 + random.below(501);
-            (format!("has no room for {full} of 1000 writes"), StoreCondition { full, ..fair })
+            (format!("is full for {full} of 1000 writes"), StoreCondition { full, ..fair })
         }
         _ => {
             let failing = 1 + random.below(200);
-            (format!("fails {failing} of 1000 times"), StoreCondition { failing, ..fair })
+            (format!("fails {failing} of 1000 calls"), StoreCondition { failing, ..fair })
         }
     };
     let unwell = world.trace.begin("store", text);
     *lock(&world.store_condition) = store_condition;
-    // Nobody could work if it lasted.
+    // Limit the duration, because nothing makes progress meanwhile.
     sleep_until(until.min(Instant::now() + Duration::from_secs(5))).await;
     *lock(&world.store_condition) = fair;
     sleep(Duration::ZERO).await;
-    world.trace.end(unwell, "store", "is well");
+    world.trace.end(unwell, "store", "recovered");
 }

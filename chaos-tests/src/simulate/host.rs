@@ -1,4 +1,4 @@
-//! A host: starts a process of the server again whenever there is none, and does to it what befalls processes.
+//! A simulated host. It restarts its server process whenever that exits, and applies process faults.
 
 use std::{
     cell::{Cell, RefCell},
@@ -31,42 +31,42 @@ use super::{
     trace::Began,
 };
 
-/// How long a process that is asked to stop may take.
+/// Timeout of a graceful shutdown.
 const STOP_LIMIT: Duration = Duration::from_secs(20);
 
-/// A process that ended by itself is started again after this.
+/// Delay before a failed process is restarted.
 const START_PAUSE: Duration = Duration::from_secs(1);
 
 /// One host of the cluster.
 pub(super) struct Host {
     pub(super) name: String,
-    /// Where other nodes reach it.
+    /// Its address for other nodes.
     pub(super) internal: String,
-    /// Where clients reach it.
+    /// Its address for clients.
     pub(super) public: String,
     pub(super) wall: Arc<Wall>,
     liveness: Liveness,
     random: RefCell<SplitMix>,
-    /// Whether a process should be there.
+    /// True if a process should be running.
     wanted: Cell<bool>,
     wants_changed: Notify,
     killed: Notify,
     /// Asks the process to stop.
     asked: RefCell<Option<oneshot::Sender<()>>>,
     turns: RefCell<Option<Turns>>,
-    /// What each of its processes found broken.
-    breaches: Rc<RefCell<Vec<Violations>>>,
-    /// Whether one of them has spun.
+    /// The violations that each of its processes detected.
+    violations: Rc<RefCell<Vec<Violations>>>,
+    /// True if one of its processes has busy-looped.
     spun: Cell<bool>,
     serves: Cell<bool>,
     serves_changed: Notify,
-    /// Since when there is no process.
+    /// The event at which the current downtime began.
     down: Cell<Option<Began>>,
-    /// Whether somebody is at it: one thing at a time.
+    /// True while a process fault is in progress. Only one runs at a time.
     pub(super) busy: Cell<bool>,
 }
 
-/// How the life of a process ended.
+/// How a process ended.
 enum End {
     Killed,
     Stopped,
@@ -88,7 +88,7 @@ impl Host {
             killed: Notify::new(),
             asked: RefCell::default(),
             turns: RefCell::default(),
-            breaches: Rc::default(),
+            violations: Rc::default(),
             spun: Cell::new(false),
             serves: Cell::new(false),
             serves_changed: Notify::new(),
@@ -97,7 +97,7 @@ impl Host {
         }
     }
 
-    /// Has a process running whenever one is wanted.
+    /// Keeps a process running whenever one is wanted.
     pub(super) async fn keep(self: Rc<Self>, world: Rc<World>) {
         loop {
             while !self.wanted.get() {
@@ -114,7 +114,7 @@ impl Host {
                 End::Stopped => self.down.set(Some(world.trace.begin(&self.name, "stopped"))),
                 End::Spun => {
                     self.spun.set(true);
-                    self.down.set(Some(world.trace.begin(&self.name, "spins, and is killed")));
+                    self.down.set(Some(world.trace.begin(&self.name, "killed for busy-looping")));
                     sleep(START_PAUSE).await;
                 }
                 End::Failed(why) => {
@@ -125,7 +125,7 @@ impl Host {
         }
     }
 
-    /// One process, from its start to its end. With it goes all that it has running.
+    /// Runs one process until it ends. All its tasks are dropped with it.
     async fn live(&self, world: &Rc<World>, alive: &Arc<AtomicBool>) -> End {
         let seed = self.random.borrow_mut().next_u64();
         let turns = Turns::new(seed);
@@ -135,7 +135,7 @@ impl Host {
         let (serve, mut serves) = oneshot::channel();
         let (done, mut ended) = oneshot::channel();
         let tasks = LocalSet::new();
-        let seat = {
+        let slot = {
             let way = Way::new(world, seed.rotate_left(11), alive);
             let clock = Arc::new(ProcessClock::new(&self.wall));
             let (store, network) = (Arc::clone(&world.store), &world.network);
@@ -153,11 +153,11 @@ impl Host {
                 seed,
             }
         };
-        let (program, breaches) = (Arc::clone(&world.program), Rc::clone(&self.breaches));
+        let (program, violations) = (Arc::clone(&world.program), Rc::clone(&self.violations));
         tasks.spawn_local(async move {
-            let seat = seat();
-            breaches.borrow_mut().push(seat.system.violations().clone());
-            let end = match program.start(seat).await {
+            let slot = slot();
+            violations.borrow_mut().push(slot.system.violations().clone());
+            let end = match program.start(slot).await {
                 Ok(node) => {
                     let _ = serve.send(());
                     // Dropped when the process is killed.
@@ -187,16 +187,16 @@ impl Host {
         }
     }
 
-    /// The promises that its processes found broken themselves, or broke by spinning.
+    /// The violations that its processes detected, and one more if a process busy-looped.
     pub(super) fn report_violation(&self) -> Vec<InvariantViolation> {
-        let all = self.breaches.borrow();
-        let last = all.iter().flat_map(Violations::all).map(|breach| breach.last);
+        let all = self.violations.borrow();
+        let last = all.iter().flat_map(Violations::all).map(|violation| violation.last);
         let found =
             last.map(|broken| InvariantViolation { found: format!("{}: {}", self.name, broken.found), ..broken });
         let spun = self.spun.get().then(|| InvariantViolation {
             invariant: Invariant::EverythingEnds,
             about: self.name.clone(),
-            found: "it worked on and on while no time passed".to_owned(),
+            found: "it busy-looped without letting time advance".to_owned(),
         });
         found.chain(spun).collect()
     }
@@ -217,13 +217,13 @@ impl Host {
         self.serves.get()
     }
 
-    /// Starts no process any more, or does again.
+    /// Enables or disables starting a process.
     pub(super) fn want(&self, wanted: bool) {
         self.wanted.set(wanted);
         self.wants_changed.notify_one();
     }
 
-    /// Ends the process in the middle of whatever it does.
+    /// Kills the process immediately.
     pub(super) fn kill(&self) {
         self.killed.notify_one();
     }
@@ -238,12 +238,12 @@ impl Host {
         }
     }
 
-    /// Has the process stand still, as under SIGSTOP, or go on.
+    /// Pauses the process, as SIGSTOP does, or resumes it.
     pub(super) fn hold(&self, held: bool) {
         self.liveness.hold(held);
     }
 
-    /// Has the actor panic that gets the message after so many others.
+    /// Makes an actor panic on the next message after `messages` more were handled.
     pub(super) fn panic_after(&self, messages: u64) {
         if let Some(turns) = &*self.turns.borrow() {
             turns.panic_after(messages);

@@ -1,4 +1,4 @@
-//! Who may write to which shard, kept apart from what the store and the nodes believe.
+//! An independent model of shard leases, used to check fencing in the store and the nodes.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +7,19 @@ use perdure_kernel::{
     invariants::{Invariant, InvariantViolation},
 };
 
-/// A lease in the hands of a process.
+/// A lease held by a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Holder {
-    /// Its seed: no two have the same.
+    /// The process's seed, which is unique.
     pub(super) process: u64,
     pub(super) range_id: i64,
 }
 
-/// The leases that a store has given, and the writes that it should not have taken.
+/// The leases that the store granted, and the writes that it should have fenced.
 #[derive(Debug, Default)]
 pub(super) struct Leases {
     latest: BTreeMap<ShardId, Holder>,
-    /// The first of each shard.
+    /// The first violation of each shard.
     broken: BTreeMap<ShardId, InvariantViolation>,
 }
 
@@ -32,9 +32,9 @@ impl Leases {
         let found = match self.latest.get(&shard) {
             Some(holder) if *holder == writer => return,
             Some(holder) if holder.range_id > writer.range_id => {
-                format!("written under range id {} after {} was given", writer.range_id, holder.range_id)
+                format!("written under range id {} after {} was granted", writer.range_id, holder.range_id)
             }
-            Some(_) | None => format!("written under range id {}, which its writer was not given", writer.range_id),
+            Some(_) | None => format!("written under range id {}, which its writer was not granted", writer.range_id),
         };
         let about = format!("shard {shard}");
         self.broken.entry(shard).or_insert(InvariantViolation {
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_last_lease_writes_and_only_in_the_hands_that_took_it() {
+    fn only_the_holder_of_the_latest_lease_may_write() {
         for (process, range_id, broken) in [(8, 2, 0), (7, 1, 1), (7, 2, 1), (8, 1, 1), (8, 3, 1)] {
             let mut leases = Leases::default();
             leases.acquired(ShardId(1), Holder { process: 7, range_id: 1 });

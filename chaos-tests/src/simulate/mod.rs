@@ -1,9 +1,9 @@
-//! A cluster on one thread and in paused time, whose whole fate follows from a seed.
+//! Deterministic simulation of a cluster, on one thread and in virtual time.
 //!
-//! Nodes are the real program: all its actors, its gossip and its ring, its connections. They share a store in memory and
-//! reach each other, and are reached by the [`workload`](crate::workload), over a network in memory. What befalls them is
-//! drawn from the seed (`faults`), and so is the order in which tasks run that could ([`perdure_runtime::Turns`]). Promises
-//! are tried while faults last; then everything is made whole, and everything has to end.
+//! Nodes run the real server code: all actors, gossip, the hash ring and connections. They share an in-memory store,
+//! and an in-memory network connects them to each other and to the [`workload`](crate::workload). The seed determines
+//! the faults (`faults`) and the order in which ready tasks run ([`perdure_runtime::Turns`]). Invariants are checked
+//! while faults are injected. Then all faults are reverted, and every execution must finish.
 
 mod clock;
 mod faults;
@@ -54,25 +54,25 @@ use traffic::Traffic;
 /// The client's address in the network.
 const CLIENT: &str = "10.0.1.1:50000";
 
-/// How far hosts are apart.
+/// The normal latency between hosts.
 const NEAR: Duration = Duration::from_millis(1);
 
-/// When simulations begin: on 1 January 2026.
+/// The start time of every simulation: 1 January 2026.
 const BEGINS: Timestamp = Timestamp::from_nanos(1_767_225_600_000_000_000);
 
-/// Clocks go wrong by up to so many nanoseconds a second.
+/// The largest clock drift, in nanoseconds per second.
 const DRIFT_MAX: u64 = 100_000;
 
 /// Hosts start within this time, in milliseconds.
 const STARTS_WITHIN_MS: u64 = 3000;
 
-/// How long everything may take to end once it is whole.
+/// How long the workload may take to finish after the last fault.
 const ENDS_WITHIN: Duration = Duration::from_secs(120);
 
-/// How late a timer may be where nothing fails.
+/// How late a timer may fire in a run without faults.
 const CALM_TIMERS_WITHIN: Duration = Duration::from_secs(1);
 
-/// Whether a seed gives the same run again. It does in every build.
+/// Whether a seed reproduces the same run. It does in every build.
 pub const REPEATS: bool = true;
 
 /// The namespace of the workload.
@@ -80,29 +80,29 @@ pub const NAMESPACE: &str = "default";
 
 /// The server that is simulated.
 pub trait Program: Send + Sync {
-    /// Starts a node. Everything that it runs is in the actor system of its seat, or in tasks of the same thread.
-    fn start(&self, seat: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>>;
+    /// Starts a node. All its work must run in the slot's actor system, or in tasks on the same thread.
+    fn start(&self, slot: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>>;
 }
 
 /// A node that was started.
 pub trait Running {
-    /// Hands over what it has, and stops.
+    /// Hands over its shards and queues, and stops.
     fn stop(self: Box<Self>, limit: Duration) -> LocalBoxFuture<'static, ()>;
 }
 
-/// A node's place in a simulation.
+/// The resources that a simulation gives to a node.
 pub struct NodeSlot {
-    /// Where its actors live.
+    /// Its actor system.
     pub system: ActorSystem,
     /// The store that all nodes share.
     pub store: SharedStore,
-    /// Where other nodes reach it.
+    /// Its address for other nodes.
     pub internal: String,
-    /// The way to other nodes.
+    /// Its transport to other nodes.
     pub peers: Arc<dyn Transport>,
-    /// Where clients reach it.
+    /// Its address for clients.
     pub public: String,
-    /// Takes connections of clients.
+    /// The transport on which it accepts clients.
     pub clients: Arc<dyn Transport>,
     /// History shards of a new cluster.
     pub shards: u32,
@@ -110,20 +110,20 @@ pub struct NodeSlot {
     pub seed: u64,
 }
 
-/// What is simulated.
+/// The parameters of a simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Which faults there are.
+    /// The faults to inject.
     pub profile: Profile,
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: usize,
-    /// How many history shards.
+    /// The number of history shards.
     pub shards: u32,
-    /// How long faults last.
+    /// How long faults are injected.
     pub rages: Duration,
-    /// What there is to do.
+    /// The size of the workload.
     pub load: Load,
-    /// Whether it is recorded what nodes say to each other. Nothing else depends on it.
+    /// Whether to record the traffic between nodes. Recording does not change the run.
     pub recorded: bool,
 }
 
@@ -148,28 +148,28 @@ impl Default for Options {
     }
 }
 
-/// How a simulation went.
+/// The result of one simulation.
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// Its seed.
     pub seed: u64,
-    /// Promises that were not kept.
+    /// The invariant violations.
     pub broken: Vec<InvariantViolation>,
-    /// What happened.
+    /// The event trace.
     pub events: Vec<Event>,
-    /// How long it took in its own time.
+    /// The duration in virtual time.
     pub lasted: Duration,
     /// How often each RPC was called.
     pub calls: BTreeMap<String, u64>,
-    /// What it came to: faults, steps of executions, refusals.
+    /// Its coverage: faults, history transitions and error codes.
     pub reached: Reached,
-    /// What nodes said to each other, if that was recorded.
+    /// The traffic between nodes, if it was recorded.
     pub messages: Vec<Message>,
     /// Equal for equal runs.
     pub fingerprint: u64,
 }
 
-/// What all parts of a simulation share.
+/// The state that all parts of a simulation share.
 struct World {
     program: Arc<dyn Program>,
     network: Network,
@@ -181,11 +181,11 @@ struct World {
     trace: Trace,
 }
 
-/// Runs the simulation of a seed. It takes the thread until it is over.
+/// Runs the simulation of one seed. Blocks the thread until it ends.
 ///
 /// # Errors
 ///
-/// The operating system refuses a runtime.
+/// The Tokio runtime cannot be created.
 pub fn simulate(seed: u64, options: &Options, program: Arc<dyn Program>) -> std::io::Result<Outcome> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
     let outcome = LocalSet::new().block_on(&runtime, run(seed, options, program));
@@ -213,7 +213,7 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
     let load = Load { calm: options.profile == Profile::Calm, ..options.load };
     let channels: Vec<Channel> = world.hosts.iter().map(|host| world.channel(&host.public)).collect();
     let workload = Workload::new(channels.clone(), NAMESPACE, load, random.next_u64());
-    if matches!(options.profile, Profile::Calm | Profile::Restarts) {
+    if options.profile.is_graceful() {
         workload.expect_planned_moves();
     }
     let mut broken = Vec::new();
@@ -222,8 +222,8 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
         async move { workload.run().await }
     });
     let until = began + options.rages;
-    let mut reached = faults::rage(&world, options.profile, SplitMix::new(random.next_u64()), until).await;
-    world.trace.say("all", "is whole again");
+    let mut reached = faults::inject(&world, options.profile, SplitMix::new(random.next_u64()), until).await;
+    world.trace.say("all", "faults have ended");
     workload.hold_timers_to(if load.calm {
         TimerTolerance { since: BEGINS, within: CALM_TIMERS_WITHIN }
     } else {
@@ -231,16 +231,16 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
     });
     if timeout(ENDS_WITHIN, working).await.is_err() {
         broken.extend(workload.unfinished());
-        world.trace.say("client", "gives up");
+        world.trace.say("client", "timed out");
     } else {
-        world.trace.say("client", "has done everything");
+        world.trace.say("client", "finished");
         agree(&channels, options.nodes).await;
     }
     broken.extend(workload.audit(ENDS_WITHIN).await);
     broken.extend(check_database(channels[0].clone()).await);
     broken.extend(world.hosts.iter().flat_map(|host| host.report_violation()));
     broken.extend(lock(&world.leases).broken());
-    world.trace.say("all", "is over");
+    world.trace.say("all", "done");
     let (lasted, events, calls) = (began.elapsed(), world.trace.taken(), workload.calls());
     hosts.iter().for_each(tokio::task::JoinHandle::abort);
     let told = events.iter().map(Event::to_string).chain(broken.iter().map(InvariantViolation::to_string));
@@ -274,14 +274,15 @@ impl World {
         }
     }
 
-    /// The client's way to a node. Connections are made when they are needed.
+    /// A channel from the client to a node that connects lazily.
     fn channel(&self, address: &str) -> Channel {
         let (client, address) = (self.network.node(CLIENT), address.to_owned());
         let dialled = service_fn(move |_| {
             let (client, address) = (Arc::clone(&client), address.clone());
             async move { client.connect(&address).await.map(TokioIo::new) }
         });
-        // Calls that were given up would be forgotten by the machine's own clock, and what comes for them answered otherwise.
+        // HTTP/2 expires reset streams by the real clock, which would make the handling of their late frames
+        // nondeterministic.
         let endpoint = Endpoint::from_static("http://node").http2_reset_stream_duration(Duration::MAX);
         endpoint.connect_with_connector_lazy(dialled)
     }

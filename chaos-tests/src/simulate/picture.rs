@@ -1,4 +1,4 @@
-//! A simulation as a page to look at.
+//! Converts a simulation into an HTML report.
 
 use std::collections::BTreeSet;
 
@@ -6,15 +6,15 @@ use super::Outcome;
 use crate::page::{Mark, Page, Span};
 
 impl Outcome {
-    /// What happened, on one time line. Messages are on it if they were recorded.
+    /// The timeline of the run. It includes messages if they were recorded.
     pub fn page(&self) -> Page {
         let fact = |name: &str, value: String| (name.to_owned(), value);
         let mut page = Page {
             title: format!("Seed {}", self.seed),
             facts: vec![
-                fact("lasted", format!("{:.1} s", self.lasted.as_secs_f64())),
-                fact("calls", self.calls.values().sum::<u64>().to_string()),
-                fact("fingerprint", format!("{:x}", self.fingerprint)),
+                fact("Duration", format!("{:.1} s", self.lasted.as_secs_f64())),
+                fact("Calls", self.calls.values().sum::<u64>().to_string()),
+                fact("Fingerprint", format!("{:x}", self.fingerprint)),
             ],
             messages: self.messages.clone(),
             broken: self.broken.clone(),
@@ -22,7 +22,7 @@ impl Outcome {
         };
         let over: BTreeSet<usize> = self.events.iter().filter_map(|event| event.ends).collect();
         for (number, event) in self.events.iter().enumerate() {
-            // What has ended is one bar, from its first event to its last.
+            // A start event and its end event become one span.
             if let Some(began) = event.ends.and_then(|began| self.events.get(began)) {
                 let (lane, text) = (began.place.clone(), began.text.clone());
                 page.spans.push(Span { from: began.at, to: event.at, lane, text });
@@ -41,7 +41,7 @@ mod tests {
     use super::{super::Event, *};
 
     #[test]
-    fn what_lasted_is_a_bar_and_what_did_not_end_is_an_event() {
+    fn paired_events_become_spans_and_others_stay_events() {
         let event = |at, text: &str, ends| Event {
             at: Duration::from_secs(at),
             place: "node-1".to_owned(),
@@ -50,9 +50,9 @@ mod tests {
         };
         let events = vec![
             event(1, "serves", None),
-            event(2, "stands still", None),
+            event(2, "paused", None),
             event(3, "killed", None),
-            event(4, "goes on", Some(1)),
+            event(4, "resumed", Some(1)),
         ];
         let outcome = Outcome {
             seed: 7,
@@ -66,7 +66,7 @@ mod tests {
         };
         let page = outcome.page();
         let spans: Vec<_> = page.spans.iter().map(|span| (span.from, span.to, span.text.as_str())).collect();
-        assert_eq!(spans, [(Duration::from_secs(2), Duration::from_secs(4), "stands still")]);
+        assert_eq!(spans, [(Duration::from_secs(2), Duration::from_secs(4), "paused")]);
         let marks: Vec<&str> = page.events.iter().map(|event| event.text.as_str()).collect();
         assert_eq!(marks, ["serves", "killed"]);
     }

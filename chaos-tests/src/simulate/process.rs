@@ -1,4 +1,4 @@
-//! All tasks of a simulated process: they stand still together, and are found out when they spin.
+//! The tasks of a simulated process. They are paused together, and busy loops among them are detected.
 
 use std::{
     cell::{Cell, RefCell},
@@ -10,11 +10,11 @@ use std::{
 use tokio::{task::LocalSet, time::Instant};
 use tracing::Span;
 
-/// Rounds of its tasks that a process may take at one instant. Paused time goes on only when everybody waits, so one that
-/// never does would hold the simulation up for ever. On a real host it would take a processor.
+/// The most times that a process may be polled at one instant. Virtual time advances only when all tasks are idle, so a
+/// busy loop would block the simulation forever. On a real host it would occupy a core.
 const ROUNDS_AN_INSTANT_MAX: u32 = 10_000;
 
-/// Whether a process goes on.
+/// Whether a process is paused.
 #[derive(Default)]
 pub(super) struct Liveness {
     held: Cell<bool>,
@@ -30,18 +30,18 @@ impl Liveness {
     }
 }
 
-/// A process has worked on and on while no time passed.
+/// The process busy-looped without letting time advance.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Spins;
 
-/// Everything of a process, as long as it may go on. Ends with its last task.
+/// A future that drives all tasks of a process unless it is paused. It ends with the last task.
 pub(super) struct Process<'a> {
     tasks: LocalSet,
     liveness: &'a Liveness,
-    /// Says in whatever is logged which node it was.
+    /// Adds the node's name to its log lines.
     span: Span,
     instant: Instant,
-    /// Those taken at `instant`.
+    /// The number of polls at `instant`.
     rounds: u32,
 }
 

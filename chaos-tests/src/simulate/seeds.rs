@@ -1,4 +1,4 @@
-//! Many seeds, on as many threads as there are processors.
+//! Simulates many seeds, with one thread for each core.
 
 use std::{
     collections::BTreeMap,
@@ -15,31 +15,31 @@ use crate::workload::reached::Reached;
 
 use super::{Options, Outcome, Program, simulate};
 
-/// Which seeds are simulated.
+/// A range of seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seeds {
-    /// The first.
+    /// The first seed.
     pub first: u64,
-    /// How many.
+    /// The number of seeds.
     pub count: u64,
-    /// Whether no more begin once a promise was broken.
+    /// If set, no further seed starts after a violation.
     pub until_broken: bool,
 }
 
-/// What many seeds came to.
+/// Totals over many seeds.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// How many broke a promise.
+    /// The number of seeds that violated an invariant.
     pub failed: u64,
-    /// How many were simulated.
+    /// The number of seeds that were simulated.
     pub seeds: u64,
     /// Simulated time in seconds.
     pub seconds: f64,
     /// How often each RPC was called.
     pub calls: BTreeMap<String, u64>,
-    /// What any of them came to.
+    /// The combined coverage.
     pub reached: Reached,
-    /// Equal where each of them went the same way.
+    /// Equal if every seed produced the same run.
     pub fingerprint: u64,
 }
 
@@ -57,11 +57,11 @@ impl Report {
 }
 
 impl Seeds {
-    /// Simulates all of them, and shows each outcome to `seen` as it comes, with what all have come to so far.
+    /// Simulates all seeds. Calls `seen` with each outcome as it arrives, and the totals so far.
     ///
     /// # Errors
     ///
-    /// The operating system refuses a runtime.
+    /// A Tokio runtime cannot be created.
     pub fn simulate(
         self,
         options: &Options,

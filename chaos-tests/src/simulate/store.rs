@@ -1,4 +1,4 @@
-//! The way from a node to the store: it takes time, and fails when it is told to.
+//! A node's connection to the store, with injected latency and errors.
 
 use std::{
     future::Future,
@@ -19,25 +19,25 @@ use super::{
     leases::{Holder, Leases},
 };
 
-/// How the store treats everybody at the moment.
+/// The current behaviour of the store, for all nodes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StoreCondition {
-    /// A call takes up to so long in each direction.
+    /// The largest latency of a call in each direction.
     pub(super) delay: Duration,
-    /// Of a thousand calls so many fail, half of them after they took effect.
+    /// Failed calls per thousand. Half of them fail after they took effect.
     pub(super) failing: u64,
-    /// Nobody reaches it.
+    /// True if the store is unreachable.
     pub(super) away: bool,
-    /// Of a thousand writes so many find no room. Small ones still find some on a disk that is all but full.
+    /// Writes per thousand that fail for lack of disk space. Small writes still succeed on a nearly full disk.
     pub(super) full: u64,
 }
 
 impl StoreCondition {
-    /// Nothing is wrong.
+    /// A healthy store.
     pub(super) const FAIR: Self = Self { delay: Duration::from_millis(2), failing: 0, away: false, full: 0 };
 }
 
-/// One process's way to the store.
+/// One process's connection to the store.
 #[derive(Debug)]
 pub(super) struct Way {
     store_condition: Arc<Mutex<StoreCondition>>,
@@ -63,7 +63,7 @@ impl Way {
         let takes = lock(&self.random).below(u64::try_from(most).unwrap_or(0) + 1);
         sleep(Duration::from_micros(takes)).await;
         if !self.alive.load(Ordering::Relaxed) {
-            // Tasks of a process that died may outlive it here, but do nothing more.
+            // Tasks of a killed process may outlive it here, but must have no further effect.
             std::future::pending::<()>().await;
         }
     }
@@ -103,6 +103,6 @@ impl Interceptor for Way {
         lock(&self.leases).committed(shard, Holder { process: self.process, range_id });
     }
 
-    /// Others go on using it.
+    /// Does nothing: other nodes still use the store.
     async fn close(&self, _inner: impl Future<Output = ()> + Send) {}
 }

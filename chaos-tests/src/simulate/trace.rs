@@ -1,4 +1,4 @@
-//! What happened in a simulation, in order.
+//! The event trace of a simulation.
 
 use std::{
     cell::{Cell, RefCell},
@@ -15,22 +15,22 @@ thread_local! {
     static ORIGIN: Cell<Option<Instant>> = const { Cell::new(None) };
 }
 
-/// How long the simulation of this thread has lasted, as its events count it. `None` outside of one.
+/// The virtual time since this thread's simulation began. `None` outside a simulation.
 pub fn elapsed() -> Option<Duration> {
-    // Without a runtime the clock is the machine's.
+    // Outside a runtime, `Instant` would read the real clock.
     Handle::try_current().ok().and(ORIGIN.get()).map(|origin| origin.elapsed())
 }
 
-/// Something that happened.
+/// An event in the trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Since the beginning.
+    /// The time since the start.
     pub at: Duration,
     /// Where: a node, the store, the client.
     pub place: String,
-    /// What.
+    /// The description.
     pub text: String,
-    /// Of what lasted until now: the number of the event with which it began.
+    /// If this event ends a span, the index of the event that began it.
     pub ends: Option<usize>,
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Trace {
     events: Rc<RefCell<Vec<Event>>>,
 }
 
-/// Something that lasts: the number of its first event.
+/// An open span: the index of its first event.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Began(usize);
 
@@ -60,13 +60,13 @@ impl Trace {
         self.end(None, place, text);
     }
 
-    /// Says what lasts from now on.
+    /// Records an event that begins a span.
     pub(super) fn begin(&self, place: &str, text: impl Into<String>) -> Began {
         self.say(place, text);
         Began(self.events.borrow().len() - 1)
     }
 
-    /// Says with what it is over.
+    /// Records an event that ends the span `began`, if there is one.
     pub(super) fn end(&self, began: impl Into<Option<Began>>, place: &str, text: impl Into<String>) {
         let ends = began.into().map(|Began(number)| number);
         let event = Event { at: elapsed().unwrap_or_default(), place: place.to_owned(), text: text.into(), ends };
@@ -79,9 +79,9 @@ impl Trace {
     }
 }
 
-/// A number that differs where anything differs.
+/// A hash of all parts.
 pub(super) fn fingerprint(parts: impl IntoIterator<Item = String>) -> u64 {
-    // Its keys are fixed: two processes come to the same.
+    // This hasher has fixed keys, so separate processes compute the same value.
     let mut hasher = std::hash::DefaultHasher::new();
     for part in parts {
         hasher.write(part.as_bytes());

@@ -1,4 +1,4 @@
-//! What nodes say to each other while a simulation runs, summed up.
+//! Aggregated traffic between the nodes of a simulation.
 
 use std::{
     collections::BTreeMap,
@@ -14,20 +14,20 @@ use tokio::time::Instant;
 use super::host::Host;
 use crate::page::Message;
 
-/// What is said within such a time is one message.
+/// Traffic within one interval of this length is recorded as one message.
 const TICK: Duration = Duration::from_millis(100);
 
-/// Bytes by when, in ticks; from whom and to whom, as numbers of hosts; and whether they arrived.
+/// Bytes by tick, sending host, receiving host and whether they arrived.
 type Sums = BTreeMap<(u32, usize, usize, bool), u64>;
 
-/// What went through a network between nodes.
+/// A recorder of the traffic between nodes.
 pub(super) struct Traffic {
     sums: Arc<Mutex<Sums>>,
     names: Vec<String>,
 }
 
 impl Traffic {
-    /// Records what these hosts say to each other from now on.
+    /// Starts recording the traffic between these hosts.
     pub(super) fn watch(network: &Network, hosts: &[Rc<Host>]) -> Self {
         let (sums, began) = (Arc::<Mutex<Sums>>::default(), Instant::now());
         let addresses: Vec<String> = hosts.iter().map(|host| host.internal.clone()).collect();
@@ -35,7 +35,7 @@ impl Traffic {
             let sums = Arc::clone(&sums);
             move |from, to, passage| {
                 let number = |of: &str| addresses.iter().position(|address| address == of);
-                // Clients are not among them: their calls are counted elsewhere.
+                // Client traffic is skipped: client calls are counted elsewhere.
                 let (Some(from), Some(to)) = (number(from), number(to)) else { return };
                 let (arrived, bytes) = match passage {
                     Passage::Arrived(bytes) => (true, bytes),
@@ -49,7 +49,7 @@ impl Traffic {
         Self { sums, names: hosts.iter().map(|host| host.name.clone()).collect() }
     }
 
-    /// What was recorded.
+    /// Takes the recorded messages.
     pub(super) fn taken(&self) -> Vec<Message> {
         let message = |((tick, from, to, arrived), bytes)| {
             let (from, to): (usize, usize) = (from, to);

@@ -1,4 +1,4 @@
-//! Reads back what was done and holds it against the ledger.
+//! The audit: reads everything back from the cluster and compares it with the ledger.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,23 +18,22 @@ use tonic::Code;
 use super::{
     Workload,
     calls::{Rpc, SHORT_CALL},
-    cluster, deletions, histories,
+    cluster, deletions, heartbeats, histories,
     ledger::{Ending, Part, Standalone, Workflow},
-    lists,
     messages::{execution, text},
-    presence, reached, reads, standalone, task_queues, timers, updates,
+    reached, reads, standalone, task_queues, timers, updates, visibility,
 };
 
-/// How long an audit goes on with one call.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+/// How long the audit retries one call.
+pub(super) const RETRY_LIMIT: Duration = Duration::from_secs(60);
 
-/// Events of one page: small, so that paging is tried too.
+/// Events per page: few, so that paging is tested too.
 pub(super) const PAGE_SIZE: i32 = 11;
 
-/// Histories that are read side by side.
-const SIDE_BY_SIDE: usize = 8;
+/// The number of histories that are read concurrently.
+const CONCURRENCY: usize = 8;
 
-/// A run as it was read.
+/// The history of a run.
 pub(super) struct Run {
     pub(super) workflow_id: String,
     pub(super) events: Vec<HistoryEvent>,
@@ -44,37 +43,37 @@ pub(super) struct Run {
 pub(super) type Runs = BTreeMap<String, Run>;
 
 pub(super) async fn audit(workload: &Workload) {
-    // First, since histories that still grow say nothing.
-    let shown = lists::settled(workload).await;
+    // Wait for all runs to close first: a history that still grows cannot be checked.
+    let shown = visibility::settled(workload).await;
     let runs = read_all(workload).await;
     for (run_id, run) in &runs {
         workload.reach(reached::steps(&run.events));
-        judge_run(workload, run_id, run);
+        verify_run(workload, run_id, run);
     }
-    judge_results(workload, &runs);
-    judge_children(workload, &runs);
+    verify_results(workload, &runs);
+    verify_children(workload, &runs);
     let workflows = std::mem::take(&mut workload.0.ledger.borrow_mut().workflows);
     for (workflow_id, workflow) in &workflows {
-        judge_workflow(workload, workflow_id, workflow, &runs);
+        verify_workflow(workload, workflow_id, workflow, &runs);
         if let Some(end) = workflow.end.as_ref().filter(|_| workflow.deleted) {
-            deletions::judge(workload, workflow_id, &end.run_id).await;
+            deletions::verify(workload, workflow_id, &end.run_id).await;
         }
     }
     let activities = std::mem::take(&mut workload.0.ledger.borrow_mut().activities);
     for (activity_id, activity) in &activities {
-        judge_activity(workload, activity_id, activity).await;
+        verify_activity(workload, activity_id, activity).await;
     }
     if let Some(shown) = shown {
-        lists::judge(workload, &runs, &shown).await;
+        visibility::verify(workload, &runs, &shown).await;
     }
-    lists::judge_activities(workload, &activities).await;
-    reads::judge(workload, &runs).await;
-    task_queues::judge(workload).await;
-    presence::judge(workload).await;
-    cluster::judge(workload).await;
+    visibility::verify_activities(workload, &activities).await;
+    reads::verify(workload, &runs).await;
+    task_queues::verify(workload).await;
+    heartbeats::verify(workload).await;
+    cluster::verify(workload).await;
 }
 
-/// Every run that was acknowledged, with those that came of it.
+/// Reads every acknowledged run, and the successors and children of each.
 async fn read_all(workload: &Workload) -> Runs {
     let mut next: Vec<WorkflowExecution> = {
         let ledger = workload.0.ledger.borrow();
@@ -88,7 +87,7 @@ async fn read_all(workload: &Workload) -> Runs {
     while !next.is_empty() {
         next.retain(|run| asked.insert(run.run_id.clone()));
         let reads = next.drain(..).map(|run| async move { (read(workload, &run).await, run) });
-        let read: Vec<_> = stream::iter(reads).buffered(SIDE_BY_SIDE).collect().await;
+        let read: Vec<_> = stream::iter(reads).buffered(CONCURRENCY).collect().await;
         for (events, WorkflowExecution { workflow_id, run_id }) in read {
             let Some(events) = events else { continue };
             next.extend(events.iter().filter_map(|event| leads_to(&workflow_id, event)));
@@ -98,7 +97,7 @@ async fn read_all(workload: &Workload) -> Runs {
     runs
 }
 
-/// The run that an event tells of.
+/// The successor or child run that an event refers to.
 fn leads_to(workflow_id: &str, event: &HistoryEvent) -> Option<WorkflowExecution> {
     match event.attributes.as_ref()? {
         Attributes::WorkflowExecutionContinuedAsNewEventAttributes(next) => {
@@ -119,7 +118,7 @@ pub(super) async fn read(workload: &Workload, run: &WorkflowExecution) -> Option
     let mut events = Vec::new();
     loop {
         let call = |mut rpc: Rpc, request| async move { rpc.get_workflow_execution_history(request).await };
-        match workload.repeat((0, PATIENCE, SHORT_CALL), &request, call).await.result {
+        match workload.retry((0, RETRY_LIMIT, SHORT_CALL), &request, call).await.result {
             Ok(page) => {
                 events.extend(page.history.unwrap_or_default().events);
                 if page.next_page_token.is_empty() {
@@ -136,8 +135,8 @@ pub(super) async fn read(workload: &Workload, run: &WorkflowExecution) -> Option
     }
 }
 
-/// What must hold of every history.
-fn judge_run(workload: &Workload, run_id: &str, run: &Run) {
+/// Checks the invariants of a single history.
+fn verify_run(workload: &Workload, run_id: &str, run: &Run) {
     let broken = |invariant, found: String| {
         workload.broken(invariant, &run.workflow_id, format!("run {run_id}: {found}"));
     };
@@ -148,7 +147,7 @@ fn judge_run(workload: &Workload, run_id: &str, run: &Run) {
     let closes = run.events.iter().filter(|event| closed_as(event.event_type()).is_some()).count();
     if closes != 1 || run.events.last().is_none_or(|last| closed_as(last.event_type()).is_none()) {
         let last = run.events.last().map(HistoryEvent::event_type);
-        broken(Invariant::ClosedRunsStay, format!("it ended {closes} times, and its last event is {last:?}"));
+        broken(Invariant::ClosedRunsStay, format!("it closed {closes} times, and its last event is {last:?}"));
     }
     let mut ends = BTreeMap::<i64, usize>::new();
     for event in &run.events {
@@ -178,18 +177,21 @@ fn judge_run(workload: &Workload, run_id: &str, run: &Run) {
         }
     }
     for (begun, times) in ends.into_iter().filter(|(_, times)| *times > 1) {
-        broken(Invariant::ResultsCountOnce, format!("what began with event {begun} ended {times} times"));
+        broken(Invariant::ResultsCountOnce, format!("the task or timer of event {begun} was resolved {times} times"));
     }
-    let timers = timers::flaws(&run.events, workload.0.timer_tolerance.get());
-    histories::flaws(&run.events).into_iter().chain(timers).for_each(|(invariant, found)| broken(invariant, found));
+    let timers = timers::violations(&run.events, workload.0.timer_tolerance.get());
+    histories::violations(&run.events)
+        .into_iter()
+        .chain(timers)
+        .for_each(|(invariant, found)| broken(invariant, found));
 }
 
-/// A parent's end is that of its children. How soon is promised only where nothing fails.
-fn judge_children(workload: &Workload, runs: &Runs) {
+/// Checks that children close with their parent. The time limit holds only in a run without faults.
+fn verify_children(workload: &Workload, runs: &Runs) {
     if !workload.0.load.calm {
         return;
     }
-    // The children of a run that was left by a reset go on.
+    // The children of a run that was replaced by a reset keep running.
     let left: BTreeSet<String> =
         workload.0.ledger.borrow().workflows.values().filter_map(|workflow| workflow.left.clone()).collect();
     let events = |run_id: &str| runs.get(run_id).map(|run| &*run.events);
@@ -200,7 +202,7 @@ fn judge_children(workload: &Workload, runs: &Runs) {
     }
 }
 
-/// The result that an event brings, and of what.
+/// The result that an event records, and what it is the result of.
 pub(super) fn result_of(events: &[HistoryEvent], event: &HistoryEvent) -> Option<(Part, String)> {
     match event.attributes.as_ref()? {
         Attributes::WorkflowExecutionCompletedEventAttributes(end) => Some((Part::Run, text(end.result.as_ref()))),
@@ -219,8 +221,8 @@ pub(super) fn result_of(events: &[HistoryEvent], event: &HistoryEvent) -> Option
     }
 }
 
-/// Every result was sent for what it stands at, and those that were acknowledged are there, once.
-fn judge_results(workload: &Workload, runs: &Runs) {
+/// Checks that each recorded result was sent for that task, and that each acknowledged result is recorded exactly once.
+fn verify_results(workload: &Workload, runs: &Runs) {
     let mut own = BTreeMap::<String, usize>::new();
     let mut strange = Vec::new();
     let ledger = workload.0.ledger.borrow();
@@ -230,7 +232,7 @@ fn judge_results(workload: &Workload, runs: &Runs) {
         for (part, result) in run.events.iter().filter_map(|event| result_of(&run.events, event)) {
             match ledger.results.get(&result) {
                 Some(sent) if sent.part == part && sent.run_id == *run_id => *own.entry(result).or_default() += 1,
-                // Taken over from the run that was left.
+                // Inherited from the run that the reset replaced.
                 Some(sent) if sent.part == part && left.get(run_id) == Some(&&sent.run_id) => {}
                 sent => {
                     strange.push((run.workflow_id.clone(), format!("run {run_id}: {part:?} has {result}: {sent:?}")))
@@ -246,7 +248,7 @@ fn judge_results(workload: &Workload, runs: &Runs) {
             let times = own.get(result).copied().unwrap_or(0);
             (
                 runs[&sent.run_id].workflow_id.clone(),
-                format!("{result} was acknowledged and is there {times} times: {sent:?}"),
+                format!("{result} was acknowledged and is recorded {times} times: {sent:?}"),
             )
         })
         .collect();
@@ -259,7 +261,7 @@ fn judge_results(workload: &Workload, runs: &Runs) {
     }
 }
 
-/// The runs that follow each other from `first` on.
+/// The continue-as-new chain that starts at `first`.
 fn chain<'a>(runs: &'a Runs, first: &str) -> Vec<(&'a String, &'a Run)> {
     let mut chain = Vec::new();
     let mut next = runs.get_key_value(first);
@@ -275,7 +277,7 @@ fn chain<'a>(runs: &'a Runs, first: &str) -> Vec<(&'a String, &'a Run)> {
     chain
 }
 
-fn judge_workflow(workload: &Workload, workflow_id: &str, workflow: &Workflow, runs: &Runs) {
+fn verify_workflow(workload: &Workload, workflow_id: &str, workflow: &Workflow, runs: &Runs) {
     let broken = |invariant, found: String| workload.broken(invariant, workflow_id, found);
     let Some(first) = &workflow.run_id else { return };
     let chain = chain(runs, first);
@@ -294,7 +296,7 @@ fn judge_workflow(workload: &Workload, workflow_id: &str, workflow: &Workflow, r
     if workflow.end.is_some() && event.is_none_or(|(_, event)| event != expected) {
         broken(
             Invariant::NothingAcknowledgedIsLost,
-            format!("it was to end with {expected:?}, and did with {event:?}"),
+            format!("expected it to close with {expected:?}, found {event:?}"),
         );
     }
     let mut seen = BTreeMap::<String, Vec<&String>>::new();
@@ -311,26 +313,30 @@ fn judge_workflow(workload: &Workload, workflow_id: &str, workflow: &Workflow, r
     }
     for (signal, at) in &seen {
         if !workflow.signals.contains_key(signal) {
-            broken(Invariant::RequestsCountOnce, format!("nobody sent it the signal {signal:?}"));
+            broken(Invariant::RequestsCountOnce, format!("it has the signal {signal:?}, which was never sent"));
         }
-        // One whose answer got lost is made again, and ids of requests are kept by each run for itself.
+        // A signal whose response was lost is retried, and request ids are deduplicated only within a run.
         if at.len() != at.iter().collect::<BTreeSet<_>>().len() {
             broken(Invariant::RequestsCountOnce, format!("the signal {signal} is in {at:?}"));
         }
     }
     for (signal, _) in workflow.signals.iter().filter(|(signal, known)| **known && !seen.contains_key(*signal)) {
-        broken(Invariant::NothingAcknowledgedIsLost, format!("the signal {signal} was acknowledged"));
+        broken(
+            Invariant::NothingAcknowledgedIsLost,
+            format!("the signal {signal} was acknowledged but is not in the history"),
+        );
     }
     for (update, told) in workflow.updates.iter().filter_map(|(update, told)| Some((update, told.as_ref()?))) {
         let elsewhere = || workflow.left.as_ref().is_some_and(|left| told_in(runs, left, update, told));
         if !outcomes.get(update).is_some_and(|outcomes| outcomes.contains(told)) && !elsewhere() {
-            let found = format!("its client was told {told} of {update}, the history has {:?}", outcomes.get(update));
+            let found =
+                format!("its client received {told} for {update}, but the history has {:?}", outcomes.get(update));
             broken(Invariant::NothingAcknowledgedIsLost, found);
         }
     }
 }
 
-/// Whether a run that was left has the outcome that was told.
+/// True if the run that a reset replaced has the update outcome that the client received.
 fn told_in(runs: &Runs, run_id: &str, update: &str, told: &str) -> bool {
     runs.get(run_id).is_some_and(|run| {
         let mut results = run.events.iter().filter_map(|event| result_of(&run.events, event));
@@ -338,9 +344,9 @@ fn told_in(runs: &Runs, run_id: &str, update: &str, told: &str) -> bool {
     })
 }
 
-async fn judge_activity(workload: &Workload, activity_id: &str, activity: &Standalone) {
+async fn verify_activity(workload: &Workload, activity_id: &str, activity: &Standalone) {
     let Some(run_id) = &activity.run_id else { return };
-    // Without a run id: the id must still lead to the run that was acknowledged.
+    // No run id is given: the activity id must still resolve to the acknowledged run.
     let request = DescribeActivityExecutionRequest {
         namespace: workload.0.namespace.clone(),
         activity_id: activity_id.to_owned(),
@@ -348,10 +354,14 @@ async fn judge_activity(workload: &Workload, activity_id: &str, activity: &Stand
         ..Default::default()
     };
     let call = |mut rpc: Rpc, request| async move { rpc.describe_activity_execution(request).await };
-    let found = match workload.repeat((0, PATIENCE, SHORT_CALL), &request, call).await.result {
+    let found = match workload.retry((0, RETRY_LIMIT, SHORT_CALL), &request, call).await.result {
         Ok(found) if activity.is_restarted_as(&found.run_id) => return,
         Ok(found) if activity.deleted => {
-            return workload.broken(Invariant::DeletedIsGone, activity_id, format!("run {} is there", found.run_id));
+            return workload.broken(
+                Invariant::DeletedIsGone,
+                activity_id,
+                format!("run {} still exists", found.run_id),
+            );
         }
         Ok(found) => found,
         Err(status) if activity.deleted && status.code() == Code::NotFound => return,
@@ -362,17 +372,21 @@ async fn judge_activity(workload: &Workload, activity_id: &str, activity: &Stand
     };
     let outcome = found.outcome.and_then(|outcome| outcome.value).map(standalone::outcome);
     if found.run_id != *run_id || (activity.outcome.is_some() && outcome != activity.outcome) {
-        let found = format!("run {} came to {outcome:?}, its client knows {activity:?}", found.run_id);
+        let found = format!("run {} has the outcome {outcome:?}, but its client recorded {activity:?}", found.run_id);
         workload.broken(Invariant::NothingAcknowledgedIsLost, activity_id, found);
     }
     let Some(Ok(result)) = outcome else { return };
     let sent = workload.0.ledger.borrow().results.get(&result).cloned();
     if sent.as_ref().is_none_or(|sent| sent.run_id != *run_id) {
-        workload.broken(Invariant::ResultsCountOnce, activity_id, format!("it came to {result}: {sent:?}"));
+        workload.broken(
+            Invariant::ResultsCountOnce,
+            activity_id,
+            format!("its result {result} was not sent for this run: {sent:?}"),
+        );
     }
 }
 
-/// The status of a run that ended with such an event.
+/// The status of a run that closed with this event.
 pub(super) fn closed_as(event: EventType) -> Option<WorkflowExecutionStatus> {
     Some(match event {
         EventType::WorkflowExecutionCompleted => WorkflowExecutionStatus::Completed,

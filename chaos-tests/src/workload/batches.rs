@@ -1,4 +1,4 @@
-//! A client's time with batch operations: they signal and end workflows that nobody works on.
+//! Tests batch operations: they signal and terminate workflows that no worker polls for.
 
 use std::time::Duration;
 
@@ -17,25 +17,25 @@ use tokio::time::{Instant, sleep};
 use tonic::Code;
 
 use super::{
-    PATIENCE, Workload,
+    RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, rpc},
+    commands::TYPE,
     messages::{execution, normal_queue},
-    orders::TYPE,
 };
 
-/// Workflows that batches deal with.
+/// The number of workflows in a batch.
 const WORKFLOWS: i64 = 20;
 
-/// How many of them a second: it takes a while.
+/// Operations per second: low, so that a batch takes a while.
 const RATE: f32 = 5.0;
 
 /// How long a batch may take: longer than any fault.
 const DOES_WITHIN: Duration = Duration::from_secs(240);
 
-/// Pause between two looks at it.
-const LOOKS_EVERY: Duration = Duration::from_millis(500);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Decides which node is asked first.
+/// The node that is called first.
 const FIRST: usize = 1;
 
 struct Operator {
@@ -43,14 +43,14 @@ struct Operator {
     queue: String,
 }
 
-/// Begins workflows and has all of them signalled, then ended.
+/// Starts workflows, then signals and terminates them with batch operations.
 pub(super) async fn session(workload: Workload) {
     let queue = format!("{}-batch", workload.0.queue);
     let operator = Operator { workload, queue };
     for number in 0..WORKFLOWS {
         operator.begin_workflow(number).await;
     }
-    // A batch is about what lists show.
+    // A batch selects its workflows from visibility.
     operator.workload.is_listed(&operator.queue, || operator.unlisted_workflows()).await;
     let signal = BatchOperationSignal { signal: "chaos".to_owned(), ..Default::default() };
     operator.run("signal", Operation::SignalOperation(signal)).await;
@@ -64,8 +64,8 @@ pub(super) async fn session(workload: Workload) {
 }
 
 impl Operator {
-    fn patiently(&self) -> (usize, Duration, Duration) {
-        (FIRST, PATIENCE, SHORT_CALL)
+    fn retry_options(&self) -> (usize, Duration, Duration) {
+        (FIRST, RETRY_LIMIT, SHORT_CALL)
     }
 
     fn namespace(&self) -> String {
@@ -90,7 +90,7 @@ impl Operator {
             workflow_id: id.clone(),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(start_workflow_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(start_workflow_execution)).await;
         self.workload.answered(&id, "start", answer, &[]);
     }
 
@@ -100,12 +100,12 @@ impl Operator {
 
     async fn unlisted_workflows(&self) -> Option<String> {
         let request = CountWorkflowExecutionsRequest { namespace: self.namespace(), query: self.query() };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(count_workflow_executions)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(count_workflow_executions)).await;
         let count = self.workload.answered(&self.queue, "count", answer, &[])?.count;
         (count < WORKFLOWS).then(|| format!("{count} of {WORKFLOWS} workflows are counted"))
     }
 
-    /// Does something to all of them, and waits for the end.
+    /// Runs a batch operation on all the workflows and waits for it to finish.
     async fn run(&self, what: &str, operation: Operation) {
         let id = self.job_id(what);
         let request = StartBatchOperationRequest {
@@ -117,41 +117,43 @@ impl Operator {
             operation: Some(operation),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(start_batch_operation)).await;
-        // An attempt without an answer may have begun it.
-        let fair: &[Code] = if answer.ambiguous { &[Code::AlreadyExists] } else { &[] };
-        self.workload.answered(&id, "start a batch", answer, fair);
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(start_batch_operation)).await;
+        // An attempt with an unknown outcome may have started the batch.
+        let allowed: &[Code] = if answer.ambiguous { &[Code::AlreadyExists] } else { &[] };
+        self.workload.answered(&id, "start a batch", answer, allowed);
         let give_up = Instant::now() + DOES_WITHIN;
         loop {
             let request = DescribeBatchOperationRequest { namespace: self.namespace(), job_id: id.clone() };
-            let answer = self.workload.repeat(self.patiently(), &request, rpc!(describe_batch_operation)).await;
+            let answer = self.workload.retry(self.retry_options(), &request, rpc!(describe_batch_operation)).await;
             let Some(described) = self.workload.answered(&id, "describe a batch", answer, &[]) else { return };
             let done = (described.complete_operation_count, described.failure_operation_count);
             match described.state() {
                 BatchOperationState::Completed if done == (WORKFLOWS, 0) => return,
-                BatchOperationState::Running if Instant::now() < give_up => sleep(LOOKS_EVERY).await,
+                BatchOperationState::Running if Instant::now() < give_up => sleep(POLL_INTERVAL).await,
                 state => {
-                    let found = format!("of {WORKFLOWS} workflows {done:?} are done and failed, and it is {state:?}");
+                    let found =
+                        format!("it is {state:?}, with (completed, failed) = {done:?} of {WORKFLOWS} workflows");
                     return self.workload.broken(Invariant::EverythingEnds, &id, found);
                 }
             }
         }
     }
 
-    /// A node that does not know yet that others have its shard may tell for a while what it was.
+    /// Checks that a workflow was terminated. A node that has lost its shard without noticing may return stale state
+    /// for a while.
     async fn has_ended(&self, number: i64) {
         let id = self.workflow_id(number);
         let give_up = Instant::now() + DOES_WITHIN;
         loop {
             let request =
                 DescribeWorkflowExecutionRequest { namespace: self.namespace(), execution: Some(execution(&id, "")) };
-            let answer = self.workload.repeat(self.patiently(), &request, rpc!(describe_workflow_execution)).await;
+            let answer = self.workload.retry(self.retry_options(), &request, rpc!(describe_workflow_execution)).await;
             let Some(described) = self.workload.answered(&id, "describe", answer, &[]) else { return };
             match described.workflow_execution_info.unwrap_or_default().status() {
                 WorkflowExecutionStatus::Terminated => return,
-                _ if Instant::now() < give_up && !self.workload.0.load.calm => sleep(LOOKS_EVERY).await,
+                _ if Instant::now() < give_up && !self.workload.0.load.calm => sleep(POLL_INTERVAL).await,
                 status => {
-                    let found = format!("a batch has terminated it, and it is {status:?}");
+                    let found = format!("a batch terminated it, but it is {status:?}");
                     return self.workload.broken(Invariant::NothingAcknowledgedIsLost, &id, found);
                 }
             }
@@ -160,13 +162,13 @@ impl Operator {
 
     async fn unlisted_batch(&self, id: &str) -> Option<String> {
         let request = ListBatchOperationsRequest { namespace: self.namespace(), ..Default::default() };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(list_batch_operations)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(list_batch_operations)).await;
         let listed = self.workload.answered(id, "list batches", answer, &[])?;
         let there = listed.operation_info.iter().any(|info| info.job_id == id);
         (!there && listed.next_page_token.is_empty()).then(|| "it is not listed".to_owned())
     }
 
-    /// What is over cannot be stopped.
+    /// Checks that a finished batch cannot be stopped.
     async fn stop(&self, what: &str) {
         let id = self.job_id(what);
         let request = StopBatchOperationRequest {
@@ -175,9 +177,9 @@ impl Operator {
             reason: "chaos".to_owned(),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(stop_batch_operation)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(stop_batch_operation)).await;
         if self.workload.answered(&id, "stop a batch", answer, &[Code::NotFound]).is_some() {
-            self.workload.broken(Invariant::EverythingEnds, &id, "it had ended, and was stopped");
+            self.workload.broken(Invariant::EverythingEnds, &id, "stopping it succeeded after it had finished");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Calls as clients make them: with a deadline, and again when they may succeed later.
+//! Client calls, with deadlines and retries.
 
 use std::{
     cell::{Cell, RefCell},
@@ -24,10 +24,10 @@ use tonic::{
 /// The stub that all calls of the workload go through.
 pub type Rpc = WorkflowServiceClient<InterceptedService<Channel, Counts>>;
 
-/// The same of OperatorService.
+/// The stub for OperatorService.
 pub type OperatorRpc = OperatorServiceClient<InterceptedService<Channel, Counts>>;
 
-/// An RPC by the name of its method, as a function of a stub and a request.
+/// A closure that calls the named RPC method, given a stub and a request.
 macro_rules! rpc {
     ($method:ident) => {
         |mut stub, request| async move { stub.$method(request).await }
@@ -35,43 +35,43 @@ macro_rules! rpc {
 }
 pub(super) use rpc;
 
-/// Deadline of calls that are answered at once.
+/// Deadline of calls that are not long polls.
 pub const SHORT_CALL: Duration = Duration::from_secs(10);
 
-/// Deadline of worker polls: what SDKs give.
+/// Deadline of worker polls, the same as in SDKs.
 pub const POLL: Duration = Duration::from_secs(70);
 
-/// Deadline of a wait for an end; servers answer empty after 20 s.
+/// Deadline of a long poll for a result. Servers return an empty response after 20 s.
 pub const WAIT: Duration = Duration::from_secs(30);
 
-/// Pause before a failed call is made again.
+/// Initial backoff before a retry.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// The longest that it gets for a call that goes on failing, as with SDKs.
+/// Maximum backoff, as in SDKs.
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// Counts calls by the name of their RPC.
 #[derive(Clone, Debug, Default)]
 pub struct Counts {
     counted: Rc<RefCell<BTreeMap<String, u64>>>,
-    /// What each call shows to a server that asks who is there.
+    /// The value of the `authorization` header of each call.
     token: Option<MetadataValue<Ascii>>,
     halted: Rc<Cell<bool>>,
 }
 
 impl Counts {
-    /// Shows a token with every call.
+    /// Sends `token` with every call.
     pub fn showing(token: Option<MetadataValue<Ascii>>) -> Self {
         Self { token, ..Self::default() }
     }
 
-    /// Lets no further call out. Gives what does.
+    /// Fails all further calls. Returns a new interceptor that still allows them.
     pub(super) fn halt(&self) -> Self {
         self.halted.set(true);
         Self::showing(self.token.clone())
     }
 
-    /// How often each was called.
+    /// The number of calls of each RPC.
     pub fn taken(&self) -> BTreeMap<String, u64> {
         self.counted.borrow().clone()
     }
@@ -92,14 +92,14 @@ impl Interceptor for Counts {
     }
 }
 
-/// `message` with the deadline that the server is told of.
+/// A request with a gRPC deadline.
 pub fn with_deadline<T>(message: T, deadline: Duration) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(deadline);
     request
 }
 
-/// Whether the same call may succeed later. A broken connection comes as `Unknown` or `Internal`.
+/// True if the error is retryable. A broken connection appears as `Unknown` or `Internal`.
 pub fn may_retry(status: &Status) -> bool {
     match status.code() {
         Code::Unavailable
@@ -122,24 +122,24 @@ pub fn may_retry(status: &Status) -> bool {
     }
 }
 
-/// Whether it is refused for want of room in the database. That is for its user to see to, so the code is none to try
-/// again; here somebody does see to it. An operation of several has its reason among the details.
+/// True if the call was rejected because the database is full. That needs an operator, so the code is not a retryable
+/// one; here the fault is reverted, so a retry helps. A multi-operation has the reason in its details.
 fn tells_of_no_writes(status: &Status) -> bool {
     const TEXT: &str = "the database takes no writes now";
     status.message().contains(TEXT) || status.details().windows(TEXT.len()).any(|part| part == TEXT.as_bytes())
 }
 
-/// What became of a call that was made until it was acknowledged or refused.
+/// The outcome of a call after its retries.
 #[derive(Debug)]
 pub struct Answer<T> {
-    /// The acknowledgement, or the refusal that ended the attempts.
+    /// The response, or the error that ended the retries.
     pub result: Result<T, Status>,
     /// Whether an earlier attempt had an unknown outcome, and so may have taken effect.
     pub ambiguous: bool,
 }
 
-/// Makes `call` until it is acknowledged, refused for good, or `given_up` has passed. It is told how often it was made
-/// before, and every failed attempt is shown to `failed`.
+/// Retries `call` until it succeeds, fails with a non-retryable error, or `given_up` has passed. `call` gets the number
+/// of earlier attempts, and `failed` gets the error of each failed attempt.
 pub async fn until_acknowledged<T, F>(
     given_up: impl Into<Instant>,
     mut failed: impl FnMut(&Status),

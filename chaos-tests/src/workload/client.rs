@@ -1,4 +1,4 @@
-//! A client's time with one workflow: starts it, signals, updates and queries it, and sees to it that it ends.
+//! The client of one workflow: starts, signals, updates and queries it, and drives it to its end.
 
 use std::time::Duration;
 
@@ -20,39 +20,39 @@ use tokio::time::sleep;
 use tonic::{Code, Status};
 
 use super::{
-    PATIENCE, Workload,
+    RETRY_LIMIT, Workload,
+    actions::{Action, Operator},
     calls::{RETRY_PAUSE, SHORT_CALL, WAIT},
+    commands::{TASK_TIMEOUT, input},
     deletions,
     ledger::{End, Ending},
     messages,
-    orders::{TASK_TIMEOUT, input},
     script::Script,
-    tending::{Care, Tended},
     updates,
 };
 
-/// Pause before a client does something, in milliseconds.
+/// The longest pause before a client action, in milliseconds.
 const PAUSE_MS: u64 = 1500;
 
-/// How long a query may take: it is not made again for ever.
+/// How long a query is retried.
 const QUERY_PATIENCE: Duration = Duration::from_secs(20);
 
-/// Of so many workflows that have completed one is deleted.
+/// One in this many completed workflows is deleted.
 const DELETED_ONE_IN: u64 = 12;
 
 /// The name of every signal and query.
 const NAME: &str = "change";
 
-/// What a client does with its workflow.
+/// The state of one workflow's client.
 struct Session {
     workload: Workload,
-    /// Decides which node is asked first.
+    /// Selects the node that is called first.
     number: usize,
     workflow_id: String,
     random: SplitMix,
 }
 
-/// Begins a workflow and sees it end.
+/// Starts a workflow and follows it to its end.
 pub(super) async fn session(workload: Workload, number: u32, mut random: SplitMix) {
     let workflow_id = format!("{}-{number}", workload.0.queue);
     let signals = 2 + usize::try_from(random.below(3)).unwrap_or(0);
@@ -73,11 +73,14 @@ pub(super) async fn session(workload: Workload, number: u32, mut random: SplitMi
     let Some(run_id) = session.start(&script, &mut signals).await else { return };
     let last = signals.pop().filter(|_| matches!(ending, Ending::Completes | Ending::CompletesAfterReset));
     let pauses: Vec<Duration> = signals.iter().map(|_| session.pause()).collect();
-    let (update_after, query_after, care_after) = (session.pause(), session.pause(), session.pause());
+    let (update_after, query_after, action_after) = (session.pause(), session.pause(), session.pause());
     let allowed = session.workload.0.load.operators;
-    let care = Care::draw(&mut session.random).filter(|care| allowed || !care.has_to_be_allowed());
-    let tended =
-        Tended { workload: session.workload.clone(), first: session.number, workflow_id: session.workflow_id.clone() };
+    let action = Action::draw(&mut session.random).filter(|action| allowed || !action.has_to_be_allowed());
+    let operator = Operator {
+        workload: session.workload.clone(),
+        first: session.number,
+        workflow_id: session.workflow_id.clone(),
+    };
     {
         let session = &session;
         let signals = signals.iter().zip(pauses).map(|(signal, pause)| async move {
@@ -94,13 +97,13 @@ pub(super) async fn session(workload: Workload, number: u32, mut random: SplitMi
                 session.query().await;
             }
         };
-        let tending = async {
-            sleep(care_after).await;
-            if let Some(care) = care {
-                tended.care(care).await;
+        let actions = async {
+            sleep(action_after).await;
+            if let Some(action) = action {
+                operator.apply(action).await;
             }
         };
-        tokio::join!(join_all(signals), update, query, tending);
+        tokio::join!(join_all(signals), update, query, actions);
     }
     let run_id = match ending {
         Ending::Completes => Some(run_id),
@@ -112,7 +115,7 @@ pub(super) async fn session(workload: Workload, number: u32, mut random: SplitMi
         session.signal(&last).await;
     }
     let Some(run_id) = run_id else { return };
-    session.wait_for_end(run_id, care.map(|_| &tended)).await;
+    session.wait_for_end(run_id, action.map(|_| &operator)).await;
     if ending == Ending::Completes && session.random.below(DELETED_ONE_IN) == 0 {
         session.delete().await;
     }
@@ -127,8 +130,8 @@ impl Session {
         self.workload.0.namespace.clone()
     }
 
-    fn patiently(&self) -> (usize, Duration, Duration) {
-        (self.number, PATIENCE, SHORT_CALL)
+    fn retry_options(&self) -> (usize, Duration, Duration) {
+        (self.number, RETRY_LIMIT, SHORT_CALL)
     }
 
     fn refused(&self, what: &str, status: &Status) {
@@ -139,10 +142,11 @@ impl Session {
         change(self.workload.0.ledger.borrow_mut().workflows.entry(self.workflow_id.clone()).or_default())
     }
 
-    /// Starts it, in one of the three ways that there are. One of the signals may go with the start.
+    /// Starts the workflow by a plain start, signal-with-start or update-with-start. Signal-with-start consumes one of
+    /// `signals`.
     async fn start(&mut self, script: &Script, signals: &mut Vec<String>) -> Option<String> {
         let request = StartWorkflowExecutionRequest {
-            workflow_type: Some(perdure_proto::api::common::WorkflowType { name: super::orders::TYPE.to_owned() }),
+            workflow_type: Some(perdure_proto::api::common::WorkflowType { name: super::commands::TYPE.to_owned() }),
             input: Some(input(script)),
             workflow_task_timeout: Some(messages::duration(TASK_TIMEOUT)),
             ..messages::start(&self.workload.0.namespace, &self.workflow_id, &self.workload.0.queue)
@@ -152,7 +156,7 @@ impl Session {
             1 => self.start_with_update(request).await,
             _ => {
                 let call = |mut rpc: super::Rpc, request| async move { rpc.start_workflow_execution(request).await };
-                self.workload.repeat(self.patiently(), &request, call).await.result.map(|response| response.run_id)
+                self.workload.retry(self.retry_options(), &request, call).await.result.map(|response| response.run_id)
             }
         };
         match started {
@@ -183,7 +187,7 @@ impl Session {
         };
         let call =
             |mut rpc: super::Rpc, request| async move { rpc.signal_with_start_workflow_execution(request).await };
-        let answer = self.workload.repeat(self.patiently(), &request, call).await;
+        let answer = self.workload.retry(self.retry_options(), &request, call).await;
         let response = answer.result?;
         self.change(|workflow| workflow.signals.insert(signal, true));
         Ok(response.run_id)
@@ -202,10 +206,10 @@ impl Session {
         self.change(|workflow| workflow.updates.insert(update_id.clone(), None));
         loop {
             let call = |mut rpc: super::Rpc, request| async move { rpc.execute_multi_operation(request).await };
-            let answer = self.workload.repeat((self.number, PATIENCE, WAIT), &request, call).await;
+            let answer = self.workload.retry((self.number, RETRY_LIMIT, WAIT), &request, call).await;
             let responses = match answer.result {
                 Ok(response) => response.responses,
-                // As with other updates.
+                // Retry, as in `update`.
                 Err(status) if status.code() == Code::FailedPrecondition => Vec::new(),
                 Err(status) => return Err(status),
             };
@@ -238,10 +242,10 @@ impl Session {
             ..Default::default()
         };
         let call = |mut rpc: super::Rpc, request| async move { rpc.signal_workflow_execution(request).await };
-        let answer = self.workload.repeat(self.patiently(), &request, call).await;
+        let answer = self.workload.retry(self.retry_options(), &request, call).await;
         match answer.result {
             Ok(_) => drop(self.change(|workflow| workflow.signals.insert(signal.to_owned(), true))),
-            // An attempt without an answer may have counted, and the workflow have ended since.
+            // An attempt with an unknown outcome may have delivered the signal, and the workflow may have closed since.
             Err(status) if status.code() == Code::NotFound && answer.ambiguous => {}
             Err(status) => self.refused("signal", &status),
         }
@@ -252,9 +256,9 @@ impl Session {
         self.change(|workflow| workflow.updates.insert(update_id.to_owned(), None));
         loop {
             let call = |mut rpc: super::Rpc, request| async move { rpc.update_workflow_execution(request).await };
-            let answer = self.workload.repeat((self.number, PATIENCE, WAIT), &request, call).await;
+            let answer = self.workload.retry((self.number, RETRY_LIMIT, WAIT), &request, call).await;
             match answer.result {
-                // The server ended the wait: the update goes on under the same id.
+                // The long poll timed out. The update continues under the same id.
                 Ok(response) if response.outcome.is_none() => {}
                 Ok(response) => {
                     let told = updates::success(response.outcome.as_ref()).map(|result| messages::text(Some(result)));
@@ -264,7 +268,7 @@ impl Session {
                     }
                     return drop(self.change(|workflow| workflow.updates.insert(update_id.to_owned(), told)));
                 }
-                // Its workflow task failed several times in a row: an update waits for better times.
+                // The workflow task has failed several times in a row, so updates are rejected for now.
                 Err(status) if status.code() == Code::FailedPrecondition => {}
                 Err(status) => return self.refused("update", &status),
             }
@@ -272,7 +276,7 @@ impl Session {
         }
     }
 
-    /// Asks how many signals came. It must be no fewer than were acknowledged before, and no more than were sent.
+    /// Queries the number of signals. It must be at least those acknowledged before, and at most those sent.
     async fn query(&self) {
         let acknowledged = self.change(|workflow| workflow.signals.values().filter(|known| **known).count());
         let request = QueryWorkflowRequest {
@@ -282,10 +286,10 @@ impl Session {
             ..Default::default()
         };
         let call = |mut rpc: super::Rpc, request| async move { rpc.query_workflow(request).await };
-        let answer = self.workload.repeat((self.number, QUERY_PATIENCE, SHORT_CALL), &request, call).await;
-        // Without a worker in time there is no answer, and that is fair.
+        let answer = self.workload.retry((self.number, QUERY_PATIENCE, SHORT_CALL), &request, call).await;
+        // A query fails if no worker answers in time, which is allowed.
         let Ok(response) = answer.result else { return };
-        // It is paused.
+        // The workflow is paused.
         if response.query_rejected.is_some() {
             return;
         }
@@ -306,7 +310,7 @@ impl Session {
             ..Default::default()
         };
         let call = |mut rpc: super::Rpc, request| async move { rpc.request_cancel_workflow_execution(request).await };
-        let answer = self.workload.repeat(self.patiently(), &request, call).await;
+        let answer = self.workload.retry(self.retry_options(), &request, call).await;
         self.is_ending("cancel", answer.result.map(drop), answer.ambiguous)
     }
 
@@ -318,14 +322,14 @@ impl Session {
             ..Default::default()
         };
         let call = |mut rpc: super::Rpc, request| async move { rpc.terminate_workflow_execution(request).await };
-        let answer = self.workload.repeat(self.patiently(), &request, call).await;
+        let answer = self.workload.retry(self.retry_options(), &request, call).await;
         self.is_ending("terminate", answer.result.map(drop), answer.ambiguous)
     }
 
     fn is_ending(&self, what: &str, result: Result<(), Status>, ambiguous: bool) -> bool {
         match result {
             Ok(()) => true,
-            // An attempt without an answer has done it.
+            // An earlier attempt with an unknown outcome took effect.
             Err(status) if status.code() == Code::NotFound && ambiguous => true,
             Err(status) => {
                 self.refused(what, &status);
@@ -334,7 +338,7 @@ impl Session {
         }
     }
 
-    /// Goes back to the end of the first workflow task; gives the new run.
+    /// Resets the workflow to the end of its first workflow task. Returns the new run id.
     async fn reset(&self, run_id: &str) -> Option<String> {
         let finished = self.first_task_end(run_id).await?;
         let request = ResetWorkflowExecutionRequest {
@@ -346,7 +350,7 @@ impl Session {
             ..Default::default()
         };
         let call = |mut rpc: super::Rpc, request| async move { rpc.reset_workflow_execution(request).await };
-        match self.workload.repeat(self.patiently(), &request, call).await.result {
+        match self.workload.retry(self.retry_options(), &request, call).await.result {
             Ok(response) => {
                 self.change(|workflow| {
                     workflow.left = workflow.run_id.replace(response.run_id.clone());
@@ -360,7 +364,7 @@ impl Session {
         }
     }
 
-    /// Waits until a workflow task was done.
+    /// Waits for the first completed workflow task, and returns its event id.
     async fn first_task_end(&self, run_id: &str) -> Option<i64> {
         let mut request = self.history(run_id);
         request.wait_new_event = true;
@@ -384,7 +388,7 @@ impl Session {
 
     async fn events(&self, request: &GetWorkflowExecutionHistoryRequest) -> Option<(Vec<HistoryEvent>, bytes::Bytes)> {
         let call = |mut rpc: super::Rpc, request| async move { rpc.get_workflow_execution_history(request).await };
-        match self.workload.repeat((self.number, PATIENCE, WAIT), request, call).await.result {
+        match self.workload.retry((self.number, RETRY_LIMIT, WAIT), request, call).await.result {
             Ok(page) => Some((page.history.unwrap_or_default().events, page.next_page_token)),
             Err(status) => {
                 self.refused("read its history", &status);
@@ -400,8 +404,8 @@ impl Session {
         }
     }
 
-    /// Follows the chain of runs to its end. A workflow that was `tended` may have been left on hold.
-    async fn wait_for_end(&self, mut run_id: String, tended: Option<&Tended>) {
+    /// Follows the chain of runs to its end. If there is an `operator`, it may have left the workflow paused.
+    async fn wait_for_end(&self, mut run_id: String, operator: Option<&Operator>) {
         let mut request = self.history(&run_id);
         request.wait_new_event = true;
         request.set_history_event_filter_type(HistoryEventFilterType::CloseEvent);
@@ -409,8 +413,8 @@ impl Session {
             let Some((events, token)) = self.events(&request).await else { return };
             let Some(last) = events.last() else {
                 request.next_page_token = token;
-                if let Some(tended) = tended {
-                    tended.release().await;
+                if let Some(operator) = operator {
+                    operator.release().await;
                 }
                 continue;
             };

@@ -1,4 +1,4 @@
-//! Workflows that are deleted after their end, and that nothing is left of them.
+//! Deletes closed workflows and checks that nothing is left of them.
 
 use std::time::Duration;
 
@@ -10,25 +10,25 @@ use tokio::time::{Instant, sleep};
 use tonic::Code;
 
 use super::{
-    PATIENCE, Workload,
+    RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, rpc},
     ledger::End,
     messages::execution,
 };
 
-/// The answer to a deletion comes before the deletion, which may take so long.
+/// Deletion is asynchronous and may take this long after it is acknowledged.
 const GONE_WITHIN: Duration = Duration::from_secs(60);
 
-/// Deletes the last run of a workflow. Gives whether that was acknowledged.
+/// Deletes the last run of a workflow. Returns true if that was acknowledged.
 pub(super) async fn delete(workload: &Workload, first: usize, workflow_id: &str, end: &End) -> bool {
     let request = DeleteWorkflowExecutionRequest {
         namespace: workload.0.namespace.clone(),
         workflow_execution: Some(execution(workflow_id, &end.run_id)),
     };
-    let answer = workload.repeat((first, PATIENCE, SHORT_CALL), &request, rpc!(delete_workflow_execution)).await;
+    let answer = workload.retry((first, RETRY_LIMIT, SHORT_CALL), &request, rpc!(delete_workflow_execution)).await;
     match answer.result {
         Ok(_) => true,
-        // An attempt without an answer has done it.
+        // An earlier attempt with an unknown outcome took effect.
         Err(status) if status.code() == Code::NotFound && answer.ambiguous => true,
         Err(status) => {
             workload.refused(workflow_id, "delete", &status);
@@ -37,8 +37,8 @@ pub(super) async fn delete(workload: &Workload, first: usize, workflow_id: &str,
     }
 }
 
-/// A run that was deleted is neither described nor counted.
-pub(super) async fn judge(workload: &Workload, workflow_id: &str, run_id: &str) {
+/// Checks that a deleted run is neither described nor counted.
+pub(super) async fn verify(workload: &Workload, workflow_id: &str, run_id: &str) {
     let within = (0, GONE_WITHIN, SHORT_CALL);
     let describe = DescribeWorkflowExecutionRequest {
         namespace: workload.0.namespace.clone(),
@@ -50,9 +50,9 @@ pub(super) async fn judge(workload: &Workload, workflow_id: &str, run_id: &str) 
     };
     let give_up = Instant::now() + GONE_WITHIN;
     loop {
-        let described = workload.repeat(within, &describe, rpc!(describe_workflow_execution)).await;
+        let described = workload.retry(within, &describe, rpc!(describe_workflow_execution)).await;
         let described = workload.answered(workflow_id, "describe", described, &[Code::NotFound]).is_some();
-        let counted = workload.repeat(within, &count, rpc!(count_workflow_executions)).await;
+        let counted = workload.retry(within, &count, rpc!(count_workflow_executions)).await;
         let counted = workload.answered(workflow_id, "count", counted, &[]).map_or(0, |answer| answer.count);
         if !described && counted == 0 {
             return;

@@ -1,7 +1,7 @@
 //! What a failover to a lagging replica may lose, and what it may not.
 //!
-//! A write may be lost only if it was in flight or acknowledged between the replica's last commit and the primary's death.
-//! The ledger records such a write as one of unknown outcome. Every other write is audited as in any plan.
+//! A write may be lost only if it was in flight or acknowledged between the replica's last commit and the primary's
+//! death. The ledger records such a write as one of unknown outcome. Every other write is audited as in any plan.
 
 pub(super) mod clients;
 
@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use super::Workload;
 
-/// How far a failover has come.
+/// The phase of a failover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Phase {
     /// Commits are safe, and nodes must answer from the database.
@@ -36,7 +36,7 @@ struct Epoch {
 pub(crate) struct Losses {
     /// Workflows and standalone activities that are gone.
     starts: u32,
-    /// Those that were seen to end, and had to end a second time.
+    /// Executions that were seen to close, and had to close a second time.
     ends: u32,
 }
 
@@ -73,7 +73,7 @@ impl Failovers {
         now.phase == Phase::Lagging || now.failovers != sent.failovers
     }
 
-    /// Whether all that nodes have answered since `asked` must agree with the database from now on.
+    /// True if every response since `asked` must agree with the database from now on.
     fn is_steady_since(&self, asked: Epoch) -> bool {
         asked.phase == Phase::Steady && self.now() == asked
     }
@@ -101,7 +101,7 @@ impl Workload {
         self.0.failovers.enter(phase);
         self.0.ledger.borrow_mut().at_risk = phase == Phase::Lagging;
         if phase == Phase::FailedOver {
-            // As operators are told to: workers have cached histories that no longer exist.
+            // The manual tells operators to do this: workers have cached histories that no longer exist.
             self.restart_workers();
         }
     }

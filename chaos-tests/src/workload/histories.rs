@@ -1,4 +1,4 @@
-//! What no history of the workload may say, whatever its workflow does.
+//! Invariants that hold for every history, whatever its workflow does.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,18 +14,18 @@ use perdure_proto::api::{
     },
 };
 
-/// Children may go on for so long after their parent.
+/// How long children may outlive their parent.
 const CHILDREN_END_WITHIN: Duration = Duration::from_secs(1);
 
-/// What is wrong with a run's events, and which promise that breaks.
-pub(super) fn flaws(events: &[HistoryEvent]) -> Vec<(Invariant, String)> {
+/// The violations in a run's events.
+pub(super) fn violations(events: &[HistoryEvent]) -> Vec<(Invariant, String)> {
     let twice = begun_twice(events).into_iter().chain(refused_children(events));
     let twice = twice.map(|found| (Invariant::RequestsCountOnce, found));
-    let tries = wrong_tries(events).into_iter().map(|found| (Invariant::TriesFollowPolicies, found));
+    let tries = wrong_attempts(events).into_iter().map(|found| (Invariant::TriesFollowPolicies, found));
     twice.chain(tries).collect()
 }
 
-/// Workers give each activity, timer and child of a run an id of its own, and accept each update once.
+/// Finds duplicate ids. Workers give each activity, timer and child of a run a unique id, and accept each update once.
 fn begun_twice(events: &[HistoryEvent]) -> Vec<String> {
     let mut begun = BTreeSet::new();
     let ids = events.iter().filter_map(|event| {
@@ -39,10 +39,10 @@ fn begun_twice(events: &[HistoryEvent]) -> Vec<String> {
         Some((event.event_type(), id))
     });
     let twice = ids.filter(|(kind, id)| !begun.insert((kind.as_str_name(), *id)));
-    twice.map(|(kind, id)| format!("{kind:?} is there twice for {id}")).collect()
+    twice.map(|(kind, id)| format!("{kind:?} is recorded twice for {id}")).collect()
 }
 
-/// Whether the run goes on from here in place of one that was reset.
+/// True if the event marks the reset point of a run.
 pub(super) fn is_reset(event: &HistoryEvent) -> bool {
     matches!(
         &event.attributes,
@@ -50,18 +50,19 @@ pub(super) fn is_reset(event: &HistoryEvent) -> bool {
     )
 }
 
-/// Until a reset nobody else has a child's id: a start that is refused has met an earlier try of itself.
+/// Finds rejected child starts. Child ids are unique until a reset, so a rejected start has collided with its own
+/// earlier attempt.
 fn refused_children(events: &[HistoryEvent]) -> impl Iterator<Item = String> {
     events.iter().take_while(|event| !is_reset(event)).filter_map(|event| match event.attributes.as_ref()? {
         Attributes::StartChildWorkflowExecutionFailedEventAttributes(child) => {
-            Some(format!("the start of {} was refused: {:?}", child.workflow_id, child.cause()))
+            Some(format!("the start of {} was rejected: {:?}", child.workflow_id, child.cause()))
         }
         _ => None,
     })
 }
 
-/// Activities that were tried more often than their policy says, or given up earlier.
-fn wrong_tries(events: &[HistoryEvent]) -> Vec<String> {
+/// Finds activities with more attempts than their retry policy allows, or that gave up with fewer.
+fn wrong_attempts(events: &[HistoryEvent]) -> Vec<String> {
     let mut scheduled: BTreeMap<i64, &Scheduled> = BTreeMap::new();
     let mut tries = BTreeMap::new();
     let mut wrong = Vec::new();
@@ -78,7 +79,7 @@ fn wrong_tries(events: &[HistoryEvent]) -> Vec<String> {
                 let Some(activity) = scheduled.get(&start.scheduled_event_id) else { continue };
                 let max = max_of(activity);
                 if max > 0 && start.attempt > max {
-                    wrong.push(format!("activity {}: try {} of {max}", activity.activity_id, start.attempt));
+                    wrong.push(format!("activity {}: attempt {} of {max}", activity.activity_id, start.attempt));
                 }
                 continue;
             }
@@ -93,13 +94,13 @@ fn wrong_tries(events: &[HistoryEvent]) -> Vec<String> {
         if let (Some(activity), Some(tries)) = (scheduled.get(&given_up), tries.get(&given_up))
             && *tries != max_of(activity)
         {
-            wrong.push(format!("activity {}: given up after {tries} tries", activity.activity_id));
+            wrong.push(format!("activity {}: gave up after {tries} attempts", activity.activity_id));
         }
     }
     wrong
 }
 
-/// Children that went on after their parent had ended. `run` gives the events of a run.
+/// Finds children that kept running after their parent closed. `run` returns the events of a run.
 pub(super) fn outlived_by<'a>(
     parent: &[HistoryEvent],
     run: impl Fn(&str) -> Option<&'a [HistoryEvent]>,

@@ -1,4 +1,4 @@
-//! What operators do to a standalone activity: put it right, stop it, delete it.
+//! Operator actions on a standalone activity: pause, update, reset, cancel, terminate and delete.
 
 use perdure_kernel::invariants::Invariant;
 use perdure_proto::{
@@ -15,18 +15,18 @@ use perdure_proto::{
 use tonic::Code;
 
 use super::{
-    PATIENCE,
+    RETRY_LIMIT,
     calls::{Answer, SHORT_CALL, rpc},
     messages::normal_queue,
-    standalone::Solo,
+    standalone::ActivityClient,
 };
 
-/// Why, in every request that wants to know.
+/// The reason in every request that takes one.
 const REASON: &str = "chaos";
 
-impl Solo {
-    fn patiently(&self) -> (usize, std::time::Duration, std::time::Duration) {
-        (self.first, PATIENCE, SHORT_CALL)
+impl ActivityClient {
+    fn retry_options(&self) -> (usize, std::time::Duration, std::time::Duration) {
+        (self.first, RETRY_LIMIT, SHORT_CALL)
     }
 
     fn names(&self) -> (String, String, String) {
@@ -37,12 +37,12 @@ impl Solo {
         format!("{}/{what}", self.activity_id)
     }
 
-    /// Nobody had a try of it yet, so that nothing but these calls can have changed it.
+    /// Allows no error: no attempt has started yet, so only these calls can have changed the activity.
     fn expected<R>(&self, what: &str, answer: Answer<R>) -> Option<R> {
         self.workload.answered(&self.activity_id, what, answer, &[])
     }
 
-    /// It waits at a task queue that no worker polls: has it begin anew at the workload's.
+    /// Moves the activity from a task queue that no worker polls to the workload's queue, and resets it.
     pub(super) async fn put_right(&self) {
         let (namespace, activity_id, run_id) = self.names();
         let request = PauseActivityExecutionRequest {
@@ -53,7 +53,7 @@ impl Solo {
             request_id: self.request_id("pause"),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(pause_activity_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(pause_activity_execution)).await;
         self.expected("pause", answer);
 
         let (namespace, activity_id, run_id) = self.names();
@@ -67,11 +67,11 @@ impl Solo {
             request_id: self.request_id("options"),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(update_activity_execution_options)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(update_activity_execution_options)).await;
         let options = self.expected("change options", answer).and_then(|response| response.activity_options);
         let told = options.and_then(|options| options.task_queue).map(|queue| queue.name);
         if told.as_ref().is_some_and(|told| told != queue) {
-            let found = format!("it was moved to {queue}, and is told to be at {told:?}");
+            let found = format!("it was moved to {queue}, but the response has {told:?}");
             self.workload.broken(Invariant::NothingAcknowledgedIsLost, &self.activity_id, found);
         }
 
@@ -84,7 +84,7 @@ impl Solo {
             request_id: self.request_id("reset"),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(reset_activity_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(reset_activity_execution)).await;
         self.expected("reset", answer);
 
         let (namespace, activity_id, run_id) = self.names();
@@ -95,11 +95,11 @@ impl Solo {
             request_id: self.request_id("unpause"),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(unpause_activity_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(unpause_activity_execution)).await;
         self.expected("unpause", answer);
     }
 
-    /// Asks it to stop. It may have completed before.
+    /// Requests cancellation. The activity may have completed already.
     pub(super) async fn cancel(&self) {
         let (namespace, activity_id, run_id) = self.names();
         let request = RequestCancelActivityExecutionRequest {
@@ -110,11 +110,11 @@ impl Solo {
             reason: REASON.to_owned(),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(request_cancel_activity_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(request_cancel_activity_execution)).await;
         self.workload.answered(&self.activity_id, "cancel", answer, &[Code::FailedPrecondition]);
     }
 
-    /// Stops it. It may have completed before.
+    /// Terminates the activity. It may have completed already.
     pub(super) async fn terminate(&self) {
         let (namespace, activity_id, run_id) = self.names();
         let request = TerminateActivityExecutionRequest {
@@ -125,16 +125,16 @@ impl Solo {
             reason: REASON.to_owned(),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(terminate_activity_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(terminate_activity_execution)).await;
         self.workload.answered(&self.activity_id, "terminate", answer, &[Code::FailedPrecondition]);
     }
 
-    /// Deletes it, once its outcome is known.
+    /// Deletes the activity once its outcome is known.
     pub(super) async fn delete(&self) {
         let (namespace, activity_id, run_id) = self.names();
         let request = DeleteActivityExecutionRequest { namespace, activity_id, run_id };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(delete_activity_execution)).await;
-        // An attempt without an answer may have done it.
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(delete_activity_execution)).await;
+        // An attempt with an unknown outcome may have taken effect.
         let done_before: &[Code] = if answer.ambiguous { &[Code::NotFound] } else { &[] };
         let again = answer.ambiguous;
         if self.workload.answered(&self.activity_id, "delete", answer, done_before).is_some() || again {

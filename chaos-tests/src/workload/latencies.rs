@@ -1,13 +1,13 @@
-//! How long calls take, for those who look at it as it goes.
+//! Call latencies, for the report.
 
 use std::{any::type_name, cell::RefCell, collections::VecDeque, rc::Rc, time::Duration};
 
 use tokio::time::Instant;
 
-/// Calls that are remembered: the last ones.
+/// How many of the most recent calls are kept.
 const KEPT_MAX: usize = 50_000;
 
-/// A call that is over.
+/// A finished call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timed {
     /// When it was made.
@@ -16,16 +16,16 @@ pub struct Timed {
     pub rpc: &'static str,
     /// How long it took.
     pub took: Duration,
-    /// Whether it was answered, if only by a refusal.
+    /// True if it succeeded or failed with a non-retryable error.
     pub ok: bool,
 }
 
-/// What calls took. Cheap to clone; clones share it.
+/// The recorded calls. Cheap to clone; clones share them.
 #[derive(Clone, Debug, Default)]
 pub struct Latencies(Rc<RefCell<VecDeque<Timed>>>);
 
 impl Latencies {
-    /// A call with a request of type `Q` is over.
+    /// Records a finished call whose request has the type `Q`.
     pub(super) fn note<Q>(&self, at: Instant, ok: bool) {
         let mut kept = self.0.borrow_mut();
         if kept.len() == KEPT_MAX {
@@ -34,14 +34,14 @@ impl Latencies {
         kept.push_back(Timed { at, rpc: rpc::<Q>(), took: at.elapsed(), ok });
     }
 
-    /// All that are remembered, in the order in which they were over.
+    /// Takes the recorded calls, in the order in which they finished.
     pub fn taken(&self) -> Vec<Timed> {
         self.0.take().into()
     }
 }
 
 /// The RPC that takes a request of this type.
-fn rpc<Q>() -> &'static str {
+pub(super) fn rpc<Q>() -> &'static str {
     let name = type_name::<Q>();
     let name = name.rsplit("::").next().unwrap_or(name);
     name.strip_suffix("Request").unwrap_or(name)

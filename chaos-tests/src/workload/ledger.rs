@@ -1,4 +1,4 @@
-//! What the cluster has acknowledged, as its clients and workers wrote it down.
+//! The record that clients and workers keep of what the cluster acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,10 @@ use perdure_kernel::{
 use perdure_proto::api::enums::EventType;
 use perdure_proto::api::workflowservice::PollWorkflowTaskQueueResponse;
 
-/// Promises that are written down as broken; more would tell nothing new.
+/// The most violations that are recorded. More would add no information.
 const BROKEN_MAX: usize = 100;
 
-/// All that was acknowledged.
+/// Everything that was acknowledged.
 #[derive(Debug, Default)]
 pub struct Ledger {
     /// By workflow id, without children.
@@ -21,15 +21,16 @@ pub struct Ledger {
     pub activities: BTreeMap<String, Standalone>,
     /// Results of workflows, activities and updates. Each was sent once.
     pub results: BTreeMap<String, Sent>,
-    /// Tries of activities that workers have had.
+    /// The activity attempts that workers received.
     given: BTreeSet<(String, String, i32)>,
-    /// Activities, by run and id, that were made to begin anew, so that their tries have the same numbers again.
-    anew: BTreeSet<(String, String)>,
-    /// Workflow tasks that workers have had, where none may come twice: run, started event, attempt, when it was scheduled.
+    /// Activities that were reset, by run and id. Their attempt numbers repeat.
+    reset: BTreeSet<(String, String)>,
+    /// The workflow tasks that workers received, as run id, started event, attempt and scheduled time. `None` if
+    /// duplicates are allowed.
     pub(super) workflow_tasks: Option<BTreeSet<(String, i64, i32, Timestamp)>>,
     /// Whether a failover is about to lose what is committed now. Results then keep an unknown outcome.
     pub(super) at_risk: bool,
-    /// What has turned out already.
+    /// The violations found so far.
     pub broken: Vec<InvariantViolation>,
 }
 
@@ -38,13 +39,13 @@ pub struct Ledger {
 pub struct Workflow {
     /// How its client wants it to end.
     pub ending: Ending,
-    /// Its first run, once the start was acknowledged; after a reset the run that came of it.
+    /// Its first run, once the start was acknowledged. After a reset, the new run.
     pub run_id: Option<String>,
-    /// The run that was left by a reset.
+    /// The run that a reset replaced.
     pub left: Option<String>,
-    /// Signals by what they bring, and whether each was acknowledged.
+    /// Signals by payload, and whether each was acknowledged.
     pub signals: BTreeMap<String, bool>,
-    /// Updates by their ids, with what the client was told of the outcome.
+    /// Updates by id, with the outcome that the client received.
     pub updates: BTreeMap<String, Option<String>>,
     /// How it ended, as its client saw it.
     pub end: Option<End>,
@@ -55,14 +56,14 @@ pub struct Workflow {
 /// How a client wants a workflow to end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Ending {
-    /// It does all that it has to.
+    /// It runs to completion.
     #[default]
     Completes,
-    /// The same, after a reset.
+    /// It is reset and then runs to completion.
     CompletesAfterReset,
-    /// It is asked to stop.
+    /// It is cancelled.
     Cancelled,
-    /// It is stopped.
+    /// It is terminated.
     Terminated,
 }
 
@@ -73,7 +74,7 @@ pub struct End {
     pub run_id: String,
     /// Its last event.
     pub event_id: i64,
-    /// What that is.
+    /// The type of that event.
     pub event: EventType,
 }
 
@@ -82,31 +83,32 @@ pub struct End {
 pub struct Standalone {
     /// Its run, once the start was acknowledged.
     pub run_id: Option<String>,
-    /// The outcome that its client was told: its result, or why there is none.
+    /// The outcome that its client received: the result or the failure message.
     pub outcome: Option<Result<String, String>>,
     /// Whether it was deleted after that.
     pub deleted: bool,
 }
 
 impl Standalone {
-    /// A request id is forgotten with its run: a copy of the start that arrives after the deletion begins another one.
+    /// True if `run_id` is a new run after the deletion. A request id is deleted with its run, so a late duplicate of
+    /// the start creates another run.
     pub(super) fn is_restarted_as(&self, run_id: &str) -> bool {
         self.deleted && self.run_id.as_deref() != Some(run_id)
     }
 }
 
-/// A result on its way.
+/// A result that a worker sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sent {
     /// The run that it belongs to.
     pub run_id: String,
-    /// Of what.
+    /// What it is the result of.
     pub part: Part,
     /// Whether it was acknowledged.
     pub acknowledged: bool,
 }
 
-/// Something of a run that has a result.
+/// The part of a run that a result belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
     /// The run itself.
@@ -118,7 +120,7 @@ pub enum Part {
 }
 
 impl Ledger {
-    /// A new result, about to be sent.
+    /// Creates and records a unique result that is about to be sent.
     pub fn result(&mut self, run_id: &str, part: Part) -> String {
         let result = format!("result-{}", self.results.len());
         tracing::debug!(run_id, ?part, result, "a worker sends a result");
@@ -126,7 +128,7 @@ impl Ledger {
         result
     }
 
-    /// A result was acknowledged.
+    /// Marks a result as acknowledged.
     pub fn acknowledge(&mut self, result: &str) {
         if let Some(sent) = self.results.get_mut(result).filter(|_| !self.at_risk) {
             sent.acknowledged = true;
@@ -134,37 +136,38 @@ impl Ledger {
         }
     }
 
-    /// An activity is about to begin anew with its first try.
+    /// Records that an activity is about to be reset to its first attempt.
     pub fn restarts_attempts(&mut self, run_id: &str, activity_id: &str) {
-        self.anew.insert((run_id.to_owned(), activity_id.to_owned()));
+        self.reset.insert((run_id.to_owned(), activity_id.to_owned()));
     }
 
-    /// A worker got a try of an activity. `once`: no other may get it.
+    /// Records that a worker received an activity attempt. With `once`, a duplicate is a violation.
     pub fn given(&mut self, run_id: &str, activity_id: &str, attempt: i32, once: bool) {
-        tracing::debug!(run_id, activity_id, attempt, "a worker has a try of an activity");
-        let once = once && !self.anew.contains(&(run_id.to_owned(), activity_id.to_owned()));
+        tracing::debug!(run_id, activity_id, attempt, "a worker received an activity attempt");
+        let once = once && !self.reset.contains(&(run_id.to_owned(), activity_id.to_owned()));
         if !self.given.insert((run_id.to_owned(), activity_id.to_owned(), attempt)) && once {
-            let found = format!("activity {activity_id} of run {run_id}: try {attempt} was given out twice");
+            let found = format!("activity {activity_id} of run {run_id}: attempt {attempt} was dispatched twice");
             self.record_violation(Invariant::TasksAreGivenOnce, activity_id, found);
         }
     }
 
-    /// A worker has a workflow task. Of two that have the same, one is told `NOT_FOUND` when it is done.
+    /// Records that a worker received a workflow task. If two receive the same task, one gets `NOT_FOUND` on
+    /// completion.
     pub(super) fn given_workflow_task(&mut self, task: &PollWorkflowTaskQueueResponse) {
         let (Some(given), Some(run), None) = (&mut self.workflow_tasks, &task.workflow_execution, &task.query) else {
             return;
         };
         let scheduled = task.scheduled_time.as_ref().map_or(Timestamp::EPOCH, Timestamp::from_proto);
         if !given.insert((run.run_id.clone(), task.started_event_id, task.attempt, scheduled)) {
-            let found = format!("run {}: workflow task {} was given out twice", run.run_id, task.started_event_id);
+            let found = format!("run {}: workflow task {} was dispatched twice", run.run_id, task.started_event_id);
             self.record_violation(Invariant::TasksAreGivenOnce, &run.workflow_id, found);
         }
     }
 
-    /// Writes a broken promise down.
+    /// Records a violation.
     pub fn record_violation(&mut self, invariant: Invariant, about: &str, found: impl Into<String>) {
         let broken = InvariantViolation { invariant, about: about.to_owned(), found: found.into() };
-        tracing::info!(%broken, "a promise was broken");
+        tracing::info!(%broken, "an invariant was violated");
         if self.broken.len() < BROKEN_MAX {
             self.broken.push(broken);
         }

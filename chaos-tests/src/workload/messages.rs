@@ -1,4 +1,4 @@
-//! Short ways to build and read the API's messages.
+//! Helpers that build and read API messages.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -30,7 +30,7 @@ pub fn text(payloads: Option<&Payloads>) -> String {
     first.map(|payload| String::from_utf8_lossy(&payload.data).into_owned()).unwrap_or_default()
 }
 
-/// Why something failed that was to fail.
+/// The failure of a task that is scripted to fail.
 pub fn failure() -> Failure {
     let info = ApplicationFailureInfo { r#type: "Chaos".to_owned(), ..Default::default() };
     let failure_info = Some(FailureInfo::ApplicationFailureInfo(info));
@@ -52,13 +52,12 @@ pub fn execution(workflow_id: &str, run_id: &str) -> WorkflowExecution {
     WorkflowExecution { workflow_id: workflow_id.to_owned(), run_id: run_id.to_owned() }
 }
 
-/// A duration of the API; beyond what it can hold, its greatest value.
+/// A protobuf duration, saturating at its maximum.
 pub fn duration(value: Duration) -> perdure_proto::Duration {
     value.try_into().unwrap_or(perdure_proto::Duration { seconds: i64::MAX, nanos: 0 })
 }
 
-/// A start with what every scenario needs. Its request id is the workflow id, so a repeated start
-/// gives the same run.
+/// A minimal start request. Its request id is the workflow id, so retries are deduplicated.
 pub fn start(namespace: &str, workflow_id: &str, task_queue: &str) -> StartWorkflowExecutionRequest {
     StartWorkflowExecutionRequest {
         namespace: namespace.to_owned(),
@@ -72,7 +71,7 @@ pub fn start(namespace: &str, workflow_id: &str, task_queue: &str) -> StartWorkf
     }
 }
 
-/// Schedules an activity that must finish within `start_to_close` each time it is tried.
+/// Schedules an activity with this start-to-close timeout.
 pub fn schedule_activity(task_queue: &str, start_to_close: Duration, retry: Option<RetryPolicy>) -> Command {
     command(
         CommandType::ScheduleActivityTask,

@@ -1,31 +1,32 @@
-//! Clients and workers that use a cluster as people do, and hold it to what it acknowledged.
+//! Clients and workers that use a cluster realistically and verify what it acknowledged.
 //!
-//! A workflow's input says what it does ([`script`]), so that any worker takes it up anywhere (`progress`). Clients start
-//! workflows, signal, update, query, reset, cancel and terminate them, and make each call again until it is answered
-//! (`client`); workers go away in the middle of their work (`worker`); operators interfere with both (`tending`,
-//! `interventions`, `namespaces`). What was acknowledged is in the [`ledger`], and at the end the `audit` reads everything
-//! back, in every way that there is.
+//! A workflow's input describes what it does ([`script`]), so any worker can continue it from its history (`progress`).
+//! Clients start, signal, update, query, reset, cancel and terminate workflows, and retry each call until it is
+//! answered (`client`). Workers disappear in the middle of tasks (`worker`). Operators interfere with both (`actions`,
+//! `interventions`, `namespaces`). The [`ledger`] records what was acknowledged, and at the end the `audit` reads
+//! everything back through every read API.
 //!
-//! Every RPC that is served is called by some seed: `perdure simulate` names those that none has called.
+//! Some seed calls every RPC that is served: `perdure simulate` lists those that no seed called.
 //!
-//! All of it is on one thread, wherever the cluster is.
+//! The whole workload runs on one thread.
 
+mod actions;
 mod audit;
 mod batches;
 pub mod calls;
+mod cleanup;
 mod client;
 mod cluster;
+mod commands;
 mod deletions;
 pub(crate) mod failovers;
+mod heartbeats;
 mod histories;
 mod interventions;
 pub mod latencies;
 pub mod ledger;
-mod lists;
 pub mod messages;
 mod namespaces;
-mod orders;
-mod presence;
 mod progress;
 pub mod reached;
 mod reads;
@@ -33,12 +34,12 @@ mod reports;
 mod rules;
 mod schedules;
 pub mod script;
+mod stalls;
 mod standalone;
 mod task_queues;
-mod tending;
 pub mod timers;
 pub mod updates;
-mod withdraw;
+mod visibility;
 mod worker;
 
 use std::{
@@ -65,38 +66,41 @@ use calls::{Answer, Counts, OperatorRpc, Rpc, SHORT_CALL, may_retry, until_ackno
 use failovers::Failovers;
 use latencies::Latencies;
 use ledger::Ledger;
-use reached::{Reached, refusal};
+use reached::{Reached, error_code};
+use stalls::Stalls;
 use timers::TimerTolerance;
 
-/// How long a client goes on with one call: longer than any fault.
-const PATIENCE: Duration = Duration::from_secs(600);
+use crate::summary::Stall;
 
-/// How far lists may lag, where they do: longer than any fault.
+/// How long a client retries one call: longer than any fault.
+const RETRY_LIMIT: Duration = Duration::from_secs(600);
+
+/// How far a separate visibility store may lag: longer than any fault.
 const LISTED_WITHIN: Duration = Duration::from_secs(240);
 const LISTS_ASKED_EVERY: Duration = Duration::from_millis(500);
 
-/// How much there is to do.
+/// The size and options of a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// Workflows, all in all.
+    /// The total number of workflows.
     pub workflows: u32,
-    /// Standalone activities, all in all.
+    /// The total number of standalone activities.
     pub activities: u32,
-    /// Workers at a time.
+    /// The number of concurrent workers.
     pub workers: u32,
-    /// They begin within this time, evenly.
+    /// Starts are spread evenly over this time.
     pub within: Duration,
-    /// Whether nothing is made to fail. A node that nobody reaches may answer queries from what it knew, and a try whose
-    /// way to its worker broke off is given to another: both are promised only where nothing fails.
+    /// True if no faults are injected. Only then must queries be current and activity attempts be dispatched once: an
+    /// isolated node may answer from stale state, and an attempt is dispatched again if its worker's connection breaks.
     pub calm: bool,
-    /// Whether operators may pause workflows, mend standalone activities and make rules: servers allow it when they are
-    /// told to.
+    /// True if operators may pause workflows, update standalone activities and create workflow rules. Servers must have
+    /// these APIs enabled.
     pub operators: bool,
-    /// Whether lists may be in a store of their own, which shows a moment later what was acknowledged.
+    /// True if visibility may be in a separate, eventually consistent store.
     pub lists_lag: bool,
 }
 
-/// What clients and workers share. Cheap to clone; clones share it.
+/// The state that clients and workers share. Cheap to clone; clones share it.
 #[derive(Clone)]
 pub struct Workload(Rc<Shared>);
 
@@ -105,6 +109,7 @@ struct Shared {
     operators: Vec<OperatorRpc>,
     counts: Counts,
     latencies: Latencies,
+    stalls: Stalls,
     namespace: String,
     queue: String,
     load: Load,
@@ -117,12 +122,12 @@ struct Shared {
 }
 
 impl Workload {
-    /// A workload for the cluster that these channels lead to: one for each address.
+    /// Creates a workload for a cluster, given one channel for each of its addresses.
     pub fn new(channels: Vec<Channel>, namespace: &str, load: Load, seed: u64) -> Self {
         Self::with(Counts::default(), channels, namespace, load, seed)
     }
 
-    /// The same, whose calls go through `counts`: they may show a token.
+    /// Like [`new`](Self::new), but calls go through `counts`, which may add a token.
     pub fn with(counts: Counts, channels: Vec<Channel>, namespace: &str, load: Load, seed: u64) -> Self {
         let operators = channels
             .iter()
@@ -137,6 +142,7 @@ impl Workload {
             operators,
             counts,
             latencies: Latencies::default(),
+            stalls: Stalls::default(),
             namespace: namespace.to_owned(),
             queue: format!("chaos-{seed}"),
             load,
@@ -149,7 +155,8 @@ impl Workload {
         }))
     }
 
-    /// Lets clients and workers loose; ends when all that clients have begun has ended. Workers stay until the audit.
+    /// Runs clients and workers until everything that the clients started has finished. Workers keep running until the
+    /// audit.
     pub async fn run(&self) {
         self.restart_workers();
         let lossy = self.0.failovers.are_expected();
@@ -181,41 +188,41 @@ impl Workload {
         let alone: Vec<_> = alone.collect();
         // Each of their steps relies on the one before, which a lossy failover may undo.
         let operators = (!lossy).then(|| {
-            let founder = spawn_local(namespaces::session(self.clone()));
+            let admin = spawn_local(namespaces::session(self.clone()));
             let planner = spawn_local(schedules::session(self.clone()));
-            [founder, planner, spawn_local(batches::session(self.clone()))]
+            [admin, planner, spawn_local(batches::session(self.clone()))]
         });
         join_all(clients.into_iter().chain(alone).chain(operators.into_iter().flatten())).await;
     }
 
-    /// Starts workers with empty caches, in place of those that run.
+    /// Replaces the running workers by new ones with empty caches.
     fn restart_workers(&self) {
         let workers = (0..self.0.load.workers).map(|slot| spawn_local(worker::keep(self.clone(), slot)));
         self.0.workers.replace(workers.collect()).iter().for_each(JoinHandle::abort);
     }
 
-    /// Says that shards and queues move only because nodes are stopped in good order, or join. No worker's call may fail for
-    /// that: no workflow task may be given out twice.
+    /// Declares that shards and task queues move only because nodes join or stop gracefully. Such moves must not fail a
+    /// worker's call, so a workflow task that is dispatched twice becomes a violation.
     pub fn expect_planned_moves(&self) {
         self.0.ledger.borrow_mut().workflow_tasks.get_or_insert_default();
     }
 
-    /// Has the audit look for timers that were late. It is for whoever knows when the faults ended.
+    /// Makes the audit check for late timers. The caller must know when the faults ended.
     pub fn hold_timers_to(&self, timer_tolerance: TimerTolerance) {
         self.0.timer_tolerance.set(Some(timer_tolerance));
     }
 
-    /// Reads everything back, and says which promises were broken.
+    /// Reads everything back and returns all violations.
     pub async fn audit(&self, limit: Duration) -> Vec<InvariantViolation> {
         let audited = timeout(limit, audit::audit(self)).await;
         self.0.workers.take().iter().for_each(JoinHandle::abort);
         if audited.is_err() {
-            self.broken(Invariant::EverythingEnds, "the audit", format!("it was not over after {limit:?}"));
+            self.broken(Invariant::EverythingEnds, "the audit", format!("timed out after {limit:?}"));
         }
         self.0.ledger.borrow().broken.clone()
     }
 
-    /// What has not ended yet, in words, when [`run`](Self::run) has not.
+    /// A violation for everything that is unfinished, for use when [`run`](Self::run) has timed out.
     pub fn unfinished(&self) -> Vec<InvariantViolation> {
         let ledger = self.0.ledger.borrow();
         let workflows = ledger.workflows.iter().filter(|(_, workflow)| workflow.end.is_none());
@@ -227,18 +234,18 @@ impl Workload {
         let mut unfinished: Vec<InvariantViolation> =
             unfinished.map(|(about, found)| InvariantViolation { invariant, about: about.clone(), found }).collect();
         if unfinished.is_empty() {
-            let (about, found) = ("an operator".to_owned(), "gets no end of answers".to_owned());
+            let (about, found) = ("an operator".to_owned(), "did not finish its operations".to_owned());
             unfinished.push(InvariantViolation { invariant, about, found });
         }
         unfinished
     }
 
-    /// Promises that have turned out broken so far.
+    /// The violations found so far.
     pub fn broken_so_far(&self) -> Vec<InvariantViolation> {
         self.0.ledger.borrow().broken.clone()
     }
 
-    /// How many workflows and activities were begun, and how many of them have ended.
+    /// The numbers of workflows and activities that were started and that have finished.
     pub fn progress(&self) -> (usize, usize) {
         let ledger = self.0.ledger.borrow();
         let workflows = ledger.workflows.values().filter(|workflow| workflow.end.is_some()).count();
@@ -246,7 +253,7 @@ impl Workload {
         (ledger.workflows.len() + ledger.activities.len(), workflows + activities)
     }
 
-    /// How long calls took that are answered at once.
+    /// The latencies of calls other than long polls.
     pub fn latencies(&self) -> &Latencies {
         &self.0.latencies
     }
@@ -256,16 +263,35 @@ impl Workload {
         self.0.counts.taken()
     }
 
-    /// What it came to see so far.
+    /// The coverage so far.
     pub fn reached(&self) -> Reached {
         self.0.reached.borrow().clone()
+    }
+
+    /// The attempts that failed or were slow, with times that count from `origin`.
+    pub(crate) fn stalls(&self, origin: Instant) -> Vec<Stall> {
+        self.0.stalls.since(origin)
+    }
+
+    /// The invariants that clients, workers and the audit check, given how the workload was set up.
+    pub(crate) fn checked(&self) -> Vec<Invariant> {
+        let is_checked = |invariant: &Invariant| match invariant {
+            // These are not visible through the API.
+            Invariant::OneOpenRun | Invariant::OldLeasesWriteNothing => false,
+            Invariant::TasksAreGivenOnce => self.0.load.calm || self.0.ledger.borrow().workflow_tasks.is_some(),
+            Invariant::TimersAreNotLate => self.0.timer_tolerance.get().is_some(),
+            // The clients for lossy failovers delete nothing.
+            Invariant::DeletedIsGone => !self.0.failovers.are_expected(),
+            _ => true,
+        };
+        Invariant::ALL.into_iter().filter(is_checked).collect()
     }
 
     fn reach(&self, names: impl IntoIterator<Item = String>) {
         self.0.reached.borrow_mut().extend(names);
     }
 
-    /// Numbers of its own for one of the workload's tasks.
+    /// A separate random number generator for one of the workload's tasks.
     fn fork(&self) -> SplitMix {
         SplitMix::new(self.0.random.borrow_mut().next_u64())
     }
@@ -274,18 +300,18 @@ impl Workload {
         self.0.ledger.borrow_mut().record_violation(invariant, about, found);
     }
 
-    /// A call was refused that should not have been.
+    /// Records an unexpected error as a violation.
     fn refused(&self, about: &str, what: &str, status: &Status) {
         let found = format!("{what}: {:?} {}", status.code(), status.message());
         self.broken(Invariant::RefusalsAreFair, about, found);
     }
 
-    /// What was answered. A refusal breaks a promise, unless its code is one of the `fair` ones.
-    fn answered<R>(&self, about: &str, what: &str, answer: Answer<R>, fair: &[Code]) -> Option<R> {
+    /// The response of a call. An error is a violation unless its code is in `allowed`.
+    fn answered<R>(&self, about: &str, what: &str, answer: Answer<R>, allowed: &[Code]) -> Option<R> {
         match answer.result {
             Ok(response) => Some(response),
             Err(status) => {
-                if !fair.contains(&status.code()) {
+                if !allowed.contains(&status.code()) {
                     self.refused(about, what, &status);
                 }
                 None
@@ -293,7 +319,8 @@ impl Workload {
         }
     }
 
-    /// Has `look` tell what lists lack of something. That breaks a promise: at once, or where lists lag, when it stays so.
+    /// Checks visibility with `look`, which returns what is missing. That is a violation at once or, if visibility may
+    /// lag, after [`LISTED_WITHIN`].
     async fn is_listed(&self, about: &str, look: impl AsyncFn() -> Option<String>) {
         let give_up = Instant::now() + LISTED_WITHIN;
         while let Some(lack) = look().await {
@@ -304,14 +331,14 @@ impl Workload {
         }
     }
 
-    /// The way to a node.
+    /// The stub for a node.
     fn node(&self, index: usize) -> Rpc {
         self.0.nodes[index % self.0.nodes.len()].clone()
     }
 
-    /// Makes the same request, each time at the next node, until it is acknowledged, refused for good or `within` has
-    /// passed.
-    async fn repeat<Q, R, F>(
+    /// Sends a request, retrying on the next node each time, until it succeeds, fails with a non-retryable error or
+    /// `within` has passed.
+    async fn retry<Q, R, F>(
         &self,
         (first, within, deadline): (usize, Duration, Duration),
         request: &Q,
@@ -321,25 +348,27 @@ impl Workload {
         Q: Clone,
         F: Future<Output = Result<Response<R>, Status>>,
     {
+        let since = Instant::now();
         let attempt = |count| {
             let attempt = call(self.node(first + count), with_deadline(request.clone(), deadline));
             let began = Instant::now();
-            // Boxed: what waits for one is in every task of the workload.
+            // Boxed, because this future is part of every task of the workload.
             Box::pin(async move {
                 let result = attempt.await;
-                // Others wait for something to happen.
+                // Calls with longer deadlines are long polls, whose latency means nothing.
                 if deadline <= SHORT_CALL {
                     let answered = result.as_ref().err().is_none_or(|status| !may_retry(status));
                     self.0.latencies.note::<Q>(began, answered);
+                    self.0.stalls.record(latencies::rpc::<Q>(), since, !answered);
                 }
                 result
             })
         };
-        until_acknowledged(Instant::now() + within, |status| self.reach([refusal(status.code())]), attempt).await
+        until_acknowledged(Instant::now() + within, |status| self.reach([error_code(status.code())]), attempt).await
     }
 
-    /// The same of OperatorService.
-    async fn repeat_as_operator<Q, R, F>(
+    /// Like `retry`, for OperatorService.
+    async fn retry_as_operator<Q, R, F>(
         &self,
         (first, within, deadline): (usize, Duration, Duration),
         request: &Q,
@@ -353,6 +382,6 @@ impl Workload {
         let attempt = |count: usize| {
             call(operators[(first + count) % operators.len()].clone(), with_deadline(request.clone(), deadline))
         };
-        until_acknowledged(Instant::now() + within, |status| self.reach([refusal(status.code())]), attempt).await
+        until_acknowledged(Instant::now() + within, |status| self.reach([error_code(status.code())]), attempt).await
     }
 }

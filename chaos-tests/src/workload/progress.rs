@@ -1,4 +1,4 @@
-//! How far a run is, as a worker reads it from its history.
+//! The state of a run, as a worker replays it from the history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,26 +12,26 @@ use super::{
     script::{PlannedEnd, Script},
 };
 
-/// How far a run is.
+/// The replayed state of a run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress {
     pub(super) script: Script,
     /// Id of the last event that was read.
     pub(super) last_event: i64,
-    /// Names of what was begun by the events that say so.
+    /// The name of each activity, timer, child or request, by the id of the event that began it.
     pub(super) names: BTreeMap<i64, String>,
-    /// Activities, timers and children, by their ids, and what was sent to others.
+    /// The activities, timers, children and external requests that were begun, by name.
     pub(super) begun: BTreeSet<String>,
     pub(super) ended: BTreeSet<String>,
-    /// Children that run, or have run.
+    /// Children that have started.
     pub(super) started: BTreeSet<String>,
-    /// By what they bring: one that was made again in the next run of a chain comes twice.
+    /// Signals by payload, because one that is retried across a continue-as-new arrives twice.
     pub(super) signals: BTreeSet<String>,
     pub(super) cancel_asked: bool,
 }
 
 impl Progress {
-    /// Reads the next event.
+    /// Applies the next event.
     pub(super) fn take(&mut self, event: &HistoryEvent) {
         use Attributes as A;
         self.last_event = event.event_id;
@@ -84,7 +84,7 @@ impl Progress {
         }
     }
 
-    /// Reads those of these events that are new. False if some are missing before them.
+    /// Applies those events that are new. Returns false if there is a gap before them.
     pub(super) fn go_on_with<'e>(&mut self, events: impl IntoIterator<Item = &'e HistoryEvent>) -> bool {
         events.into_iter().all(|event| {
             if event.event_id == self.last_event + 1 {
@@ -103,7 +103,7 @@ impl Progress {
         self.ended.extend(self.names.get(&begun_by).cloned());
     }
 
-    /// Whether whoever works on the run ends it instead.
+    /// True if the worker should terminate the run instead of working on it.
     pub(super) fn is_to_be_terminated(&self) -> bool {
         self.script.planned_end == PlannedEnd::IsTerminated
     }
@@ -118,7 +118,7 @@ fn id_of(execution: Option<&WorkflowExecution>) -> &str {
     execution.map_or("", |execution| &execution.workflow_id)
 }
 
-/// The name of a request to stop.
+/// The name of a cancellation request.
 pub(super) fn cancel_of(id: &str) -> String {
     format!("cancel {id}")
 }

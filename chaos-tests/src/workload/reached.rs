@@ -1,6 +1,6 @@
-//! What a workload came to see: steps of executions, by the events that they leave, and refusals.
+//! Coverage of a workload: the transitions between history events, and the error codes that it saw.
 //!
-//! Steps that no seed takes are steps that no seed tries: `perdure simulate` names them.
+//! A transition that no seed reaches is untested, so `perdure simulate` lists those.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use perdure_proto::api::{
 };
 use tonic::Code;
 
-/// From an event to those that can follow from it.
+/// Each event type, with the types that can follow from it.
 const STEPS: &[(EventType, &[EventType])] = &[
     (WorkflowTaskScheduled, &[WorkflowTaskStarted, WorkflowTaskTimedOut]),
     (WorkflowTaskStarted, &[WorkflowTaskCompleted, WorkflowTaskFailed, WorkflowTaskTimedOut]),
@@ -70,8 +70,8 @@ const STEPS: &[(EventType, &[EventType])] = &[
     ),
 ];
 
-/// Refusals that a server under faults gives, beside those of a connection that breaks.
-const REFUSALS: &[Code] = &[
+/// The error codes that a server returns under faults, apart from those of a broken connection.
+const ERROR_CODES: &[Code] = &[
     Code::InvalidArgument,
     Code::NotFound,
     Code::AlreadyExists,
@@ -82,13 +82,13 @@ const REFUSALS: &[Code] = &[
     Code::Aborted,
 ];
 
-/// What one or several workloads came to see, by name.
+/// The coverage of one or more workloads, by name.
 pub type Reached = BTreeSet<String>;
 
-/// All that can be reached and is not among what was.
+/// The transitions and error codes that are not in `reached`.
 pub fn unreached(reached: &Reached) -> Vec<String> {
     let steps = STEPS.iter().flat_map(|(from, to)| to.iter().map(|to| step(*from, *to)));
-    steps.chain(REFUSALS.iter().copied().map(refusal)).filter(|name| !reached.contains(name)).collect()
+    steps.chain(ERROR_CODES.iter().copied().map(error_code)).filter(|name| !reached.contains(name)).collect()
 }
 
 fn step(from: EventType, to: EventType) -> String {
@@ -96,11 +96,11 @@ fn step(from: EventType, to: EventType) -> String {
     if from == WorkflowExecutionStarted { name(to) } else { format!("{} after {}", name(to), name(from)) }
 }
 
-pub(super) fn refusal(code: Code) -> String {
+pub(super) fn error_code(code: Code) -> String {
     format!("{code:?}")
 }
 
-/// The steps of a run.
+/// The transitions of a run.
 pub(super) fn steps(events: &[HistoryEvent]) -> impl Iterator<Item = String> {
     events.iter().skip(1).map(|event| {
         let before = usize::try_from(follows(event) - 1).ok().and_then(|index| events.get(index));
@@ -108,7 +108,7 @@ pub(super) fn steps(events: &[HistoryEvent]) -> impl Iterator<Item = String> {
     })
 }
 
-/// The event that an event follows from: the first one, unless it names another.
+/// The id of the event that this event refers to, or 1 if it refers to none.
 fn follows(event: &HistoryEvent) -> i64 {
     let latest = |started: i64, scheduled: i64| if started > 0 { started } else { scheduled };
     match event.attributes.as_ref() {

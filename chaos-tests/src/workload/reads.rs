@@ -1,4 +1,4 @@
-//! Other ways to read what a history says: descriptions, the history from its end, the outcomes of updates.
+//! Checks other read APIs against the history: describe, reverse history and update outcomes.
 
 use std::time::Duration;
 
@@ -14,33 +14,33 @@ use perdure_proto::api::{
 
 use super::{
     Workload,
-    audit::{PAGE_SIZE, PATIENCE, Run, Runs, closed_as, result_of},
+    audit::{PAGE_SIZE, RETRY_LIMIT, Run, Runs, closed_as, result_of},
     calls::{SHORT_CALL, rpc},
     ledger::Part,
     messages::{execution, text},
     updates,
 };
 
-/// Of so many runs one is read in these ways too: they cost as much as the first.
+/// One in this many runs is checked, because these reads cost as much as the first.
 const ONE_IN: usize = 6;
 
-/// How an audit makes a call.
-const WITHIN: (usize, Duration, Duration) = (1, PATIENCE, SHORT_CALL);
+/// The first node, retry limit and deadline of the audit's calls.
+const WITHIN: (usize, Duration, Duration) = (1, RETRY_LIMIT, SHORT_CALL);
 
-pub(super) async fn judge(workload: &Workload, runs: &Runs) {
+pub(super) async fn verify(workload: &Workload, runs: &Runs) {
     for (run_id, run) in runs.iter().step_by(ONE_IN) {
-        judge_description(workload, run_id, run).await;
-        judge_backwards(workload, run_id, run).await;
-        judge_updates(workload, run_id, run).await;
+        verify_description(workload, run_id, run).await;
+        verify_backwards(workload, run_id, run).await;
+        verify_updates(workload, run_id, run).await;
     }
 }
 
-async fn judge_description(workload: &Workload, run_id: &str, run: &Run) {
+async fn verify_description(workload: &Workload, run_id: &str, run: &Run) {
     let request = DescribeWorkflowExecutionRequest {
         namespace: workload.0.namespace.clone(),
         execution: Some(execution(&run.workflow_id, run_id)),
     };
-    let answer = workload.repeat(WITHIN, &request, rpc!(describe_workflow_execution)).await;
+    let answer = workload.retry(WITHIN, &request, rpc!(describe_workflow_execution)).await;
     let Some(described) = workload.answered(&run.workflow_id, "describe", answer, &[]) else { return };
     let info = described.workflow_execution_info.unwrap_or_default();
     let is = run.events.last().map(HistoryEvent::event_type).and_then(closed_as);
@@ -55,7 +55,7 @@ async fn judge_description(workload: &Workload, run_id: &str, run: &Run) {
     }
 }
 
-async fn judge_backwards(workload: &Workload, run_id: &str, run: &Run) {
+async fn verify_backwards(workload: &Workload, run_id: &str, run: &Run) {
     let mut request = GetWorkflowExecutionHistoryReverseRequest {
         namespace: workload.0.namespace.clone(),
         execution: Some(execution(&run.workflow_id, run_id)),
@@ -64,8 +64,8 @@ async fn judge_backwards(workload: &Workload, run_id: &str, run: &Run) {
     };
     let mut events = Vec::new();
     loop {
-        let answer = workload.repeat(WITHIN, &request, rpc!(get_workflow_execution_history_reverse)).await;
-        let Some(page) = workload.answered(&run.workflow_id, "read it backwards", answer, &[]) else { return };
+        let answer = workload.retry(WITHIN, &request, rpc!(get_workflow_execution_history_reverse)).await;
+        let Some(page) = workload.answered(&run.workflow_id, "read its reverse history", answer, &[]) else { return };
         events.extend(page.history.unwrap_or_default().events);
         if page.next_page_token.is_empty() {
             break;
@@ -74,13 +74,17 @@ async fn judge_backwards(workload: &Workload, run_id: &str, run: &Run) {
     }
     events.reverse();
     if events != run.events {
-        let found = format!("run {run_id} has {} events, and {} or others backwards", run.events.len(), events.len());
+        let found = format!(
+            "the forward and reverse histories of run {run_id} differ: {} and {} events",
+            run.events.len(),
+            events.len()
+        );
         workload.broken(Invariant::StoredStateAgrees, &run.workflow_id, found);
     }
 }
 
-/// Whoever asks again what became of an update is told what the history has.
-async fn judge_updates(workload: &Workload, run_id: &str, run: &Run) {
+/// Checks that polling an update returns the outcome in the history.
+async fn verify_updates(workload: &Workload, run_id: &str, run: &Run) {
     for (part, result) in run.events.iter().filter_map(|event| result_of(&run.events, event)) {
         let Part::Update(update_id) = part else { continue };
         let request = PollWorkflowExecutionUpdateRequest {
@@ -92,11 +96,12 @@ async fn judge_updates(workload: &Workload, run_id: &str, run: &Run) {
             wait_policy: Some(WaitPolicy { lifecycle_stage: UpdateWorkflowExecutionLifecycleStage::Completed.into() }),
             ..Default::default()
         };
-        let answer = workload.repeat(WITHIN, &request, rpc!(poll_workflow_execution_update)).await;
-        let Some(response) = workload.answered(&run.workflow_id, "ask for an update", answer, &[]) else { continue };
+        let answer = workload.retry(WITHIN, &request, rpc!(poll_workflow_execution_update)).await;
+        let Some(response) = workload.answered(&run.workflow_id, "poll an update", answer, &[]) else { continue };
         let told = updates::success(response.outcome.as_ref()).map(|told| text(Some(told)));
         if told.as_ref() != Some(&result) {
-            let found = format!("update {update_id} of run {run_id} came to {result}, and is told as {told:?}");
+            let found =
+                format!("update {update_id} of run {run_id} has the result {result}, but a poll returns {told:?}");
             workload.broken(Invariant::StoredStateAgrees, &run.workflow_id, found);
         }
     }

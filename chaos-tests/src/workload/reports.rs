@@ -1,5 +1,4 @@
-//! What workers report of a try of an activity that they have: by its token, or by the ids of its activity, as somebody
-//! does who finishes it from elsewhere.
+//! Reports the progress and result of an activity attempt: by task token, or by id as in asynchronous completion.
 
 use bytes::Bytes;
 use perdure_proto::api::{
@@ -22,17 +21,17 @@ use super::{
 /// Reports on one activity.
 pub(super) struct Reporter {
     workload: Workload,
-    /// Decides which node is asked first.
+    /// Selects the node that is called first.
     first: usize,
     identity: String,
     pub(super) run_id: String,
     names: Names,
 }
 
-/// How an activity is named.
+/// How an activity is identified.
 enum Names {
     Token(Bytes),
-    /// Without a workflow id it is a standalone one.
+    /// The workflow id is empty for a standalone activity.
     Ids {
         workflow_id: String,
         activity_id: String,
@@ -40,7 +39,7 @@ enum Names {
 }
 
 impl Reporter {
-    /// For the worker `identity`, which was given this task.
+    /// Creates a reporter for the worker `identity`, which received this task.
     pub(super) fn new(
         workload: &Workload,
         first: usize,
@@ -76,7 +75,7 @@ impl Reporter {
         self.run_id.clone()
     }
 
-    /// It goes on. Gives whether it was asked to stop; `None` when nobody waits for it any more.
+    /// Records a heartbeat. Returns whether cancellation was requested, or `None` if the heartbeat failed.
     pub(super) async fn beats(&self) -> Option<bool> {
         let within = (self.first, ANSWER_WITHIN, SHORT_CALL);
         let (namespace, identity) = (self.namespace(), self.identity());
@@ -85,7 +84,7 @@ impl Reporter {
                 let task_token = token.clone();
                 let request =
                     RecordActivityTaskHeartbeatRequest { namespace, identity, task_token, ..Default::default() };
-                let answer = self.workload.repeat(within, &request, rpc!(record_activity_task_heartbeat)).await;
+                let answer = self.workload.retry(within, &request, rpc!(record_activity_task_heartbeat)).await;
                 answer.result.ok().map(|response| response.cancel_requested)
             }
             Names::Ids { workflow_id, activity_id } => {
@@ -97,13 +96,13 @@ impl Reporter {
                     activity_id: activity_id.clone(),
                     ..Default::default()
                 };
-                let answer = self.workload.repeat(within, &request, rpc!(record_activity_task_heartbeat_by_id)).await;
+                let answer = self.workload.retry(within, &request, rpc!(record_activity_task_heartbeat_by_id)).await;
                 answer.result.ok().map(|response| response.cancel_requested)
             }
         }
     }
 
-    /// It came to this result. Gives whether that was acknowledged.
+    /// Completes the activity. Returns true if that was acknowledged.
     pub(super) async fn completes(&self, result: &str) -> bool {
         let within = (self.first, ANSWER_WITHIN, SHORT_CALL);
         let (namespace, identity, result) = (self.namespace(), self.identity(), Some(payloads(result)));
@@ -117,7 +116,7 @@ impl Reporter {
                     result,
                     ..Default::default()
                 };
-                self.workload.repeat(within, &request, rpc!(respond_activity_task_completed)).await.result.is_ok()
+                self.workload.retry(within, &request, rpc!(respond_activity_task_completed)).await.result.is_ok()
             }
             Names::Ids { workflow_id, activity_id } => {
                 let request = RespondActivityTaskCompletedByIdRequest {
@@ -129,12 +128,12 @@ impl Reporter {
                     result,
                     ..Default::default()
                 };
-                self.workload.repeat(within, &request, rpc!(respond_activity_task_completed_by_id)).await.result.is_ok()
+                self.workload.retry(within, &request, rpc!(respond_activity_task_completed_by_id)).await.result.is_ok()
             }
         }
     }
 
-    /// The try failed. Without an answer it times out.
+    /// Fails the attempt. If the call does not get through, the attempt times out.
     pub(super) async fn fails(&self, failure: Failure) {
         let within = (self.first, ANSWER_WITHIN, SHORT_CALL);
         let (namespace, identity, failure) = (self.namespace(), self.identity(), Some(failure));
@@ -143,7 +142,7 @@ impl Reporter {
                 let task_token = token.clone();
                 let request =
                     RespondActivityTaskFailedRequest { namespace, identity, task_token, failure, ..Default::default() };
-                drop(self.workload.repeat(within, &request, rpc!(respond_activity_task_failed)).await);
+                drop(self.workload.retry(within, &request, rpc!(respond_activity_task_failed)).await);
             }
             Names::Ids { workflow_id, activity_id } => {
                 let request = RespondActivityTaskFailedByIdRequest {
@@ -155,12 +154,12 @@ impl Reporter {
                     failure,
                     ..Default::default()
                 };
-                drop(self.workload.repeat(within, &request, rpc!(respond_activity_task_failed_by_id)).await);
+                drop(self.workload.retry(within, &request, rpc!(respond_activity_task_failed_by_id)).await);
             }
         }
     }
 
-    /// It has stopped, as it was asked to. Without an answer it times out.
+    /// Confirms the cancellation. If the call does not get through, the attempt times out.
     pub(super) async fn stops(&self) {
         let within = (self.first, ANSWER_WITHIN, SHORT_CALL);
         let (namespace, identity) = (self.namespace(), self.identity());
@@ -169,7 +168,7 @@ impl Reporter {
                 let task_token = token.clone();
                 let request =
                     RespondActivityTaskCanceledRequest { namespace, identity, task_token, ..Default::default() };
-                drop(self.workload.repeat(within, &request, rpc!(respond_activity_task_canceled)).await);
+                drop(self.workload.retry(within, &request, rpc!(respond_activity_task_canceled)).await);
             }
             Names::Ids { workflow_id, activity_id } => {
                 let request = RespondActivityTaskCanceledByIdRequest {
@@ -180,7 +179,7 @@ impl Reporter {
                     activity_id: activity_id.clone(),
                     ..Default::default()
                 };
-                drop(self.workload.repeat(within, &request, rpc!(respond_activity_task_canceled_by_id)).await);
+                drop(self.workload.retry(within, &request, rpc!(respond_activity_task_canceled_by_id)).await);
             }
         }
     }

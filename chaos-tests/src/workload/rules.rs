@@ -1,4 +1,4 @@
-//! Workflow rules of a namespace. Where they are not allowed, they are refused all alike.
+//! Tests workflow rules. If they are disabled, every call returns `UNIMPLEMENTED`.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use perdure_proto::api::{
 use tonic::Code;
 
 use super::{
-    PATIENCE, Workload,
+    RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, rpc},
     messages::execution,
 };
@@ -25,9 +25,9 @@ use super::{
 /// The id of the rule.
 const RULE: &str = "hold-everything";
 
-/// Makes a rule, finds it and deletes it.
+/// Creates, describes, lists, triggers and deletes a rule.
 pub(super) async fn session(workload: &Workload, namespace: &str) {
-    let patiently: (usize, Duration, Duration) = (2, PATIENCE, SHORT_CALL);
+    let retry_options: (usize, Duration, Duration) = (2, RETRY_LIMIT, SHORT_CALL);
     let trigger = ActivityStartingTrigger { predicate: "ActivityType = 'nothing'".to_owned() };
     let request = CreateWorkflowRuleRequest {
         namespace: namespace.to_owned(),
@@ -40,22 +40,22 @@ pub(super) async fn session(workload: &Workload, namespace: &str) {
         request_id: format!("{namespace}/{RULE}"),
         ..Default::default()
     };
-    // One that an attempt without an answer has made, or deleted, is refused like any bad request.
-    let fair = |ambiguous| {
+    // If an attempt with an unknown outcome created or deleted the rule, the retry gets `INVALID_ARGUMENT`.
+    let allowed = |ambiguous| {
         if ambiguous { vec![Code::Unimplemented, Code::InvalidArgument] } else { vec![Code::Unimplemented] }
     };
-    let made = workload.repeat(patiently, &request, rpc!(create_workflow_rule)).await;
+    let made = workload.retry(retry_options, &request, rpc!(create_workflow_rule)).await;
     let known = made.result.is_ok() || made.ambiguous;
-    let again = fair(made.ambiguous);
-    workload.answered(namespace, "make a rule", made, &again);
+    let again = allowed(made.ambiguous);
+    workload.answered(namespace, "create a rule", made, &again);
 
     let request = DescribeWorkflowRuleRequest { namespace: namespace.to_owned(), rule_id: RULE.to_owned() };
-    let described = workload.repeat(patiently, &request, rpc!(describe_workflow_rule)).await;
-    workload.answered(namespace, "describe a rule", described, &fair(false));
+    let described = workload.retry(retry_options, &request, rpc!(describe_workflow_rule)).await;
+    workload.answered(namespace, "describe a rule", described, &allowed(false));
 
     let request = ListWorkflowRulesRequest { namespace: namespace.to_owned(), ..Default::default() };
-    let listed = workload.repeat(patiently, &request, rpc!(list_workflow_rules)).await;
-    if let Some(listed) = workload.answered(namespace, "list rules", listed, &fair(false))
+    let listed = workload.retry(retry_options, &request, rpc!(list_workflow_rules)).await;
+    if let Some(listed) = workload.answered(namespace, "list rules", listed, &allowed(false))
         && known
         && listed.rules.iter().all(|rule| rule.spec.as_ref().is_none_or(|spec| spec.id != RULE))
     {
@@ -67,11 +67,11 @@ pub(super) async fn session(workload: &Workload, namespace: &str) {
         execution: Some(execution(namespace, "")),
         ..Default::default()
     };
-    let triggered = workload.repeat(patiently, &request, rpc!(trigger_workflow_rule)).await;
-    workload.answered(namespace, "trigger a rule", triggered, &fair(false));
+    let triggered = workload.retry(retry_options, &request, rpc!(trigger_workflow_rule)).await;
+    workload.answered(namespace, "trigger a rule", triggered, &allowed(false));
 
     let request = DeleteWorkflowRuleRequest { namespace: namespace.to_owned(), rule_id: RULE.to_owned() };
-    let deleted = workload.repeat(patiently, &request, rpc!(delete_workflow_rule)).await;
-    let again = fair(deleted.ambiguous);
+    let deleted = workload.retry(retry_options, &request, rpc!(delete_workflow_rule)).await;
+    let again = allowed(deleted.ambiguous);
     workload.answered(namespace, "delete a rule", deleted, &again);
 }

@@ -1,4 +1,4 @@
-//! A client's time with a schedule: it starts workflows, is changed, and goes.
+//! Tests the life cycle of a schedule: it starts workflows, is updated and is deleted.
 
 use std::time::Duration;
 
@@ -21,28 +21,28 @@ use tokio::time::{Instant, sleep};
 use tonic::Code;
 
 use super::{
-    PATIENCE, Workload,
+    RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, rpc},
+    commands::{TASK_TIMEOUT, TYPE, input},
     messages,
-    orders::{TASK_TIMEOUT, TYPE, input},
     script::Script,
 };
 
-/// How often the schedule starts a workflow, at first and after it was changed.
+/// The schedule's interval, before and after the update.
 const EVERY: Duration = Duration::from_secs(4);
 const THEN_EVERY: Duration = Duration::from_secs(3600);
 
-/// The time that a trigger names. Ids have the second in them, and by a clock that was set back the present one may be that
-/// of a workflow that still runs.
+/// The nominal time of the trigger. Workflow ids contain the time in seconds, so after a clock was set back the current
+/// time could collide with a running workflow.
 const TRIGGERED_FOR: perdure_proto::Timestamp = perdure_proto::Timestamp { seconds: 1, nanos: 0 };
 
-/// How long a schedule may take to do what it has to: longer than any fault.
+/// How long a schedule may take to act: longer than any fault.
 const DOES_WITHIN: Duration = Duration::from_secs(120);
 
-/// Pause between two looks at it.
-const LOOKS_EVERY: Duration = Duration::from_millis(500);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Decides which node is asked first.
+/// The node that is called first.
 const FIRST: usize = 2;
 
 struct Planner {
@@ -50,7 +50,7 @@ struct Planner {
     schedule_id: String,
 }
 
-/// All that befalls a schedule in its life.
+/// Takes a schedule through its life cycle.
 pub(super) async fn session(workload: Workload) {
     let schedule_id = workload.schedule_id();
     let planner = Planner { workload, schedule_id };
@@ -70,8 +70,8 @@ pub(super) async fn session(workload: Workload) {
 }
 
 impl Planner {
-    fn patiently(&self) -> (usize, Duration, Duration) {
-        (FIRST, PATIENCE, SHORT_CALL)
+    fn retry_options(&self) -> (usize, Duration, Duration) {
+        (FIRST, RETRY_LIMIT, SHORT_CALL)
     }
 
     fn namespace(&self) -> String {
@@ -110,23 +110,23 @@ impl Planner {
             request_id: format!("{}/create", self.schedule_id),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(create_schedule)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(create_schedule)).await;
         self.workload.answered(&self.schedule_id, "create", answer, &[]);
     }
 
-    /// `None` when there is none.
+    /// `None` if the schedule does not exist.
     async fn described(&self) -> Option<DescribeScheduleResponse> {
         let request = DescribeScheduleRequest { namespace: self.namespace(), schedule_id: self.schedule_id.clone() };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(describe_schedule)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(describe_schedule)).await;
         self.workload.answered(&self.schedule_id, "describe", answer, &[Code::NotFound])
     }
 
-    /// Waits until it has started so many workflows.
+    /// Waits until the schedule has started `wanted` workflows.
     async fn started(&self, wanted: i64) {
         let give_up = Instant::now() + DOES_WITHIN;
         loop {
             let Some(described) = self.described().await else {
-                return self.broken(Invariant::NothingAcknowledgedIsLost, "it is not there".to_owned());
+                return self.broken(Invariant::NothingAcknowledgedIsLost, "it does not exist".to_owned());
             };
             let started = described.info.as_ref().map_or(0, |info| info.action_count);
             if started >= wanted {
@@ -135,7 +135,7 @@ impl Planner {
             if Instant::now() > give_up {
                 return self.broken(Invariant::EverythingEnds, format!("it started {started} workflows, not {wanted}"));
             }
-            sleep(LOOKS_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -148,12 +148,12 @@ impl Planner {
             start_time: Some(begin),
             end_time: Some(end),
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(list_schedule_matching_times)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(list_schedule_matching_times)).await;
         let Some(times) = self.workload.answered(&self.schedule_id, "list times", answer, &[]) else { return };
         let gaps =
             times.start_time.windows(2).all(|two| two[1].seconds - two[0].seconds == EVERY.as_secs().cast_signed());
         if times.start_time.is_empty() || !gaps {
-            self.broken(Invariant::ListsAgree, format!("of a minute its times are {:?}", times.start_time));
+            self.broken(Invariant::ListsAgree, format!("its matching times in one minute are {:?}", times.start_time));
         }
     }
 
@@ -163,12 +163,12 @@ impl Planner {
 
     async fn unlisted(&self) -> Option<String> {
         let request = ListSchedulesRequest { namespace: self.namespace(), ..Default::default() };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(list_schedules)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(list_schedules)).await;
         let listed = self.workload.answered(&self.schedule_id, "list", answer, &[])?;
         let request = CountSchedulesRequest { namespace: self.namespace(), ..Default::default() };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(count_schedules)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(count_schedules)).await;
         let count = self.workload.answered(&self.schedule_id, "count", answer, &[])?.count;
-        // On a cluster that others use there may be more of them.
+        // A shared cluster may have other schedules too.
         let there = listed.schedules.iter().any(|entry| entry.schedule_id == self.schedule_id);
         let lacks = count == 0 || (!there && listed.next_page_token.is_empty());
         lacks.then(|| format!("it is listed: {there}; {count} are counted"))
@@ -182,7 +182,7 @@ impl Planner {
             request_id: format!("{}/{what}", self.schedule_id),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(patch_schedule)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(patch_schedule)).await;
         self.workload.answered(&self.schedule_id, what, answer, &[]);
     }
 
@@ -190,16 +190,16 @@ impl Planner {
         self.patch(what, SchedulePatch { pause: "chaos".to_owned(), ..Default::default() }).await;
     }
 
-    /// Pauses it for so long that its timer fires for nothing, and waits until it acts again afterwards.
+    /// Pauses the schedule for longer than its interval, unpauses it, and waits for its next action.
     async fn resumes(&self) {
         self.pause("pause").await;
-        sleep(EVERY + LOOKS_EVERY).await;
+        sleep(EVERY + POLL_INTERVAL).await;
         let Some(paused) = self.described().await else { return };
         self.patch("unpause", SchedulePatch { unpause: "chaos".to_owned(), ..Default::default() }).await;
         self.started(paused.info.map_or(0, |info| info.action_count) + 1).await;
     }
 
-    /// Has it start workflows rarely, and leaves it paused.
+    /// Updates the schedule to a long interval and leaves it paused.
     async fn change(&self) {
         let state = perdure_proto::api::schedule::ScheduleState { paused: true, ..Default::default() };
         let request = UpdateScheduleRequest {
@@ -209,27 +209,27 @@ impl Planner {
             request_id: format!("{}/update", self.schedule_id),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(update_schedule)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(update_schedule)).await;
         self.workload.answered(&self.schedule_id, "update", answer, &[]);
     }
 
-    /// Until when looks may miss what was done: a node that is cut off answers with what had been.
+    /// Until when reads may be stale: a partitioned node answers from its old state.
     fn stale_until(&self) -> Instant {
         Instant::now() + if self.workload.0.load.calm { Duration::ZERO } else { DOES_WITHIN }
     }
 
-    /// Looks until the schedule is gone.
+    /// Polls until the schedule is gone.
     async fn is_gone(&self) {
         let give_up = self.stale_until();
         while self.described().await.is_some() {
             if Instant::now() >= give_up {
-                return self.broken(Invariant::DeletedIsGone, "it was deleted, and is still there".to_owned());
+                return self.broken(Invariant::DeletedIsGone, "it was deleted but still exists".to_owned());
             }
-            sleep(LOOKS_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Looks until the change is there.
+    /// Polls until the update is visible.
     async fn changed(&self) -> Option<DescribeScheduleResponse> {
         let give_up = self.stale_until();
         loop {
@@ -241,11 +241,11 @@ impl Planner {
             }
             if Instant::now() >= give_up {
                 let found =
-                    format!("it was paused and changed to every {THEN_EVERY:?}, and is {:?}", described.schedule);
+                    format!("it was paused and changed to every {THEN_EVERY:?}, but is {:?}", described.schedule);
                 self.broken(Invariant::NothingAcknowledgedIsLost, found);
                 return Some(described);
             }
-            sleep(LOOKS_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -255,8 +255,8 @@ impl Planner {
             schedule_id: self.schedule_id.clone(),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(delete_schedule)).await;
-        let fair: &[Code] = if answer.ambiguous { &[Code::NotFound] } else { &[] };
-        self.workload.answered(&self.schedule_id, "delete", answer, fair);
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(delete_schedule)).await;
+        let allowed: &[Code] = if answer.ambiguous { &[Code::NotFound] } else { &[] };
+        self.workload.answered(&self.schedule_id, "delete", answer, allowed);
     }
 }

@@ -1,87 +1,87 @@
-//! What a workflow does, as its input says it: any worker can take it up anywhere.
+//! The script of a workflow. It is the workflow's input, so any worker can run it.
 
 use std::collections::BTreeSet;
 
 use perdure_kernel::Random;
 use serde::{Deserialize, Serialize};
 
-/// Steps of one run, at most.
+/// The most random steps in a script.
 const STEPS_MAX: u64 = 4;
 
-/// Activities side by side, at most.
-const SIDE_BY_SIDE_MAX: u64 = 3;
+/// The most parallel activities in a step.
+const CONCURRENCY_MAX: u64 = 3;
 
 /// What a workflow does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Script {
-    /// One after the other.
+    /// The steps, in order.
     pub steps: Vec<Step>,
-    /// Signals that earlier runs of the chain have had.
+    /// The signals that earlier runs of the chain received.
     pub signals_before: BTreeSet<String>,
-    /// How many runs of the chain there were before.
+    /// The number of earlier runs in the chain.
     pub chapter: u32,
     /// How it ends.
     #[serde(default)]
     pub planned_end: PlannedEnd,
 }
 
-/// How a workflow ends that another one began.
+/// How a child workflow ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PlannedEnd {
-    /// It does all that it has to.
+    /// It runs its steps and completes.
     #[default]
     Completes,
-    /// It does, and fails then.
+    /// It runs its steps and fails.
     Fails,
-    /// It waits for ever, and its time runs out.
+    /// It blocks until its run timeout.
     TimesOut,
-    /// It waits for ever, and somebody ends it.
+    /// It blocks until it is terminated.
     IsTerminated,
-    /// It waits for ever, and its parent asks it to stop.
+    /// It blocks until its parent cancels it.
     IsCancelled,
     /// It waits until its parent sends it a signal.
     IsSignaled,
 }
 
-/// Something that a workflow waits for.
+/// A step of a workflow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// All of these.
+    /// Runs these activities in parallel and waits for all.
     Activities(Vec<Task>),
-    /// So many milliseconds.
+    /// Sleeps for this many milliseconds.
     Timer(u64),
-    /// This, or so many milliseconds. What is late is cancelled.
+    /// Races an activity against a timer of this many milliseconds. The loser is cancelled.
     Limited(Task, u64),
-    /// Nothing: a marker, a search attribute and a memo are written down.
+    /// Records a marker, a search attribute and a memo, without waiting.
     Notes,
-    /// Answers to a signal and a request to stop that are sent to nobody.
+    /// Signals and cancels a workflow that does not exist, and waits for both failures.
     Strangers,
-    /// A child that does this.
+    /// Runs a child workflow with this script.
     Child(Script),
-    /// So many different signals since the chain began.
+    /// Waits until the chain has received this many distinct signals.
     Signals(usize),
-    /// Nothing: the rest is done by a new run.
+    /// Continues as new with the remaining steps.
     ContinueAsNew,
 }
 
 /// What an activity does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Task {
-    /// So many tries fail.
+    /// The number of attempts that fail.
     pub fails: u32,
-    /// So many tries after that are never answered.
+    /// The number of attempts after those that never respond.
     pub vanishes: u32,
-    /// Heartbeats of a try that succeeds.
+    /// The number of heartbeats of a successful attempt.
     pub beats: u32,
-    /// Tries at most; 0 for as many as it takes.
+    /// The maximum number of attempts, or 0 for no limit.
     pub tries_max: u32,
-    /// Whether it waits in a queue that no worker asks, until its time runs out.
+    /// True if it is scheduled on a queue that no worker polls, and so times out.
     #[serde(default)]
     pub unwanted: bool,
 }
 
 impl Script {
-    /// Something to do. It waits for all of the `signals`.
+    /// A random script that waits for `signals` signals.
     pub fn draw(random: &mut impl Random, signals: usize) -> Self {
         let mut steps = Self::some_steps(random, true);
         if signals > 0 {
@@ -99,7 +99,7 @@ impl Script {
         let count = 1 + random.below(STEPS_MAX);
         (0..count)
             .map(|_| match random.below(if with_children { 13 } else { 10 }) {
-                0..4 => Step::Activities((0..=random.below(SIDE_BY_SIDE_MAX)).map(|_| Task::draw(random)).collect()),
+                0..4 => Step::Activities((0..=random.below(CONCURRENCY_MAX)).map(|_| Task::draw(random)).collect()),
                 4..6 => Step::Timer(1 + random.below(4000)),
                 6 | 7 => Step::Limited(Task::draw(random), 1 + random.below(1500)),
                 8 => Step::Notes,
@@ -110,14 +110,14 @@ impl Script {
     }
 
     fn child(random: &mut impl Random) -> Self {
-        let fates = [
+        let ends = [
             PlannedEnd::Fails,
             PlannedEnd::TimesOut,
             PlannedEnd::IsTerminated,
             PlannedEnd::IsCancelled,
             PlannedEnd::IsSignaled,
         ];
-        let planned_end = usize::try_from(random.below(10)).ok().and_then(|index| fates.get(index)).copied();
+        let planned_end = usize::try_from(random.below(10)).ok().and_then(|index| ends.get(index)).copied();
         let planned_end = planned_end.unwrap_or_default();
         let steps = match planned_end {
             PlannedEnd::Completes | PlannedEnd::Fails => Self::some_steps(random, false),
@@ -128,8 +128,8 @@ impl Script {
         Self { steps, planned_end, ..Self::default() }
     }
 
-    /// Leaves out what a run cannot begin again that takes the place of one with a part of its history: a child of that
-    /// one would wait for its parent for ever.
+    /// Removes the steps that a run cannot repeat after a reset: a child of the original run would wait forever for its
+    /// parent.
     pub fn make_repeatable(&mut self) {
         self.steps.retain(|step| match step {
             Step::ContinueAsNew => false,
@@ -138,12 +138,12 @@ impl Script {
         });
     }
 
-    /// Whether all of it is done by one run.
+    /// True if the script has no continue-as-new.
     pub fn is_one_run(&self) -> bool {
         !self.steps.contains(&Step::ContinueAsNew)
     }
 
-    /// What the next run of the chain does, which has had these `signals`.
+    /// The script of the next run of a chain that has received `signals`.
     pub fn rest(&self, from: usize, signals: BTreeSet<String>) -> Self {
         Self {
             steps: self.steps[from..].to_vec(),
@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_repeats_its_script_and_the_text_gives_it_back() {
+    fn scripts_are_deterministic_and_round_trip_through_json() {
         for seed in 0..200 {
             let script = Script::draw(&mut SplitMix::new(seed), 2);
             assert_eq!(script, Script::draw(&mut SplitMix::new(seed), 2));

@@ -1,4 +1,4 @@
-//! A client's time with an activity that belongs to no workflow.
+//! The client of one standalone activity.
 
 use std::time::Duration;
 
@@ -10,27 +10,27 @@ use perdure_proto::api::{
 use tokio::time::sleep;
 
 use super::{
-    PATIENCE, Workload,
+    RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, WAIT, rpc},
+    commands::{ATTEMPT_TIMEOUT, TYPE, retries},
     ledger::Standalone,
     messages,
-    orders::{TRY_TIMEOUT, TYPE, retries},
     script::Task,
 };
 
-/// How long an activity that will be stopped is left alone.
+/// How long an activity runs before it is cancelled or terminated.
 const LEFT_ALONE: Duration = Duration::from_millis(700);
 
-/// What befalls an activity.
+/// What happens to an activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PlannedEnd {
-    /// Nothing.
+    /// It completes undisturbed.
     Completes,
-    /// It is sent where no worker is, until an operator notices.
+    /// It is started on a queue that no worker polls, and an operator moves it.
     GoesAstray,
-    /// It is asked to stop.
+    /// It is cancelled.
     IsCancelled,
-    /// It is stopped.
+    /// It is terminated.
     IsTerminated,
     /// It is deleted once it has completed.
     IsDeleted,
@@ -39,7 +39,7 @@ enum PlannedEnd {
 impl PlannedEnd {
     const ALL: [Self; 5] = [Self::Completes, Self::GoesAstray, Self::IsCancelled, Self::IsTerminated, Self::IsDeleted];
 
-    /// Whether it comes to a result, whatever happens.
+    /// True if it must complete with a result, whatever the faults.
     fn has_result(self) -> bool {
         match self {
             Self::Completes | Self::GoesAstray | Self::IsDeleted => true,
@@ -49,45 +49,45 @@ impl PlannedEnd {
 }
 
 /// An activity that a client has started.
-pub(super) struct Solo {
+pub(super) struct ActivityClient {
     pub(super) workload: Workload,
-    /// Decides which node is asked first.
+    /// Selects the node that is called first.
     pub(super) first: usize,
     pub(super) activity_id: String,
     pub(super) run_id: String,
 }
 
-/// Begins an activity and waits for its outcome.
+/// Starts an activity and waits for its outcome.
 pub(super) async fn session(workload: Workload, number: u32) {
     let planned_end = match PlannedEnd::ALL[number as usize % PlannedEnd::ALL.len()] {
         PlannedEnd::GoesAstray if !workload.0.load.operators => PlannedEnd::Completes,
         planned_end => planned_end,
     };
-    let Some(solo) = start(workload, number, planned_end).await else { return };
+    let Some(client) = start(workload, number, planned_end).await else { return };
     match planned_end {
         PlannedEnd::Completes | PlannedEnd::IsDeleted => {}
-        PlannedEnd::GoesAstray => solo.put_right().await,
+        PlannedEnd::GoesAstray => client.put_right().await,
         PlannedEnd::IsCancelled => {
             sleep(LEFT_ALONE).await;
-            solo.cancel().await;
+            client.cancel().await;
         }
         PlannedEnd::IsTerminated => {
             sleep(LEFT_ALONE).await;
-            solo.terminate().await;
+            client.terminate().await;
         }
     }
-    solo.wait(planned_end).await;
+    client.wait(planned_end).await;
     if planned_end == PlannedEnd::IsDeleted {
-        solo.delete().await;
+        client.delete().await;
     }
 }
 
-/// Begins an activity that nobody interferes with.
-pub(super) async fn start_plain(workload: Workload, number: u32) -> Option<Solo> {
+/// Starts an activity that no operator interferes with.
+pub(super) async fn start_plain(workload: Workload, number: u32) -> Option<ActivityClient> {
     start(workload, number, PlannedEnd::Completes).await
 }
 
-async fn start(workload: Workload, number: u32, planned_end: PlannedEnd) -> Option<Solo> {
+async fn start(workload: Workload, number: u32, planned_end: PlannedEnd) -> Option<ActivityClient> {
     let activity_id = format!("{}-activity-{number}", workload.0.queue);
     workload.0.ledger.borrow_mut().activities.entry(activity_id.clone()).or_default();
     let queue = match planned_end {
@@ -96,7 +96,7 @@ async fn start(workload: Workload, number: u32, planned_end: PlannedEnd) -> Opti
             workload.0.queue.clone()
         }
     };
-    // There has to be something left to stop.
+    // Heartbeats keep it running long enough to be stopped.
     let task = Task { beats: if planned_end.has_result() { 0 } else { 8 }, ..Task::default() };
     let request = StartActivityExecutionRequest {
         namespace: workload.0.namespace.clone(),
@@ -105,20 +105,20 @@ async fn start(workload: Workload, number: u32, planned_end: PlannedEnd) -> Opti
         activity_id: activity_id.clone(),
         activity_type: Some(ActivityType { name: TYPE.to_owned() }),
         task_queue: Some(messages::normal_queue(&queue)),
-        start_to_close_timeout: Some(messages::duration(TRY_TIMEOUT)),
+        start_to_close_timeout: Some(messages::duration(ATTEMPT_TIMEOUT)),
         retry_policy: Some(retries(0)),
         input: Some(messages::payloads(&serde_json::to_string(&task).unwrap_or_default())),
         ..Default::default()
     };
     let first = number as usize;
-    let answer = workload.repeat((first, PATIENCE, SHORT_CALL), &request, rpc!(start_activity_execution)).await;
+    let answer = workload.retry((first, RETRY_LIMIT, SHORT_CALL), &request, rpc!(start_activity_execution)).await;
     let run_id = workload.answered(&activity_id, "start", answer, &[])?.run_id;
-    let solo = Solo { workload, first, activity_id, run_id };
-    solo.change(|activity| activity.run_id = Some(solo.run_id.clone()));
-    Some(solo)
+    let client = ActivityClient { workload, first, activity_id, run_id };
+    client.change(|activity| activity.run_id = Some(client.run_id.clone()));
+    Some(client)
 }
 
-impl Solo {
+impl ActivityClient {
     pub(super) fn change(&self, change: impl FnOnce(&mut Standalone)) {
         change(self.workload.0.ledger.borrow_mut().activities.entry(self.activity_id.clone()).or_default());
     }
@@ -130,9 +130,9 @@ impl Solo {
             run_id: self.run_id.clone(),
         };
         loop {
-            let answer = self.workload.repeat((self.first, PATIENCE, WAIT), &request, rpc!(poll_activity_execution));
+            let answer = self.workload.retry((self.first, RETRY_LIMIT, WAIT), &request, rpc!(poll_activity_execution));
             let Some(response) = self.workload.answered(&self.activity_id, "wait", answer.await, &[]) else { return };
-            // Without an outcome the server ended the wait, and the activity is still open.
+            // Without an outcome, the long poll timed out and the activity is still open.
             let Some(value) = response.outcome.and_then(|outcome| outcome.value) else { continue };
             let outcome = outcome(value);
             if let Err(failure) = &outcome
@@ -145,7 +145,7 @@ impl Solo {
     }
 }
 
-/// The result, or why there is none.
+/// The result, or the failure message.
 pub(super) fn outcome(value: Value) -> Result<String, String> {
     match value {
         Value::Result(result) => Ok(messages::text(Some(&result))),

@@ -1,4 +1,4 @@
-//! What is told about task queues, and how one is configured.
+//! Checks the APIs that describe and configure task queues.
 
 use std::time::Duration;
 
@@ -15,15 +15,15 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     Workload,
-    audit::PATIENCE,
+    audit::RETRY_LIMIT,
     calls::{SHORT_CALL, rpc},
     messages::normal_queue,
 };
 
-/// Workers come back to a queue within this time, wherever it has gone.
+/// Workers poll a queue again within this time, even after it has moved.
 const POLLED_WITHIN: Duration = Duration::from_secs(60);
 
-/// Tasks a second that a queue of its own is limited to.
+/// The rate limit that is set on a separate queue, in tasks per second.
 const RATE: f32 = 5.0;
 
 async fn describe(workload: &Workload, queue: &str, kind: TaskQueueType) -> Option<DescribeTaskQueueResponse> {
@@ -35,18 +35,18 @@ async fn describe(workload: &Workload, queue: &str, kind: TaskQueueType) -> Opti
         report_stats: true,
         ..Default::default()
     };
-    let answer = workload.repeat((0, PATIENCE, SHORT_CALL), &request, rpc!(describe_task_queue)).await;
+    let answer = workload.retry((0, RETRY_LIMIT, SHORT_CALL), &request, rpc!(describe_task_queue)).await;
     workload.answered(queue, "describe", answer, &[])
 }
 
-pub(super) async fn judge(workload: &Workload) {
-    judge_pollers(workload).await;
-    judge_partitions(workload).await;
-    judge_config(workload).await;
+pub(super) async fn verify(workload: &Workload) {
+    verify_pollers(workload).await;
+    verify_partitions(workload).await;
+    verify_config(workload).await;
 }
 
-/// The workload's own queue has workers.
-async fn judge_pollers(workload: &Workload) {
+/// Checks that the workload's queue has pollers.
+async fn verify_pollers(workload: &Workload) {
     let queue = &workload.0.queue;
     let give_up = Instant::now() + POLLED_WITHIN;
     loop {
@@ -55,20 +55,20 @@ async fn judge_pollers(workload: &Workload) {
             return;
         }
         if Instant::now() > give_up {
-            return workload.broken(Invariant::EverythingEnds, queue, "no worker is shown to poll it");
+            return workload.broken(Invariant::EverythingEnds, queue, "it reports no pollers");
         }
         sleep(Duration::from_millis(500)).await;
     }
 }
 
-/// Every partition is somewhere.
-async fn judge_partitions(workload: &Workload) {
+/// Checks that every partition has an owner.
+async fn verify_partitions(workload: &Workload) {
     let queue = &workload.0.queue;
     let request = ListTaskQueuePartitionsRequest {
         namespace: workload.0.namespace.clone(),
         task_queue: Some(normal_queue(queue)),
     };
-    let answer = workload.repeat((0, PATIENCE, SHORT_CALL), &request, rpc!(list_task_queue_partitions)).await;
+    let answer = workload.retry((0, RETRY_LIMIT, SHORT_CALL), &request, rpc!(list_task_queue_partitions)).await;
     let Some(listed) = workload.answered(queue, "list its partitions", answer, &[]) else { return };
     for partitions in [listed.workflow_task_queue_partitions, listed.activity_task_queue_partitions] {
         if partitions.is_empty() || partitions.iter().any(|partition| partition.owner_host_name.is_empty()) {
@@ -77,8 +77,8 @@ async fn judge_partitions(workload: &Workload) {
     }
 }
 
-/// A queue that nothing else uses keeps the limit that it is given.
-async fn judge_config(workload: &Workload) {
+/// Checks that an otherwise unused queue keeps the rate limit that is set on it.
+async fn verify_config(workload: &Workload) {
     let queue = format!("{}-limited", workload.0.queue);
     let limit = RateLimit { requests_per_second: RATE };
     let request = UpdateTaskQueueConfigRequest {
@@ -88,14 +88,14 @@ async fn judge_config(workload: &Workload) {
         update_queue_rate_limit: Some(RateLimitUpdate { rate_limit: Some(limit), ..Default::default() }),
         ..Default::default()
     };
-    let answer = workload.repeat((0, PATIENCE, SHORT_CALL), &request, rpc!(update_task_queue_config)).await;
+    let answer = workload.retry((0, RETRY_LIMIT, SHORT_CALL), &request, rpc!(update_task_queue_config)).await;
     if workload.answered(&queue, "limit its rate", answer, &[]).is_none() {
         return;
     }
     let Some(described) = describe(workload, &queue, TaskQueueType::Activity).await else { return };
     let told = described.config.and_then(|config| config.queue_rate_limit).and_then(|told| told.rate_limit);
     if told != Some(limit) {
-        let found = format!("it was limited to {limit:?}, and is told to have {told:?}");
+        let found = format!("it was limited to {limit:?}, but reports {told:?}");
         workload.broken(Invariant::NothingAcknowledgedIsLost, &queue, found);
     }
 }

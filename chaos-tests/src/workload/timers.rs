@@ -1,4 +1,4 @@
-//! When the timers of a history may have fired.
+//! Checks that the timers of a history fired neither early nor late.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -7,29 +7,29 @@ use perdure_proto::api::history::{HistoryEvent, history_event::Attributes};
 
 use super::histories::is_reset;
 
-/// After the last fault every shard has an owner that works within this time.
+/// Every shard has a working owner within this time after the last fault.
 const RECOVERS_WITHIN: Duration = Duration::from_secs(30);
 
 /// How late timers may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimerTolerance {
-    /// Nothing has failed since. A timer that was due earlier counts as due then.
+    /// When the last fault ended. A timer that was due earlier counts as due then.
     pub since: Timestamp,
-    /// A timer fires so long after it is due, at the latest.
+    /// The longest allowed delay after the due time.
     pub within: Duration,
 }
 
 impl TimerTolerance {
-    /// Of a cluster that was made whole at `healed`, and whose clocks are wrong by up to `skew`.
+    /// The tolerance for a cluster whose faults ended at `healed`, and whose clocks are off by up to `skew`.
     pub fn after_faults(healed: Timestamp, skew: Duration) -> Self {
         Self { since: healed, within: RECOVERS_WITHIN + skew }
     }
 }
 
-/// Timers of a run that fired too early or, if that is promised, too late.
-pub(super) fn flaws(events: &[HistoryEvent], promised: Option<TimerTolerance>) -> Vec<(Invariant, String)> {
-    let (mut due_at, mut flaws) = (BTreeMap::new(), Vec::new());
-    // A run that a reset has made takes over timers whose time has passed.
+/// The timers of a run that fired early or, if a tolerance is given, late.
+pub(super) fn violations(events: &[HistoryEvent], tolerance: Option<TimerTolerance>) -> Vec<(Invariant, String)> {
+    let (mut due_at, mut violations) = (BTreeMap::new(), Vec::new());
+    // A run created by a reset inherits timers that are already overdue.
     let mut made = Timestamp::default();
     for event in events {
         let at = event.event_time.as_ref().map(Timestamp::from_proto).unwrap_or_default();
@@ -40,22 +40,22 @@ pub(super) fn flaws(events: &[HistoryEvent], promised: Option<TimerTolerance>) -
             Some(_) if is_reset(event) => made = at,
             Some(Attributes::TimerFiredEventAttributes(timer)) => {
                 let Some(&due) = due_at.get(&timer.started_event_id) else {
-                    flaws.push((Invariant::TimersAreNotEarly, format!("not started, fired at {at}")));
+                    violations.push((Invariant::TimersAreNotEarly, format!("not started, fired at {at}")));
                     continue;
                 };
                 let found = || format!("due at {due}, fired at {at}");
                 if at < due {
-                    flaws.push((Invariant::TimersAreNotEarly, found()));
-                } else if promised
+                    violations.push((Invariant::TimersAreNotEarly, found()));
+                } else if tolerance
                     .is_some_and(|TimerTolerance { since, within }| at > due.max(made).max(since) + within)
                 {
-                    flaws.push((Invariant::TimersAreNotLate, found()));
+                    violations.push((Invariant::TimersAreNotLate, found()));
                 }
             }
             _ => {}
         }
     }
-    flaws
+    violations
 }
 
 #[cfg(test)]
@@ -86,8 +86,8 @@ mod tests {
                 event(10, Attributes::TimerStartedEventAttributes(TimerStartedEventAttributes::default())),
                 event(fired, Attributes::TimerFiredEventAttributes(TimerFiredEventAttributes::default())),
             ];
-            let promised = healed.map(|at| TimerTolerance { since: second(at), within: Duration::from_secs(5) });
-            let found = flaws(&events, promised).pop().map(|(invariant, _)| invariant);
+            let tolerance = healed.map(|at| TimerTolerance { since: second(at), within: Duration::from_secs(5) });
+            let found = violations(&events, tolerance).pop().map(|(invariant, _)| invariant);
             assert_eq!(found, expected, "fired at {fired}, healed at {healed:?}");
         }
     }

@@ -1,4 +1,4 @@
-//! What a worker answers to the updates that come with a workflow task: each is accepted and completed at once.
+//! A worker's responses to the updates in a workflow task: each is accepted and completed at once.
 
 use perdure_proto::{
     Any,
@@ -17,7 +17,7 @@ use super::messages;
 
 /// The name of every update.
 const NAME: &str = "change";
-/// Where the messages of updates are defined.
+/// The protobuf package of update messages.
 const PACKAGE: &str = "temporal.api.update.v1";
 
 /// An update that waits until its outcome is known.
@@ -39,7 +39,7 @@ pub fn request(namespace: &str, workflow_id: &str, run_id: &str, update_id: &str
     }
 }
 
-/// What an update was answered; `None` when it failed or its outcome is not known.
+/// The result of an update. `None` if it failed or its outcome is unknown.
 pub fn success(outcome: Option<&Outcome>) -> Option<&Payloads> {
     match outcome?.value.as_ref()? {
         outcome::Value::Success(payloads) => Some(payloads),
@@ -47,8 +47,8 @@ pub fn success(outcome: Option<&Outcome>) -> Option<&Payloads> {
     }
 }
 
-/// The answer to the updates among `received`: commands and the messages that they refer to. `result` is
-/// asked for the result of each update, by its id.
+/// The commands and protocol messages that respond to the updates in `received`. `result` produces the result of each
+/// update from its id.
 pub fn accept_and_complete(
     received: &[Message],
     mut result: impl FnMut(&str) -> Payloads,

@@ -1,4 +1,4 @@
-//! Workers: each remembers the runs that it has worked on, until it goes away without a word and another comes.
+//! Workers. Each caches the runs that it has worked on, until it stops abruptly and another replaces it.
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc, time::Duration};
 
@@ -24,39 +24,40 @@ use tokio::{
 use super::{
     Workload,
     calls::{POLL, RETRY_PAUSE, Rpc, SHORT_CALL, with_deadline},
+    heartbeats,
     ledger::Part,
-    messages, presence,
+    messages,
     progress::Progress,
     reports::Reporter,
     script::Task,
     updates,
 };
 
-/// Polls of a worker for each kind of task.
+/// Concurrent polls of a worker for each kind of task.
 const POLLS: usize = 2;
 
-/// A worker stays for so long, in seconds: at least, and at most so much more.
+/// The lifetime of a worker in seconds: the minimum and the random range above it.
 const STAYS: (u64, u64) = (15, 60);
 
-/// How long an answer is repeated; after that its task has timed out in any case.
+/// How long a response is retried. After that, its task has timed out anyway.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// Pause between two heartbeats.
-const BEAT_PAUSE: Duration = Duration::from_millis(300);
+const HEARTBEAT_PAUSE: Duration = Duration::from_millis(300);
 
-/// Workflow tasks of so many of which one gets no answer, and one is given back.
+/// One in this many workflow tasks is dropped, and one is failed.
 const ONE_IN: u64 = 50;
 
-/// Of so many runs that a worker has worked on it forgets one, and says so.
+/// After one in this many workflow tasks, the worker evicts the run and resets its sticky queue.
 const FORGETS_ONE_IN: u64 = 30;
 
-/// Of so many tries of activities one is reported on by the activity's ids.
+/// One in this many activity attempts is reported by id instead of by task token.
 const BY_IDS_ONE_IN: u64 = 4;
 
-/// How long a task may wait for the worker that remembers its run.
+/// The schedule-to-start timeout of sticky queues.
 const STICKY_WAIT: Duration = Duration::from_secs(2);
 
-/// Keeps a place filled with one worker after the other.
+/// Runs one worker after another in a slot.
 pub(super) async fn keep(workload: Workload, slot: u32) {
     let mut random = workload.fork();
     for life in 0.. {
@@ -71,7 +72,7 @@ pub(super) async fn keep(workload: Workload, slot: u32) {
         });
         let stays = Duration::from_secs(STAYS.0 + random.below(STAYS.1));
         let mut polls = JoinSet::new();
-        polls.spawn_local(presence::arrive(workload.clone(), slot as usize, name.clone()));
+        polls.spawn_local(heartbeats::arrive(workload.clone(), slot as usize, name.clone()));
         for index in 0..POLLS {
             let first = slot as usize + index;
             polls.spawn_local(Rc::clone(&worker).workflow_tasks(first, false));
@@ -79,11 +80,11 @@ pub(super) async fn keep(workload: Workload, slot: u32) {
         }
         polls.spawn_local(Rc::clone(&worker).workflow_tasks(slot as usize, true));
         polls.spawn_local(Rc::clone(&worker).nexus_tasks(slot as usize));
-        // Its polls and what it was at end with it.
+        // Its polls and its tasks in flight are dropped with it.
         let _ = timeout(stays, async { while polls.join_next().await.is_some() {} }).await;
         drop(polls);
         if random.below(2) == 0 {
-            presence::leave(&workload, slot as usize, &name, &sticky).await;
+            heartbeats::leave(&workload, slot as usize, &name, &sticky).await;
         }
     }
 }
@@ -91,9 +92,9 @@ pub(super) async fn keep(workload: Workload, slot: u32) {
 struct Worker {
     workload: Workload,
     name: String,
-    /// The queue of tasks for runs that it knows.
+    /// The name of its sticky queue.
     sticky: String,
-    /// By run id.
+    /// The cached runs, by run id.
     known: RefCell<BTreeMap<String, Progress>>,
     random: RefCell<SplitMix>,
 }
@@ -130,7 +131,8 @@ impl Worker {
         }
     }
 
-    /// There are none. A refusal for good would make an SDK shut the whole worker down.
+    /// Polls once for Nexus tasks. There are none, but a non-retryable error would make an SDK shut down the whole
+    /// worker.
     async fn nexus_tasks(self: Rc<Self>, turn: usize) {
         let (namespace, task_queue) = (self.workload.0.namespace.clone(), Some(self.normal_queue()));
         let request = PollNexusTaskQueueRequest { namespace, task_queue, ..Default::default() };
@@ -140,7 +142,7 @@ impl Worker {
         }
     }
 
-    /// Does a task; gives the next one if it came with the answer.
+    /// Processes a workflow task. Returns the next one if the response included it.
     async fn workflow_task(
         &self,
         turn: usize,
@@ -198,9 +200,9 @@ impl Worker {
             ..Default::default()
         };
         let call = |mut rpc: Rpc, request| async move { rpc.respond_workflow_task_completed(request).await };
-        let answer = self.workload.repeat((turn, ANSWER_WITHIN, SHORT_CALL), &request, call).await;
+        let answer = self.workload.retry((turn, ANSWER_WITHIN, SHORT_CALL), &request, call).await;
         let Ok(response) = answer.result else {
-            // Whatever was made of it, others may have gone on.
+            // Whatever the outcome, other workers may have advanced the run, so evict it.
             self.known.borrow_mut().remove(&run_id);
             return None;
         };
@@ -213,14 +215,14 @@ impl Worker {
         response.workflow_task.filter(|task| !task.task_token.is_empty())
     }
 
-    /// Has the next task of a run that it does not remember any more given to anybody.
+    /// Resets the sticky queue of an evicted run, so that any worker can get its next task.
     async fn forget(&self, turn: usize, execution: Option<WorkflowExecution>) {
         let request = ResetStickyTaskQueueRequest { namespace: self.workload.0.namespace.clone(), execution };
-        // Otherwise the task comes here, and the history is read again.
+        // If this fails, the task comes to this worker, which reads the history again.
         let _ = self.workload.node(turn).reset_sticky_task_queue(with_deadline(request, SHORT_CALL)).await;
     }
 
-    /// Ends a workflow from outside. Its task comes again until that is done.
+    /// Terminates a workflow. Its task is redelivered until that succeeds.
     async fn terminate(&self, turn: usize, execution: WorkflowExecution) {
         let request = TerminateWorkflowExecutionRequest {
             namespace: self.workload.0.namespace.clone(),
@@ -231,8 +233,7 @@ impl Worker {
         let _ = self.workload.node(turn).terminate_workflow_execution(with_deadline(request, SHORT_CALL)).await;
     }
 
-    /// How far the task's run is: from what the task brings, what the worker remembers, and the whole history where the
-    /// two do not fit together.
+    /// Replays the task's run from the task's events and the cache, or from the full history if the two do not line up.
     async fn progress(&self, turn: usize, task: &PollWorkflowTaskQueueResponse) -> Option<Progress> {
         let execution = task.workflow_execution.clone().unwrap_or_default();
         let mut request = GetWorkflowExecutionHistoryRequest {
@@ -261,11 +262,11 @@ impl Worker {
             more = !next.is_empty();
             request.next_page_token = next;
         }
-        // A node that has lost the shard and does not know yet tells the history as it was. SDKs give such a task up too.
+        // A node that has lost the shard without noticing returns a stale history. SDKs drop such a task too.
         let own = task.history.iter().flat_map(|history| &history.events);
         let is_whole = progress.go_on_with(own) && progress.last_event >= task.started_event_id;
         if !is_whole {
-            tracing::debug!(execution.run_id, progress.last_event, task.started_event_id, "a history ends too early");
+            tracing::debug!(execution.run_id, progress.last_event, task.started_event_id, "the history is incomplete");
         }
         is_whole.then_some(progress)
     }
@@ -276,7 +277,7 @@ impl Worker {
         request: &GetWorkflowExecutionHistoryRequest,
     ) -> Option<(Vec<HistoryEvent>, bytes::Bytes)> {
         let call = |mut rpc: Rpc, request| async move { rpc.get_workflow_execution_history(request).await };
-        let answer = self.workload.repeat((turn, ANSWER_WITHIN, SHORT_CALL), request, call).await;
+        let answer = self.workload.retry((turn, ANSWER_WITHIN, SHORT_CALL), request, call).await;
         let page = answer.result.ok()?;
         Some((page.history.unwrap_or_default().events, page.next_page_token))
     }
@@ -289,7 +290,7 @@ impl Worker {
             query_result: Some(messages::payloads(signals)),
             ..Default::default()
         };
-        // Nobody may wait for it any more.
+        // The query's caller may have given up already.
         let _ = self.workload.node(turn).respond_query_task_completed(with_deadline(request, SHORT_CALL)).await;
     }
 
@@ -301,7 +302,7 @@ impl Worker {
             failure: Some(messages::failure()),
             ..Default::default()
         };
-        // It times out otherwise.
+        // If this fails, the task times out.
         let _ = self.workload.node(turn).respond_workflow_task_failed(with_deadline(request, SHORT_CALL)).await;
     }
 
@@ -340,7 +341,7 @@ impl Worker {
             return;
         }
         for _ in 0..task.beats {
-            sleep(BEAT_PAUSE).await;
+            sleep(HEARTBEAT_PAUSE).await;
             match reporter.beats().await {
                 Some(false) => {}
                 Some(true) => return reporter.stops().await,

@@ -1,4 +1,4 @@
-//! What simulated clusters serve, and which of it the workload has left out.
+//! The RPCs that simulated clusters serve, and those that the workload did not call.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use perdure_frontend::{OPERATOR_SERVED, WORKFLOW_SERVED};
 
 use crate::StartError;
 
-/// What is served only where an operator allows it.
+/// Settings that enable optional APIs.
 const ALLOWED: [&str; 5] = [
     "frontend.WorkflowPauseEnabled",
     "frontend.WorkflowTimeSkippingEnabled",
@@ -16,7 +16,7 @@ const ALLOWED: [&str; 5] = [
     "history.enableStandaloneActivityOperatorCommands",
 ];
 
-/// A configuration in which everything is served.
+/// A dynamic configuration with all optional APIs enabled.
 pub(super) fn config() -> Result<DynamicConfig, StartError> {
     let allowed = ALLOWED.map(|key| Assignment { key: key.to_owned(), value: Value::Bool(true) });
     let loaded = perdure_config::load(Sources { defaults: &allowed, file: None, overrides: &[] })?;
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_not_called_is_named() {
+    fn uncalled_rpcs_are_reported() {
         let all = WORKFLOW_SERVED.iter().chain(OPERATOR_SERVED).map(|rpc| ((*rpc).to_owned(), 1));
         let mut calls: BTreeMap<String, u64> = all.collect();
         assert!(left_out(&calls).is_empty());
@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_to_be_allowed_is_allowed() {
+    fn optional_apis_are_enabled() {
         let limits = config().unwrap().settings().limits("default");
         assert!(
             limits.workflow_pause && limits.time_skipping && limits.workflow_rules && limits.activity_operator_commands

@@ -1,4 +1,4 @@
-//! What operators do with PostgreSQL's client programs: make a replica and promote it, restore a dump.
+//! Operations with PostgreSQL's client programs: creating and promoting a replica, and restoring a dump.
 
 use std::{ffi::OsStr, fs, io, path::PathBuf};
 
@@ -69,7 +69,7 @@ impl Database {
         command.env("PGHOST", self.address.to_string()).env("PGPORT", PORT.to_string());
         command.env("PGUSER", USER).env("PGPASSWORD", &self.password);
         let done = timeout(PATIENCE, run(command)).await;
-        done.unwrap_or_else(|_elapsed| Err(format!("it was not over after {PATIENCE:?}")))
+        done.unwrap_or_else(|_elapsed| Err(format!("timed out after {PATIENCE:?}")))
             .map_err(|problem| format!("{name}: {problem}"))
     }
 }

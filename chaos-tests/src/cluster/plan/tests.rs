@@ -1,4 +1,4 @@
-//! Plans as people write them.
+//! Tests of plan parsing and validation.
 
 #![allow(clippy::unwrap_used)]
 
@@ -44,7 +44,7 @@ fn a_plan_is_read() {
     assert_eq!((plan.name.as_str(), plan.nodes, plan.lasts), ("Two faults", 4, seconds(90)));
     assert_eq!((plan.workflows, plan.workers), (100, 4));
     assert_eq!(plan.faults, [kill, delay]);
-    assert_eq!(plan.needs_hosts(), Some("faults of the network"));
+    assert_eq!(plan.needs_hosts(), Some("network faults"));
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn a_fault_brings_the_pooler_or_the_host_that_it_needs() {
         let plan = Plan::read(&faults).unwrap();
         assert_eq!((plan.needs_pooler(), plan.host_count()), needs, "{fault}");
         assert!(plan.fits(true).is_err(), "{fault} must not be done to a user's cluster");
-        assert!(wrong(&format!("database: file\nnodes: 1\n{faults}")).contains("does not go with"));
+        assert!(wrong(&format!("database: file\nnodes: 1\n{faults}")).contains("does not support"));
     }
 }
 
@@ -73,13 +73,13 @@ fn clocks_are_set_either_way() {
 }
 
 #[test]
-fn it_may_come_from_an_editor_of_windows() {
+fn a_bom_and_crlf_are_accepted() {
     let saved = format!("\u{feff}\r\n{}\r\n", GOOD.replace('\n', "\r\n"));
     assert_eq!(Plan::read(&perdure_config::decode(saved.into_bytes()).unwrap()), Plan::read(GOOD));
 }
 
 #[test]
-fn mistakes_are_told_with_their_lines() {
+fn errors_name_their_lines() {
     for (text, told) in [
         ("", "it is empty"),
         ("# nothing\r\n\r\n", "it is empty"),
@@ -91,12 +91,12 @@ fn mistakes_are_told_with_their_lines() {
         ("\nworkers: 1000\n", "line 2: workers: takes 1 to 64"),
         ("lasts: 2h\n", "lasts: takes more than 0s and 3600s at most"),
         ("lasts: soon\n", "a duration such as 10s"),
-        ("lasts: 10s\nworkflows: 600\n", "there can be 1 to 500 in 10s"),
-        ("workflows: 0\nactivities: 0\n", "there can be 1 to"),
-        ("hosts: local\nfaults: [{do: part}]\n", "hosts: local has no faults of the network"),
-        ("nodes: 1\nfaults: [{do: part}]\n", "it takes two nodes"),
-        ("database: file\nnodes: 2\n", "line 2: database: file is for one node"),
-        ("database: file\nnodes: 1\nfaults: [{do: hold-database}]\n", "does not go with a fault of the database"),
+        ("lasts: 10s\nworkflows: 600\n", "the limit is 1 to 500 in 10s"),
+        ("workflows: 0\nactivities: 0\n", "the limit is 1 to"),
+        ("hosts: local\nfaults: [{do: part}]\n", "hosts: local does not support network faults"),
+        ("nodes: 1\nfaults: [{do: part}]\n", "needs at least two nodes"),
+        ("database: file\nnodes: 2\n", "line 2: database: file supports one node only"),
+        ("database: file\nnodes: 1\nfaults: [{do: hold-database}]\n", "does not support a database fault"),
         ("database: oracle\n", "postgresql"),
     ] {
         assert!(wrong(text).contains(told), "{text:?}: {}", wrong(text));
@@ -104,17 +104,17 @@ fn mistakes_are_told_with_their_lines() {
 }
 
 #[test]
-fn mistakes_in_faults_are_told_with_theirs() {
+fn errors_in_faults_name_their_lines() {
     for (text, told) in [
         ("do: kil", "kil"),
         ("on: 1", "do"),
-        ("do: kill, on: 4", "line 2: \"4\" is no node: there are 1 to 3"),
-        ("do: kill, by: 1s", "line 2: by: means nothing to this fault"),
+        ("do: kill, on: 4", "line 2: \"4\" is not a node: use 1 to 3"),
+        ("do: kill, by: 1s", "line 2: by: does not apply"),
         ("do: delay", "by: is missing"),
         ("do: delay, by: 1m", "by: takes more than 0s and 5s at most"),
         ("do: lose, percent: 100", "percent: takes 1 to 99"),
         ("do: part, on: 1, from: 1", "the same node"),
-        ("do: lose, percent: 5, from: database", "goes with do: part"),
+        ("do: lose, percent: 5, from: database", "requires do: part"),
         ("do: kill, at: 60s", "after the end of the plan"),
         ("do: kill, lasts: 3m", "lasts: takes 120s at most"),
         ("do: kill, every: 10ms", "every: takes 1s at least"),
@@ -126,14 +126,48 @@ fn mistakes_in_faults_are_told_with_theirs() {
         assert!(fault(text).contains(told), "{text:?}: {}", fault(text));
     }
     let many = format!("faults:\n{}", "  - do: kill\n".repeat(FAULTS_MAX + 1));
-    assert_eq!(wrong(&many), "line 102: there can be 100 faults");
+    assert_eq!(wrong(&many), "line 102: a plan can have at most 100 faults");
 }
 
 #[test]
-fn only_commands_reach_a_cluster_of_the_users() {
+fn an_existing_cluster_allows_only_commands() {
     let [kill, command] = ["do: kill", "do: command, run: \"true\""]
         .map(|fault| Plan::read(&format!("faults: [{{{fault}}}]\n")).unwrap());
     assert_eq!((kill.fits(false), command.fits(true)), (Ok(()), Ok(())));
-    assert!(kill.fits(true).unwrap_err().contains("to kill a node is for a cluster that this command starts"));
+    assert!(kill.fits(true).unwrap_err().contains("killing a node needs a cluster that this command starts"));
     assert!(command.fits(false).unwrap_err().contains("--i-own-this-cluster"));
+}
+
+#[test]
+fn all_errors_are_reported_at_once_without_follow_up_errors() {
+    let text = "\
+nodes: many
+wrokers: 2
+lasts: soon
+faults:
+  - {do: kil, at: later}
+  - {do: kill, on: 5, at: 10m}
+  - {do: delay, on: 12, colour: red, lasts: 3m}
+";
+    let expected = [
+        "line 1: nodes: takes 1 to 9",
+        "line 2: unknown key \"wrokers\"",
+        "line 3: lasts: \"soon\"",
+        "line 5: at: \"later\"",
+        "line 5: do: unknown variant `kil`",
+        "line 7: unknown key \"colour\"",
+        "line 7: lasts: takes 120s at most",
+        "line 7: \"12\" is not a node",
+        "line 7: by: is missing",
+    ];
+    let found = wrong(text);
+    assert_eq!(found.lines().count(), expected.len(), "{found}");
+    assert!(found.lines().zip(expected).all(|(line, start)| line.starts_with(start)), "{found}");
+}
+
+#[test]
+fn every_fault_that_does_not_fit_the_cluster_is_reported() {
+    let plan = Plan::read("faults: [{do: kill}, {do: command, run: date}, {do: part}]").unwrap();
+    let found = plan.fits(true).unwrap_err();
+    assert_eq!(found.lines().map(|line| &line[..7]).collect::<Vec<_>>(), ["fault 1", "fault 3"]);
 }

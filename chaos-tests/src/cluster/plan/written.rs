@@ -1,11 +1,14 @@
-//! A plan as its file has it, and what may be wrong with that.
+//! Parses and validates a plan file.
+//!
+//! Values are first read as plain scalars, so that one bad value does not hide the errors after it. Only invalid YAML,
+//! or a value of the wrong shape such as a list in place of a number, stops at the first error.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, str::FromStr, time::Duration};
 
 use perdure_config::parse_duration;
 use serde::{
     Deserialize, Deserializer,
-    de::{Error, Visitor},
+    de::{DeserializeOwned, Error, IgnoredAny, Visitor, value},
 };
 use serde_saphyr::Spanned;
 
@@ -14,63 +17,92 @@ use super::{
     STARTS_A_SECOND_MAX, STARTS_MAX, Shift, Target, ToDatabase, ToNetwork, ToNode, WORKERS_MAX, What,
 };
 
-/// A plan as it stands in the file.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, default)]
+/// The keys of [`Written`].
+const PLAN_KEYS: [&str; 9] =
+    ["name", "nodes", "hosts", "database", "lasts", "workflows", "activities", "workers", "faults"];
+
+/// The keys of [`WrittenFault`].
+const FAULT_KEYS: [&str; 10] = ["do", "at", "every", "lasts", "on", "from", "by", "percent", "run", "undo"];
+
+/// A plan before validation.
+#[derive(Default, Deserialize)]
+#[serde(default)]
 pub(super) struct Written {
-    name: String,
-    nodes: Spanned<u8>,
-    hosts: Option<Hosts>,
-    database: Kept,
-    lasts: Spanned<Span>,
-    workflows: Spanned<u32>,
-    activities: Spanned<u32>,
-    workers: Spanned<u32>,
+    name: Option<String>,
+    nodes: Option<Spanned<Word>>,
+    hosts: Option<Spanned<Word>>,
+    database: Option<Spanned<Word>>,
+    lasts: Option<Spanned<Word>>,
+    workflows: Option<Spanned<Word>>,
+    activities: Option<Spanned<Word>>,
+    workers: Option<Spanned<Word>>,
     faults: Vec<Spanned<WrittenFault>>,
 }
 
-impl Default for Written {
-    fn default() -> Self {
-        let unknown = serde_saphyr::Location::UNKNOWN;
-        fn spanned<T>(value: T, at: serde_saphyr::Location) -> Spanned<T> {
-            Spanned { value, referenced: at, defined: at }
-        }
-        Self {
-            name: "Chaos".to_owned(),
-            nodes: spanned(3, unknown),
-            hosts: None,
-            database: Kept::default(),
-            lasts: spanned(Span(Duration::from_secs(60)), unknown),
-            workflows: spanned(60, unknown),
-            activities: spanned(15, unknown),
-            workers: spanned(4, unknown),
-            faults: Vec::new(),
-        }
-    }
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct WrittenFault {
+    r#do: Option<Word>,
+    at: Option<Word>,
+    every: Option<Word>,
+    lasts: Option<Word>,
+    on: Option<Word>,
+    from: Option<Word>,
+    by: Option<Word>,
+    percent: Option<Word>,
+    run: Option<String>,
+    undo: Option<String>,
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct WrittenFault {
-    r#do: Kind,
-    #[serde(default)]
-    at: Option<Span>,
-    #[serde(default)]
-    every: Option<Span>,
-    #[serde(default)]
-    lasts: Option<Span>,
-    #[serde(default)]
-    on: Option<Word>,
-    #[serde(default)]
-    from: Option<Word>,
-    #[serde(default)]
-    by: Option<Word>,
-    #[serde(default)]
-    percent: Option<u8>,
-    #[serde(default)]
-    run: Option<String>,
-    #[serde(default)]
-    undo: Option<String>,
+/// The keys of a mapping, with the position of each value.
+type Keys = BTreeMap<String, Spanned<IgnoredAny>>;
+
+/// The keys of each fault.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct FaultKeys {
+    faults: Vec<Keys>,
+}
+
+/// The errors found so far, each with its line, or 0 if it has none.
+#[derive(Default)]
+struct Problems(Vec<(u64, String)>);
+
+impl Problems {
+    fn add(&mut self, line: u64, problem: impl Into<String>) {
+        self.0.push((line, problem.into()));
+    }
+
+    /// The value of `result`. Its error is recorded instead.
+    fn take<T>(&mut self, line: u64, result: Result<T, String>) -> Option<T> {
+        result.map_err(|problem| self.add(line, problem)).ok()
+    }
+
+    /// The parsed value of a key, or `default` if the key is absent. `None` if the value is invalid.
+    fn value<T>(
+        &mut self,
+        word: Option<&Spanned<Word>>,
+        default: T,
+        parse: impl FnOnce(&str) -> Result<T, String>,
+    ) -> Option<T> {
+        match word {
+            Some(word) => self.take(word.referenced.line(), parse(&word.value.0)),
+            None => Some(default),
+        }
+    }
+
+    fn unknown_keys(&mut self, keys: &Keys, known: &[&str]) {
+        for (key, value) in keys.iter().filter(|(key, _)| !known.contains(&key.as_str())) {
+            self.add(value.referenced.line(), format!("unknown key {key:?}; expected one of {}", known.join(", ")));
+        }
+    }
+
+    /// One message for each error, in the order of the file.
+    fn messages(mut self) -> Vec<String> {
+        self.0.sort_by_key(|(line, _)| *line);
+        let message = |(line, problem)| if line == 0 { problem } else { format!("line {line}: {problem}") };
+        self.0.into_iter().map(message).collect()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -98,7 +130,7 @@ enum Kind {
     Command,
 }
 
-/// Fields that only some kinds of faults have, and which those are.
+/// The fields that apply only to some kinds of fault, with those kinds.
 const FIELDS: [(&str, &[Kind]); 6] = [
     (
         "on",
@@ -122,81 +154,126 @@ const FIELDS: [(&str, &[Kind]); 6] = [
 ];
 
 impl Written {
-    pub(super) fn checked(self) -> Result<Plan, String> {
-        let lasts = self.lasts.value.0;
-        within(&self.nodes, "nodes", 1, NODES_MAX)?;
-        within(&self.workers, "workers", 1, WORKERS_MAX)?;
-        if lasts.is_zero() || lasts > LASTS_MAX {
-            return Err(at(&self.lasts, &format!("lasts: takes more than 0s and {LASTS_MAX:?} at most")));
+    /// Parses and validates a plan, or returns all its errors.
+    pub(super) fn read(text: &str) -> Result<Plan, Vec<String>> {
+        let written: Self = yaml(text)?;
+        let mut problems = Problems::default();
+        problems.unknown_keys(&yaml(text)?, &PLAN_KEYS);
+        for keys in &yaml::<FaultKeys>(text)?.faults {
+            problems.unknown_keys(keys, &FAULT_KEYS);
         }
-        let starts = u64::from(self.workflows.value) + u64::from(self.activities.value);
-        let allowed = STARTS_MAX.min(STARTS_A_SECOND_MAX * lasts.as_secs().max(1));
-        if starts == 0 || starts > allowed {
-            let text = format!(
-                "workflows and activities: {starts} in all, and there can be 1 to {allowed} in {lasts:?} \
-                 ({STARTS_A_SECOND_MAX} a second, {STARTS_MAX} in all)"
-            );
-            return Err(at(&self.workflows, &text));
+        let plan = written.checked(&mut problems);
+        if problems.0.is_empty() { Ok(plan) } else { Err(problems.messages()) }
+    }
+
+    /// An invalid value is replaced by the most permissive one, so that it causes no follow-up errors.
+    fn checked(self, problems: &mut Problems) -> Plan {
+        let line = |word: &Option<Spanned<Word>>| word.as_ref().map_or(0, |word| word.referenced.line());
+        let nodes = problems.value(self.nodes.as_ref(), 3, |text| within(text, "nodes", 1, NODES_MAX));
+        let workers = problems.value(self.workers.as_ref(), 4, |text| within(text, "workers", 1, WORKERS_MAX));
+        let lasts =
+            problems.value(self.lasts.as_ref(), Duration::from_secs(60), |text| positive(text, "lasts", LASTS_MAX));
+        let lasts = lasts.unwrap_or(LASTS_MAX);
+        let hosts = problems.value(self.hosts.as_ref(), None, |text| variant(text, "hosts").map(Some)).flatten();
+        let database = problems.value(self.database.as_ref(), Kept::default(), |text| variant(text, "database"));
+        let mut count = |word: &Option<Spanned<Word>>, name: &str, default: u32| {
+            let parse = |text: &str| text.parse().map_err(|_| format!("{name}: takes 0 to {STARTS_MAX}"));
+            problems.value(word.as_ref(), default, parse)
+        };
+        let (workflows, activities) =
+            (count(&self.workflows, "workflows", 60), count(&self.activities, "activities", 15));
+        if let Some((workflows, activities)) = workflows.zip(activities) {
+            let starts = u64::from(workflows) + u64::from(activities);
+            let allowed = STARTS_MAX.min(STARTS_A_SECOND_MAX * lasts.as_secs().max(1));
+            if starts == 0 || starts > allowed {
+                let text = format!(
+                    "workflows and activities: {starts} in total, but the limit is 1 to {allowed} in {lasts:?} \
+                     ({STARTS_A_SECOND_MAX} a second, {STARTS_MAX} in total)"
+                );
+                problems.add(line(&self.workflows), text);
+            }
         }
         if let Some(first_beyond) = self.faults.get(FAULTS_MAX) {
-            return Err(at(first_beyond, &format!("there can be {FAULTS_MAX} faults")));
+            problems.add(first_beyond.referenced.line(), format!("a plan can have at most {FAULTS_MAX} faults"));
         }
-        let nodes = self.nodes.value;
         let fault = |written: &Spanned<WrittenFault>| {
-            written.value.checked(nodes, lasts).map_err(|problem| at(written, &problem))
+            written.value.checked(nodes.unwrap_or(NODES_MAX), lasts, written.referenced.line(), problems)
         };
         let plan = Plan {
-            faults: self.faults.iter().map(fault).collect::<Result<_, _>>()?,
-            name: self.name,
-            nodes,
-            hosts: self.hosts,
-            database: self.database,
+            faults: self.faults.iter().take(FAULTS_MAX).filter_map(fault).collect(),
+            name: self.name.unwrap_or_else(|| "Chaos".to_owned()),
+            nodes: nodes.unwrap_or(NODES_MAX),
+            hosts,
+            database: database.unwrap_or_default(),
             lasts,
-            workflows: self.workflows.value,
-            activities: self.activities.value,
-            workers: self.workers.value,
+            workflows: workflows.unwrap_or_default(),
+            activities: activities.unwrap_or_default(),
+            workers: workers.unwrap_or(WORKERS_MAX),
         };
         if plan.database == Kept::File {
-            if nodes != 1 {
-                return Err(at(&self.nodes, "database: file is for one node: nodes: 1"));
+            if nodes.is_some_and(|nodes| nodes != 1) {
+                problems.add(line(&self.nodes), "database: file supports one node only; set nodes: 1");
             }
             if let Some(fault) = plan.needs_server() {
-                return Err(format!(
-                    "database: file does not go with {fault}; leave it out, and there is a PostgreSQL"
-                ));
+                let text = format!("database: file does not support {fault}; remove it to use PostgreSQL");
+                problems.add(line(&self.database), text);
             }
         }
-        match (plan.hosts, plan.needs_hosts()) {
-            (Some(Hosts::Local), Some(what)) => {
-                Err(format!("hosts: local has no {what}; leave it out, and each node gets a host of its own"))
-            }
-            (Some(Hosts::Local | Hosts::Apart) | None, _) => Ok(plan),
+        if let (Some(Hosts::Local), Some(what)) = (plan.hosts, plan.needs_hosts()) {
+            let text = format!("hosts: local does not support {what}; remove it to give each node its own host");
+            problems.add(line(&self.hosts), text);
         }
+        plan
     }
 }
 
 impl WrittenFault {
-    fn checked(&self, nodes: u8, plan_lasts: Duration) -> Result<Fault, String> {
-        self.has_only_its_fields()?;
-        let target = |default| target(self.on.as_ref(), nodes, default);
+    /// The fault, unless its kind or the parameters of that kind are invalid. All errors are recorded for `line`.
+    fn checked(&self, nodes: u8, plan_lasts: Duration, line: u64, problems: &mut Problems) -> Option<Fault> {
+        let mut optional = |word: &Option<Word>, name: &str| {
+            word.as_ref().and_then(|Word(text)| problems.take(line, duration(text, name)))
+        };
+        let (at, every) = (optional(&self.at, "at").unwrap_or_default(), optional(&self.every, "every"));
+        let lasts = optional(&self.lasts, "lasts");
+        if at >= plan_lasts {
+            problems.add(line, format!("at: {at:?} is after the end of the plan, which lasts {plan_lasts:?}"));
+        }
+        if lasts.is_some_and(|lasts| lasts > FAULT_LASTS_MAX) {
+            problems.add(line, format!("lasts: takes {FAULT_LASTS_MAX:?} at most"));
+        }
+        if every.is_some_and(|every| every < EVERY_MIN) {
+            problems.add(line, format!("every: takes {EVERY_MIN:?} at least"));
+        }
+        let kind = self.r#do.as_ref().ok_or_else(|| "do: is missing: the kind of fault, such as kill".to_owned());
+        let kind = problems.take(line, kind.and_then(|Word(text)| variant(text, "do")))?;
+        for field in self.foreign_fields(kind) {
+            problems.add(line, format!("{field}: does not apply to this kind of fault"));
+        }
+        let on = self.on.as_ref().and_then(|on| problems.take(line, target(on, nodes)));
+        let (what, default_seconds) = problems.take(line, self.what(kind, on, nodes))?;
+        Some(Fault { at, every, lasts: lasts.unwrap_or(Duration::from_secs(default_seconds)), what })
+    }
+
+    /// What the fault does, and for how many seconds by default.
+    fn what(&self, kind: Kind, on: Option<Target>, nodes: u8) -> Result<(What, u64), String> {
+        let target = |default| on.unwrap_or(default);
         let network = |how, on| Ok::<_, String>(What::Network(how, on, self.other_end(how, on, nodes)?));
-        let (what, lasts) = match self.r#do {
-            Kind::Kill => (What::Node(ToNode::Kill, target(Target::Any)?), 2),
-            Kind::Hold => (What::Node(ToNode::Hold, target(Target::Any)?), 5),
-            Kind::Restart => (What::Node(ToNode::Restart, target(Target::Each)?), 0),
-            Kind::ExpireCertificate => (What::Node(ToNode::Expire, target(Target::Any)?), 20),
-            Kind::Part => (network(ToNetwork::Part, target(Target::Any)?)?, 10),
-            Kind::Mute => (network(ToNetwork::Mute, target(Target::Any)?)?, 10),
+        Ok(match kind {
+            Kind::Kill => (What::Node(ToNode::Kill, target(Target::Any)), 2),
+            Kind::Hold => (What::Node(ToNode::Hold, target(Target::Any)), 5),
+            Kind::Restart => (What::Node(ToNode::Restart, target(Target::Each)), 0),
+            Kind::ExpireCertificate => (What::Node(ToNode::Expire, target(Target::Any)), 20),
+            Kind::Part => (network(ToNetwork::Part, target(Target::Any))?, 10),
+            Kind::Mute => (network(ToNetwork::Mute, target(Target::Any))?, 10),
             Kind::Delay => {
-                let Word(by) = self.by.as_ref().ok_or("by: is missing: how late the network is, such as 100ms")?;
-                (network(ToNetwork::Delay(amount(by, DELAY_MAX)?), target(Target::All)?)?, 10)
+                let Word(by) = self.by.as_ref().ok_or("by: is missing: the added latency, such as 100ms")?;
+                (network(ToNetwork::Delay(positive(by, "by", DELAY_MAX)?), target(Target::All))?, 10)
             }
             Kind::Lose => {
-                let percent = self.percent.ok_or("percent: is missing: how many packets of a hundred get lost")?;
-                if !(1..100).contains(&percent) {
-                    return Err("percent: takes 1 to 99; to lose everything, do: part".to_owned());
-                }
-                (network(ToNetwork::Lose(percent), target(Target::All)?)?, 10)
+                let Word(percent) = self.percent.as_ref().ok_or("percent: is missing: the packet loss, such as 5")?;
+                let percent = within(percent, "percent", 1, 99)
+                    .map_err(|problem| problem + "; to drop every packet, use do: part")?;
+                (network(ToNetwork::Lose(percent), target(Target::All))?, 10)
             }
             Kind::RestartDatabase => (What::Database(ToDatabase::Restart), 2),
             Kind::KillDatabase => (What::Database(ToDatabase::Kill), 2),
@@ -208,33 +285,22 @@ impl WrittenFault {
             Kind::HoldPooler => (What::Database(ToDatabase::HoldPooler), 5),
             Kind::Command => {
                 let run = self.run.clone().filter(|run| !run.trim().is_empty());
-                let run = run.ok_or("run: is missing: what a shell is given, such as kubectl delete pod perdure-0")?;
+                let run = run.ok_or("run: is missing: a shell command, such as kubectl delete pod perdure-0")?;
                 (What::Command(run, self.undo.clone()), 0)
             }
             Kind::SetClock => {
-                let Word(by) = self.by.as_ref().ok_or("by: is missing: how wrong the clock is, such as 5s or -5s")?;
+                let Word(by) = self.by.as_ref().ok_or("by: is missing: the clock skew, such as 5s or -5s")?;
                 let shift = match by.strip_prefix('-') {
-                    Some(by) => Shift::Behind(amount(by, SHIFT_MAX)?),
-                    None => Shift::Ahead(amount(by.trim_start_matches('+'), SHIFT_MAX)?),
+                    Some(by) => Shift::Behind(positive(by, "by", SHIFT_MAX)?),
+                    None => Shift::Ahead(positive(by.trim_start_matches('+'), "by", SHIFT_MAX)?),
                 };
-                (What::Node(ToNode::SetClock(shift), target(Target::Any)?), 10)
+                (What::Node(ToNode::SetClock(shift), target(Target::Any)), 10)
             }
-        };
-        let (at, every) = (self.at.map_or(Duration::ZERO, |at| at.0), self.every.map(|every| every.0));
-        let lasts = self.lasts.map_or(Duration::from_secs(lasts), |lasts| lasts.0);
-        if at >= plan_lasts {
-            return Err(format!("at: {at:?} is after the end of the plan, which lasts {plan_lasts:?}"));
-        }
-        if lasts > FAULT_LASTS_MAX {
-            return Err(format!("lasts: takes {FAULT_LASTS_MAX:?} at most"));
-        }
-        if every.is_some_and(|every| every < EVERY_MIN) {
-            return Err(format!("every: takes {EVERY_MIN:?} at least"));
-        }
-        Ok(Fault { at, every, lasts, what })
+        })
     }
 
-    fn has_only_its_fields(&self) -> Result<(), String> {
+    /// The fields that are set but do not apply to `kind`.
+    fn foreign_fields(&self, kind: Kind) -> Vec<&'static str> {
         let given = [
             self.on.is_some(),
             self.from.is_some(),
@@ -243,26 +309,26 @@ impl WrittenFault {
             self.run.is_some(),
             self.undo.is_some(),
         ];
-        match FIELDS.iter().zip(given).find(|((_, kinds), given)| *given && !kinds.contains(&self.r#do)) {
-            Some(((field, _), _)) => Err(format!("{field}: means nothing to this fault")),
-            None => Ok(()),
-        }
+        let foreign = FIELDS.iter().zip(given).filter(|((_, kinds), given)| *given && !kinds.contains(&kind));
+        foreign.map(|((field, _), _)| *field).collect()
     }
 
     fn other_end(&self, how: ToNetwork, on: Target, nodes: u8) -> Result<From, String> {
         let from = match &self.from {
-            None if nodes < 2 => return Err("it takes two nodes to have a network".to_owned()),
+            None if nodes < 2 => return Err("a network fault needs at least two nodes".to_owned()),
             None => From::Others,
             Some(Word(word)) if word == "database" => match how {
                 ToNetwork::Part => From::Database,
                 ToNetwork::Mute | ToNetwork::Delay(_) | ToNetwork::Lose(_) => {
-                    return Err("from: database goes with do: part".to_owned());
+                    return Err("from: database requires do: part".to_owned());
                 }
             },
-            Some(word) => match target(Some(word), nodes, Target::Any)? {
+            Some(word) => match target(word, nodes)? {
                 Target::One(number) => From::One(number),
                 Target::Any | Target::Each | Target::All => {
-                    return Err("from: takes the number of a node, or database; without it all others".to_owned());
+                    return Err(
+                        "from: takes the number of a node, or database; the default is all other nodes".to_owned()
+                    );
                 }
             },
         };
@@ -273,17 +339,31 @@ impl WrittenFault {
     }
 }
 
-/// What `by:` says.
-fn amount(text: &str, max: Duration) -> Result<Duration, String> {
-    let by = parse_duration(text).map_err(|form| format!("by: {text:?}: it takes {form}"))?;
-    if by.is_zero() || by > max {
-        return Err(format!("by: takes more than 0s and {max:?} at most"));
-    }
-    Ok(by)
+fn yaml<T: DeserializeOwned>(text: &str) -> Result<T, Vec<String>> {
+    serde_saphyr::from_str(text).map_err(|error| vec![error.without_snippet().to_string().replace('\n', " ")])
 }
 
-fn target(word: Option<&Word>, nodes: u8, default: Target) -> Result<Target, String> {
-    let Some(Word(word)) = word else { return Ok(default) };
+/// The variant of an enum that the value of the key `name` names.
+fn variant<T: DeserializeOwned>(text: &str, name: &str) -> Result<T, String> {
+    let parsed = T::deserialize(value::StrDeserializer::<value::Error>::new(text));
+    parsed.map_err(|error| format!("{name}: {error}").replace('\n', " "))
+}
+
+/// A duration as in configuration files: `90s`, `1m30s`, or a number of seconds.
+fn duration(text: &str, name: &str) -> Result<Duration, String> {
+    parse_duration(text).map_err(|form| format!("{name}: {text:?}: it takes {form}"))
+}
+
+/// A duration above zero and up to `max`.
+fn positive(text: &str, name: &str, max: Duration) -> Result<Duration, String> {
+    let value = duration(text, name)?;
+    if value.is_zero() || value > max {
+        return Err(format!("{name}: takes more than 0s and {max:?} at most"));
+    }
+    Ok(value)
+}
+
+fn target(Word(word): &Word, nodes: u8) -> Result<Target, String> {
     match word.as_str() {
         "any" => Ok(Target::Any),
         "each" => Ok(Target::Each),
@@ -291,42 +371,21 @@ fn target(word: Option<&Word>, nodes: u8, default: Target) -> Result<Target, Str
         number => {
             let number = number.parse().ok().filter(|number| (1..=nodes).contains(number));
             let number = number.ok_or_else(|| {
-                format!("{word:?} is no node: there are 1 to {nodes}, any, each (by turns) and all (at once)")
+                format!("{word:?} is not a node: use 1 to {nodes}, any, each (in turn) or all (at once)")
             })?;
             Ok(Target::One(number))
         }
     }
 }
 
-fn within<T: PartialOrd + fmt::Display + Copy>(value: &Spanned<T>, name: &str, min: T, max: T) -> Result<(), String> {
-    if value.value < min || value.value > max {
-        return Err(at(value, &format!("{name}: takes {min} to {max}")));
-    }
-    Ok(())
+fn within<T: FromStr + PartialOrd + fmt::Display>(text: &str, name: &str, min: T, max: T) -> Result<T, String> {
+    let value = text.parse::<T>().ok().filter(|value| *value >= min && *value <= max);
+    value.ok_or_else(|| format!("{name}: takes {min} to {max}"))
 }
 
-/// The problem with its line, if the file has one.
-fn at<T>(value: &Spanned<T>, problem: &str) -> String {
-    match value.referenced.line() {
-        0 => problem.to_owned(),
-        line => format!("line {line}: {problem}"),
-    }
-}
-
-/// A duration as configuration files write it: `90s`, `1m30s`, or a number of seconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Span(Duration);
-
-/// A word or a number.
+/// A scalar, as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Word(String);
-
-impl<'de> Deserialize<'de> for Span {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Word(text) = Word::deserialize(deserializer)?;
-        parse_duration(&text).map(Self).map_err(|form| D::Error::custom(format!("{text:?}: it takes {form}")))
-    }
-}
 
 impl<'de> Deserialize<'de> for Word {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -345,6 +404,10 @@ impl Visitor<'_> for WordVisitor {
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Word, E> {
         Ok(Word(text.to_owned()))
+    }
+
+    fn visit_bool<E: Error>(self, value: bool) -> Result<Word, E> {
+        Ok(Word(value.to_string()))
     }
 
     fn visit_i64<E: Error>(self, number: i64) -> Result<Word, E> {

@@ -1,5 +1,5 @@
-//! Clients for plans with lossy failovers. They send again only the signals that a failover may have lost, and never a
-//! start: whatever the promoted database has must run to its end without other help.
+//! Clients for plans with lossy failovers. They resend only the signals that a failover may have lost, and never a
+//! start: whatever the promoted database has must run to completion without other help.
 
 use std::{cell::Cell, time::Duration};
 
@@ -19,13 +19,13 @@ use tonic::{Code, Status};
 
 use super::Phase;
 use crate::workload::{
-    PATIENCE, Workload,
+    RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, WAIT, rpc},
+    commands::{TASK_TIMEOUT, TYPE, input},
     ledger::{self, End},
     messages,
-    orders::{TASK_TIMEOUT, TYPE, input},
     script::Script,
-    standalone::{self, Solo},
+    standalone::{self, ActivityClient},
 };
 
 /// Signals that each workflow waits for.
@@ -50,23 +50,23 @@ impl State {
 
 /// A workflow or standalone activity whose start was acknowledged.
 trait Execution {
-    /// How it ends.
+    /// Its outcome.
     type End: PartialEq;
 
-    /// Its state by the visibility store, which is read from the database and written with each commit.
+    /// Its state according to the visibility store, which is read from the database and written with each commit.
     async fn stored(&self) -> Result<State, Status>;
 
-    /// Its state by the owner of its shard, which may answer from memory. `node` is asked first.
+    /// Its state according to the owner of its shard, which may answer from memory. `node` is called first.
     async fn described(&self, node: usize) -> Result<State, Status>;
 
-    /// Sends what it waits for, and waits for its end.
+    /// Sends the signals that it waits for, and waits for it to close.
     async fn finish(&self) -> Result<Self::End, Status>;
 }
 
-/// What became of an execution.
+/// The result of following an execution.
 enum Outcome<T> {
     Ended(T),
-    /// A failover has lost its start, and was allowed to.
+    /// A failover lost its start, which was allowed.
     Lost,
     /// A violation was recorded.
     Failed,
@@ -119,8 +119,8 @@ async fn follow<E: Execution>(workload: &Workload, id: &str, execution: &E, may_
     }
 }
 
-/// The stored state of an execution, or how a node's answer differs from it. The execution may advance meanwhile, so the
-/// database is read before and after the nodes.
+/// The stored state of an execution, or how a node's answer differs from it. The execution may advance meanwhile, so
+/// the database is read before and after the nodes.
 async fn compare(workload: &Workload, execution: &impl Execution) -> Result<State, String> {
     let unreadable = |status: Status| format!("it cannot be read: {:?} {}", status.code(), status.message());
     let before = execution.stored().await.map_err(unreadable)?;
@@ -146,7 +146,7 @@ fn if_found<T>(result: Result<T, Status>) -> Result<Option<T>, Status> {
 
 struct Workflow {
     workload: Workload,
-    /// The node that is asked first.
+    /// The node that is called first.
     first: usize,
     id: String,
     /// Its first run.
@@ -166,7 +166,7 @@ pub(in crate::workload) async fn workflow(workload: Workload, number: u32, mut r
     };
     workload.0.ledger.borrow_mut().workflows.entry(id.clone()).or_default();
     let sent = workload.0.failovers.now();
-    let answer = workload.repeat((first, PATIENCE, SHORT_CALL), &request, rpc!(start_workflow_execution)).await;
+    let answer = workload.retry((first, RETRY_LIMIT, SHORT_CALL), &request, rpc!(start_workflow_execution)).await;
     let may_be_lost = workload.0.failovers.may_lose(sent);
     let Some(started) = workload.answered(&id, "start", answer, &[]) else { return };
     let pauses = std::array::from_fn(|_| Cell::new(Duration::from_millis(random.below(PAUSE_MS))));
@@ -198,10 +198,11 @@ impl Workflow {
             request_id: signal.clone(),
             ..Default::default()
         };
-        let (failovers, within) = (&self.workload.0.failovers, (self.first, PATIENCE, SHORT_CALL));
+        let (failovers, within) = (&self.workload.0.failovers, (self.first, RETRY_LIMIT, SHORT_CALL));
         let sent = failovers.now();
-        let answer = self.workload.repeat(within, &request, rpc!(signal_workflow_execution)).await;
-        // It is not found if it was lost, or has ended with an earlier attempt. The wait for its end tells which.
+        let answer = self.workload.retry(within, &request, rpc!(signal_workflow_execution)).await;
+        // `NOT_FOUND` means that the workflow was lost, or closed after an earlier attempt. The wait for its end shows
+        // which.
         let is_safe = if_found(answer.result)?.is_some() && !failovers.may_lose(sent);
         self.record(|record| record.signals.insert(signal, is_safe));
         Ok(())
@@ -214,7 +215,8 @@ impl Execution for Workflow {
     async fn stored(&self) -> Result<State, Status> {
         let (namespace, query) = (self.workload.0.namespace.clone(), format!("RunId = '{}'", self.run_id));
         let request = ListWorkflowExecutionsRequest { namespace, query, ..Default::default() };
-        let answer = self.workload.repeat((self.first, PATIENCE, SHORT_CALL), &request, rpc!(list_workflow_executions));
+        let answer =
+            self.workload.retry((self.first, RETRY_LIMIT, SHORT_CALL), &request, rpc!(list_workflow_executions));
         let runs = answer.await.result?.executions;
         Ok(State::of(runs.first().map(|run| run.status() == WorkflowExecutionStatus::Running)))
     }
@@ -224,7 +226,7 @@ impl Execution for Workflow {
             namespace: self.workload.0.namespace.clone(),
             execution: Some(messages::execution(&self.id, &self.run_id)),
         };
-        let answer = self.workload.repeat((node, PATIENCE, SHORT_CALL), &request, rpc!(describe_workflow_execution));
+        let answer = self.workload.retry((node, RETRY_LIMIT, SHORT_CALL), &request, rpc!(describe_workflow_execution));
         let run = if_found(answer.await.result)?.and_then(|described| described.workflow_execution_info);
         Ok(State::of(run.map(|run| run.status() == WorkflowExecutionStatus::Running)))
     }
@@ -243,8 +245,8 @@ impl Execution for Workflow {
         loop {
             request.execution = Some(messages::execution(&self.id, &run_id));
             let answer =
-                self.workload.repeat((self.first, PATIENCE, WAIT), &request, rpc!(get_workflow_execution_history));
-            // Without an event the server has ended the long poll.
+                self.workload.retry((self.first, RETRY_LIMIT, WAIT), &request, rpc!(get_workflow_execution_history));
+            // An empty response means that the long poll timed out.
             let Some(last) = answer.await.result?.history.unwrap_or_default().events.pop() else { continue };
             match &last.attributes {
                 Some(Attributes::WorkflowExecutionContinuedAsNewEventAttributes(next)) => {
@@ -259,26 +261,27 @@ impl Execution for Workflow {
 /// Starts a standalone activity and follows it to its end.
 pub(in crate::workload) async fn activity(workload: Workload, number: u32) {
     let sent = workload.0.failovers.now();
-    let Some(solo) = standalone::start_plain(workload.clone(), number).await else { return };
-    match follow(&workload, &solo.activity_id, &solo, workload.0.failovers.may_lose(sent)).await {
+    let Some(client) = standalone::start_plain(workload.clone(), number).await else { return };
+    match follow(&workload, &client.activity_id, &client, workload.0.failovers.may_lose(sent)).await {
         Outcome::Ended(outcome) => {
             if let Err(failure) = &outcome {
-                workload.refused(&solo.activity_id, "wait", &Status::internal(failure.clone()));
+                workload.refused(&client.activity_id, "wait", &Status::internal(failure.clone()));
             }
-            solo.change(|activity| activity.outcome = Some(outcome));
+            client.change(|activity| activity.outcome = Some(outcome));
         }
-        Outcome::Lost => drop(workload.0.ledger.borrow_mut().activities.remove(&solo.activity_id)),
+        Outcome::Lost => drop(workload.0.ledger.borrow_mut().activities.remove(&client.activity_id)),
         Outcome::Failed => {}
     }
 }
 
-impl Execution for Solo {
+impl Execution for ActivityClient {
     type End = Result<String, String>;
 
     async fn stored(&self) -> Result<State, Status> {
         let (namespace, query) = (self.workload.0.namespace.clone(), format!("RunId = '{}'", self.run_id));
         let request = ListActivityExecutionsRequest { namespace, query, ..Default::default() };
-        let answer = self.workload.repeat((self.first, PATIENCE, SHORT_CALL), &request, rpc!(list_activity_executions));
+        let answer =
+            self.workload.retry((self.first, RETRY_LIMIT, SHORT_CALL), &request, rpc!(list_activity_executions));
         let runs = answer.await.result?.executions;
         Ok(State::of(runs.first().map(|run| run.status() == ActivityExecutionStatus::Running)))
     }
@@ -290,7 +293,7 @@ impl Execution for Solo {
             run_id: self.run_id.clone(),
             ..Default::default()
         };
-        let answer = self.workload.repeat((node, PATIENCE, SHORT_CALL), &request, rpc!(describe_activity_execution));
+        let answer = self.workload.retry((node, RETRY_LIMIT, SHORT_CALL), &request, rpc!(describe_activity_execution));
         let run = if_found(answer.await.result)?.and_then(|described| described.info);
         Ok(State::of(run.map(|run| run.status() == ActivityExecutionStatus::Running)))
     }
@@ -302,7 +305,7 @@ impl Execution for Solo {
             run_id: self.run_id.clone(),
         };
         loop {
-            let answer = self.workload.repeat((self.first, PATIENCE, WAIT), &request, rpc!(poll_activity_execution));
+            let answer = self.workload.retry((self.first, RETRY_LIMIT, WAIT), &request, rpc!(poll_activity_execution));
             if let Some(value) = answer.await.result?.outcome.and_then(|outcome| outcome.value) {
                 return Ok(standalone::outcome(value));
             }

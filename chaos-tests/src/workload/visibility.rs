@@ -1,4 +1,4 @@
-//! Lists and counts of everything, held against each other and against what there is.
+//! Checks the visibility APIs (list, scan and count) against each other and against the histories.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -22,28 +22,28 @@ use tonic::Code;
 
 use super::{
     Workload,
-    audit::{PAGE_SIZE, PATIENCE, Runs, closed_as, read},
+    audit::{PAGE_SIZE, RETRY_LIMIT, Runs, closed_as, read},
     calls::{SHORT_CALL, rpc},
     ledger::Standalone,
     messages::execution,
 };
 
-/// What ends by itself after its parent may take so long.
+/// How long children may take to close after their parent.
 const ORPHANS_END_WITHIN: Duration = Duration::from_secs(60);
 
-/// Events that are named of a run that does not end.
+/// How many of a stuck run's last events a violation lists.
 const EVENTS_SHOWN: usize = 8;
 
-/// What reports name.
-const ABOUT: &str = "lists";
+/// The subject of violations.
+const ABOUT: &str = "visibility";
 
-/// How an audit makes a call.
-const WITHIN: (usize, Duration, Duration) = (0, PATIENCE, SHORT_CALL);
+/// The first node, retry limit and deadline of the audit's calls.
+const WITHIN: (usize, Duration, Duration) = (0, RETRY_LIMIT, SHORT_CALL);
 
-/// Runs by their ids, as lists show them.
+/// The workflow id and status that visibility has for each run id.
 pub(super) type Shown = BTreeMap<String, (String, WorkflowExecutionStatus)>;
 
-/// The list of all runs once they have ended. What a workflow left behind when it was stopped may take a moment.
+/// Lists all runs once they have closed. The children of a stopped workflow may take a moment.
 pub(super) async fn settled(workload: &Workload) -> Option<Shown> {
     let give_up = Instant::now() + ORPHANS_END_WITHIN;
     loop {
@@ -56,14 +56,14 @@ pub(super) async fn settled(workload: &Workload) -> Option<Shown> {
     }
 }
 
-/// Lists show every run as it is.
-pub(super) async fn judge(workload: &Workload, runs: &Runs, shown: &Shown) {
+/// Checks that visibility has the correct status of every run.
+pub(super) async fn verify(workload: &Workload, runs: &Runs, shown: &Shown) {
     for (run_id, (workflow_id, _)) in
         shown.iter().filter(|(_, (_, status))| *status == WorkflowExecutionStatus::Running)
     {
         let events = read(workload, &execution(workflow_id, run_id)).await.unwrap_or_default();
         let mut found =
-            format!("lists still show run {run_id} as running; its last events, backwards: {}", last(&events));
+            format!("run {run_id} is still running in visibility; its last events, newest first: {}", last(&events));
         found += &format!("; its activities: {:?}", pending(workload, execution(workflow_id, run_id)).await);
         if let Some(parent) = parent_of(&events) {
             let events = read(workload, parent).await.unwrap_or_default();
@@ -75,30 +75,33 @@ pub(super) async fn judge(workload: &Workload, runs: &Runs, shown: &Shown) {
         let is = run.events.last().map(HistoryEvent::event_type).and_then(closed_as);
         let shown = shown.get(run_id).map(|(_, status)| *status);
         if is != shown {
-            let found = format!("run {run_id} is {is:?}, shown as {shown:?}");
+            let found = format!("run {run_id} is {is:?}, but {shown:?} in visibility");
             workload.broken(Invariant::ListsAgree, &run.workflow_id, found);
         }
     }
-    judge_scan(workload, shown).await;
-    judge_counts(workload, shown).await;
-    judge_older_lists(workload, shown).await;
+    verify_scan(workload, shown).await;
+    verify_counts(workload, shown).await;
+    verify_older_lists(workload, shown).await;
 }
 
-/// The last events of a run, in words.
+/// The types of a run's last events, newest first.
 fn last(events: &[HistoryEvent]) -> String {
     let name = |event: &HistoryEvent| event.event_type().as_str_name().trim_start_matches("EVENT_TYPE_").to_lowercase();
     events.iter().rev().take(EVENTS_SHOWN).map(name).collect::<Vec<_>>().join(", ")
 }
 
-/// How the activities stand that a run waits for.
+/// The states of a run's pending activities.
 async fn pending(workload: &Workload, run: WorkflowExecution) -> Vec<String> {
     let request = DescribeWorkflowExecutionRequest { namespace: workload.0.namespace.clone(), execution: Some(run) };
-    let described = workload.repeat(WITHIN, &request, rpc!(describe_workflow_execution)).await.result;
+    let described = workload.retry(WITHIN, &request, rpc!(describe_workflow_execution)).await.result;
     let activities = described.unwrap_or_default().pending_activities;
-    activities.iter().map(|one| format!("{} is {:?} for try {}", one.activity_id, one.state(), one.attempt)).collect()
+    activities
+        .iter()
+        .map(|one| format!("{} is {:?} in attempt {}", one.activity_id, one.state(), one.attempt))
+        .collect()
 }
 
-/// The run that started a run.
+/// The parent of a run.
 fn parent_of(events: &[HistoryEvent]) -> Option<&WorkflowExecution> {
     match events.first()?.attributes.as_ref()? {
         Attributes::WorkflowExecutionStartedEventAttributes(started) => started.parent_workflow_execution.as_ref(),
@@ -106,12 +109,12 @@ fn parent_of(events: &[HistoryEvent]) -> Option<&WorkflowExecution> {
     }
 }
 
-/// All runs of the workload.
+/// The query for all runs of the workload.
 fn query(workload: &Workload) -> String {
     format!("TaskQueue = '{}'", workload.0.queue)
 }
 
-/// Adds a page. No run may be there twice.
+/// Adds a page of results. A duplicate run is a violation.
 fn add(workload: &Workload, shown: &mut Shown, page: Vec<WorkflowExecutionInfo>) {
     for info in page {
         let status = info.status();
@@ -131,7 +134,7 @@ async fn list(workload: &Workload) -> Option<Shown> {
     };
     let mut shown = Shown::new();
     loop {
-        let answer = workload.repeat(WITHIN, &request, rpc!(list_workflow_executions)).await;
+        let answer = workload.retry(WITHIN, &request, rpc!(list_workflow_executions)).await;
         let page = workload.answered(ABOUT, "list executions", answer, &[])?;
         add(workload, &mut shown, page.executions);
         if page.next_page_token.is_empty() {
@@ -141,30 +144,30 @@ async fn list(workload: &Workload) -> Option<Shown> {
     }
 }
 
-async fn judge_scan(workload: &Workload, shown: &Shown) {
+async fn verify_scan(workload: &Workload, shown: &Shown) {
     let request = ScanWorkflowExecutionsRequest {
         namespace: workload.0.namespace.clone(),
         query: query(workload),
         page_size: i32::try_from(shown.len() + 1).unwrap_or(i32::MAX),
         ..Default::default()
     };
-    let answer = workload.repeat(WITHIN, &request, rpc!(scan_workflow_executions)).await;
+    let answer = workload.retry(WITHIN, &request, rpc!(scan_workflow_executions)).await;
     let Some(page) = workload.answered(ABOUT, "scan executions", answer, &[]) else { return };
     let mut scanned = Shown::new();
     add(workload, &mut scanned, page.executions);
-    // A server may hold pages to a size of its own.
+    // A server may cap the page size.
     if scanned != *shown && page.next_page_token.is_empty() {
-        let found = format!("{} runs are listed, and {} or others scanned", shown.len(), scanned.len());
+        let found = format!("list and scan differ: {} and {} runs", shown.len(), scanned.len());
         workload.broken(Invariant::ListsAgree, ABOUT, found);
     }
 }
 
-async fn judge_counts(workload: &Workload, shown: &Shown) {
+async fn verify_counts(workload: &Workload, shown: &Shown) {
     let request = CountWorkflowExecutionsRequest {
         namespace: workload.0.namespace.clone(),
         query: format!("{} GROUP BY ExecutionStatus", query(workload)),
     };
-    let answer = workload.repeat(WITHIN, &request, rpc!(count_workflow_executions)).await;
+    let answer = workload.retry(WITHIN, &request, rpc!(count_workflow_executions)).await;
     let Some(counted) = workload.answered(ABOUT, "count executions", answer, &[]) else { return };
     let mut by_status = BTreeMap::<WorkflowExecutionStatus, i64>::new();
     shown.values().for_each(|(_, status)| *by_status.entry(*status).or_default() += 1);
@@ -178,8 +181,8 @@ async fn judge_counts(workload: &Workload, shown: &Shown) {
     }
 }
 
-/// The lists that were there before there were queries, of one workflow.
-async fn judge_older_lists(workload: &Workload, shown: &Shown) {
+/// Checks the legacy list APIs, which take no query, for one workflow.
+async fn verify_older_lists(workload: &Workload, shown: &Shown) {
     let Some((workflow_id, _)) = shown.values().next() else { return };
     let filter = || WorkflowExecutionFilter { workflow_id: workflow_id.clone(), run_id: String::new() };
     let request = ListOpenWorkflowExecutionsRequest {
@@ -187,14 +190,14 @@ async fn judge_older_lists(workload: &Workload, shown: &Shown) {
         filters: Some(Open::ExecutionFilter(filter())),
         ..Default::default()
     };
-    let answer = workload.repeat(WITHIN, &request, rpc!(list_open_workflow_executions)).await;
+    let answer = workload.retry(WITHIN, &request, rpc!(list_open_workflow_executions)).await;
     let open = workload.answered(workflow_id, "list open executions", answer, &[]).unwrap_or_default().executions;
     let request = ListClosedWorkflowExecutionsRequest {
         namespace: workload.0.namespace.clone(),
         filters: Some(Closed::ExecutionFilter(filter())),
         ..Default::default()
     };
-    let answer = workload.repeat(WITHIN, &request, rpc!(list_closed_workflow_executions)).await;
+    let answer = workload.retry(WITHIN, &request, rpc!(list_closed_workflow_executions)).await;
     let closed = workload.answered(workflow_id, "list closed executions", answer, &[]).unwrap_or_default().executions;
     let is_open = |status: &WorkflowExecutionStatus| *status == WorkflowExecutionStatus::Running;
     let expected = |wanted: bool| {
@@ -207,13 +210,13 @@ async fn judge_older_lists(workload: &Workload, shown: &Shown) {
     }
     let request =
         ListArchivedWorkflowExecutionsRequest { namespace: workload.0.namespace.clone(), ..Default::default() };
-    let answer = workload.repeat(WITHIN, &request, rpc!(list_archived_workflow_executions)).await;
-    // Without an archive it says so.
+    let answer = workload.retry(WITHIN, &request, rpc!(list_archived_workflow_executions)).await;
+    // The call is rejected if archival is disabled.
     workload.answered(ABOUT, "list archived executions", answer, &[Code::InvalidArgument]);
 }
 
-/// Standalone activities are listed and counted as they are.
-pub(super) async fn judge_activities(workload: &Workload, activities: &BTreeMap<String, Standalone>) {
+/// Checks that standalone activities are listed and counted correctly.
+pub(super) async fn verify_activities(workload: &Workload, activities: &BTreeMap<String, Standalone>) {
     let query = format!("ActivityId STARTS_WITH '{}-activity-'", workload.0.queue);
     let namespace = || workload.0.namespace.clone();
     let mut request = ListActivityExecutionsRequest {
@@ -224,7 +227,7 @@ pub(super) async fn judge_activities(workload: &Workload, activities: &BTreeMap<
     };
     let mut shown = BTreeMap::new();
     loop {
-        let answer = workload.repeat(WITHIN, &request, rpc!(list_activity_executions)).await;
+        let answer = workload.retry(WITHIN, &request, rpc!(list_activity_executions)).await;
         let Some(page) = workload.answered(ABOUT, "list activities", answer, &[]) else { return };
         shown.extend(page.executions.into_iter().map(|info| (info.activity_id.clone(), info)));
         if page.next_page_token.is_empty() {
@@ -244,11 +247,11 @@ pub(super) async fn judge_activities(workload: &Workload, activities: &BTreeMap<
             None => true,
         };
         if !fits {
-            workload.broken(Invariant::ListsAgree, activity_id, format!("{activity:?} is shown as {status:?}"));
+            workload.broken(Invariant::ListsAgree, activity_id, format!("{activity:?} is {status:?} in visibility"));
         }
     }
     let request = CountActivityExecutionsRequest { namespace: namespace(), query };
-    let answer = workload.repeat(WITHIN, &request, rpc!(count_activity_executions)).await;
+    let answer = workload.retry(WITHIN, &request, rpc!(count_activity_executions)).await;
     let Some(counted) = workload.answered(ABOUT, "count activities", answer, &[]) else { return };
     if usize::try_from(counted.count).ok() != Some(shown.len()) {
         let found = format!("{} activities are listed, and {} counted", shown.len(), counted.count);

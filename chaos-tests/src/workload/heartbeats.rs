@@ -1,4 +1,4 @@
-//! What workers tell about themselves: that they are there, and that they go.
+//! Worker heartbeats and shutdown, and the APIs that list workers.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use super::{
     worker::ANSWER_WITHIN,
 };
 
-/// Who is there is kept in memory, and told anew to whoever comes to keep it.
+/// The worker registry is in memory. After it moves to another node, heartbeats rebuild it within this time.
 const KNOWN_WITHIN: Duration = Duration::from_secs(60);
 
 fn heartbeat(workload: &Workload, name: &str, status: WorkerStatus) -> WorkerHeartbeat {
@@ -40,11 +40,11 @@ async fn record(workload: &Workload, first: usize, name: &str, status: WorkerSta
         worker_heartbeat: vec![heartbeat(workload, name, status)],
         ..Default::default()
     };
-    let answer = workload.repeat((first, ANSWER_WITHIN, SHORT_CALL), &request, rpc!(record_worker_heartbeat)).await;
-    unless_refused(workload, name, "tell that it is there", answer.result.map(drop));
+    let answer = workload.retry((first, ANSWER_WITHIN, SHORT_CALL), &request, rpc!(record_worker_heartbeat)).await;
+    unless_refused(workload, name, "record a heartbeat", answer.result.map(drop));
 }
 
-/// A worker does without an answer, but not with a refusal.
+/// A worker tolerates retryable errors. Any other error is a violation.
 fn unless_refused(workload: &Workload, name: &str, what: &str, result: Result<(), tonic::Status>) {
     if let Err(status) = result
         && !may_retry(&status)
@@ -53,23 +53,23 @@ fn unless_refused(workload: &Workload, name: &str, what: &str, result: Result<()
     }
 }
 
-/// What a worker does before it polls.
+/// The calls that a worker makes before it polls.
 pub(super) async fn arrive(workload: Workload, first: usize, name: String) {
     let within = (first, ANSWER_WITHIN, SHORT_CALL);
-    let answer = workload.repeat(within, &GetSystemInfoRequest::default(), rpc!(get_system_info)).await;
-    unless_refused(&workload, &name, "ask what the server can do", answer.result.map(drop));
+    let answer = workload.retry(within, &GetSystemInfoRequest::default(), rpc!(get_system_info)).await;
+    unless_refused(&workload, &name, "get system info", answer.result.map(drop));
     let request = FetchWorkerConfigRequest {
         namespace: workload.0.namespace.clone(),
         identity: name.clone(),
         ..Default::default()
     };
-    let answer = workload.repeat(within, &request, rpc!(fetch_worker_config)).await;
+    let answer = workload.retry(within, &request, rpc!(fetch_worker_config)).await;
     let without = answer.result.as_ref().is_err_and(|status| status.code() == Code::Unimplemented);
-    unless_refused(&workload, &name, "ask for its settings", if without { Ok(()) } else { answer.result.map(drop) });
+    unless_refused(&workload, &name, "fetch its configuration", if without { Ok(()) } else { answer.result.map(drop) });
     record(&workload, first, &name, WorkerStatus::Running).await;
 }
 
-/// A worker says that it goes: what it remembers is of no use any more.
+/// Announces a worker's shutdown, which invalidates its sticky queue.
 pub(super) async fn leave(workload: &Workload, first: usize, name: &str, sticky: &str) {
     let request = ShutdownWorkerRequest {
         namespace: workload.0.namespace.clone(),
@@ -81,12 +81,12 @@ pub(super) async fn leave(workload: &Workload, first: usize, name: &str, sticky:
         task_queue: workload.0.queue.clone(),
         ..Default::default()
     };
-    let answer = workload.repeat((first, ANSWER_WITHIN, SHORT_CALL), &request, rpc!(shutdown_worker)).await;
-    unless_refused(workload, name, "say goodbye", answer.result.map(drop));
+    let answer = workload.retry((first, ANSWER_WITHIN, SHORT_CALL), &request, rpc!(shutdown_worker)).await;
+    unless_refused(workload, name, "shut down", answer.result.map(drop));
 }
 
-/// Whoever tells that he is there is found, listed and counted until he goes.
-pub(super) async fn judge(workload: &Workload) {
+/// Checks that a worker that heartbeats is described, listed and counted until it shuts down.
+pub(super) async fn verify(workload: &Workload) {
     let name = format!("{}-witness", workload.0.queue);
     let give_up = Instant::now() + KNOWN_WITHIN;
     for status in [WorkerStatus::Running, WorkerStatus::Shutdown] {
@@ -99,7 +99,7 @@ pub(super) async fn judge(workload: &Workload) {
                 }
                 _ => !listed.contains(&name),
             };
-            // Others come and go between two calls.
+            // Other workers may start or stop between two calls.
             if as_told && counted == listed.len() {
                 break;
             }
@@ -111,23 +111,23 @@ pub(super) async fn judge(workload: &Workload) {
         }
     }
     let request = UpdateWorkerConfigRequest { namespace: workload.0.namespace.clone(), ..Default::default() };
-    let answer = workload.repeat((0, ANSWER_WITHIN, SHORT_CALL), &request, rpc!(update_worker_config)).await;
-    workload.answered(&name, "be given settings", answer, &[Code::Unimplemented]);
+    let answer = workload.retry((0, ANSWER_WITHIN, SHORT_CALL), &request, rpc!(update_worker_config)).await;
+    workload.answered(&name, "update its configuration", answer, &[Code::Unimplemented]);
 }
 
-/// A worker as it is described, the names of all that are listed for its queue, and how many are counted.
+/// The worker's description, the names of the workers listed for its queue, and their count.
 async fn known(workload: &Workload, name: &str) -> (Option<WorkerHeartbeat>, Vec<String>, usize) {
     let (within, namespace) = ((0, ANSWER_WITHIN, SHORT_CALL), || workload.0.namespace.clone());
     let query = format!("TaskQueue = '{}'", workload.0.queue);
     let request = DescribeWorkerRequest { namespace: namespace(), worker_instance_key: name.to_owned() };
-    let described = workload.repeat(within, &request, rpc!(describe_worker)).await;
-    let described = workload.answered(name, "be described", described, &[Code::NotFound]);
+    let described = workload.retry(within, &request, rpc!(describe_worker)).await;
+    let described = workload.answered(name, "describe", described, &[Code::NotFound]);
     let request = ListWorkersRequest { namespace: namespace(), query: query.clone(), ..Default::default() };
-    let listed = workload.repeat(within, &request, rpc!(list_workers)).await;
-    let listed = workload.answered(name, "be listed", listed, &[]).unwrap_or_default();
+    let listed = workload.retry(within, &request, rpc!(list_workers)).await;
+    let listed = workload.answered(name, "list", listed, &[]).unwrap_or_default();
     let request = CountWorkersRequest { namespace: namespace(), query, ..Default::default() };
-    let counted = workload.repeat(within, &request, rpc!(count_workers)).await;
-    let counted = workload.answered(name, "be counted", counted, &[]).unwrap_or_default();
+    let counted = workload.retry(within, &request, rpc!(count_workers)).await;
+    let counted = workload.answered(name, "count", counted, &[]).unwrap_or_default();
     (
         described.and_then(|answer| answer.worker_info).and_then(|info| info.worker_heartbeat),
         listed.workers.into_iter().map(|worker| worker.worker_instance_key).collect(),

@@ -1,4 +1,4 @@
-//! What happens, in order: said at once, and kept for the page at the end.
+//! The timeline of a run. Events are printed as they happen and kept for the report.
 
 use std::{cell::RefCell, time::Duration};
 
@@ -6,29 +6,29 @@ use tokio::time::Instant;
 
 use crate::page::{Mark, Span};
 
-/// Marks and spans that are kept, each; more would be no page that a person reads.
+/// The most events, and the most spans, that are kept. More would make the report unreadable.
 const KEPT_MAX: usize = 10_000;
 
-/// Whoever is told what happens while it does.
+/// A callback that prints a progress line.
 pub type Say = Box<dyn Fn(&str)>;
 
-/// The story of a run.
-pub(super) struct Story {
+/// The timeline of a run.
+pub(super) struct Timeline {
     began: Instant,
     say: Say,
     marks: RefCell<Vec<Mark>>,
     spans: RefCell<Vec<Span>>,
 }
 
-/// Something that goes on until this is dropped.
+/// A span that ends when this guard is dropped.
 pub(super) struct Lasting<'a> {
-    story: &'a Story,
+    timeline: &'a Timeline,
     from: Duration,
     lane: String,
     text: String,
 }
 
-impl Story {
+impl Timeline {
     pub(super) fn new(say: Say) -> Self {
         Self { began: Instant::now(), say, marks: RefCell::default(), spans: RefCell::default() }
     }
@@ -37,26 +37,26 @@ impl Story {
         self.began
     }
 
-    /// Something happens.
+    /// Records an event.
     pub(super) fn mark(&self, lane: &str, text: impl Into<String>) {
         let mark = Mark { at: self.began.elapsed(), lane: lane.to_owned(), text: text.into() };
         self.tell(mark.at, lane, &mark.text);
         push(&self.marks, mark);
     }
 
-    /// Something begins that lasts.
+    /// Starts a span.
     pub(super) fn begin(&self, lane: &str, text: impl Into<String>) -> Lasting<'_> {
-        let lasting = Lasting { story: self, from: self.began.elapsed(), lane: lane.to_owned(), text: text.into() };
+        let lasting = Lasting { timeline: self, from: self.began.elapsed(), lane: lane.to_owned(), text: text.into() };
         self.tell(lasting.from, lane, &lasting.text);
         lasting
     }
 
-    /// Something for whoever watches, and not for the page.
+    /// Prints a progress line that is left out of the report.
     pub(super) fn pass(&self, lane: &str, text: &str) {
         self.tell(self.began.elapsed(), lane, text);
     }
 
-    /// All that happened.
+    /// Takes all events and spans.
     pub(super) fn taken(&self) -> (Vec<Mark>, Vec<Span>) {
         (self.marks.take(), self.spans.take())
     }
@@ -68,9 +68,9 @@ impl Story {
 
 impl Drop for Lasting<'_> {
     fn drop(&mut self) {
-        let to = self.story.began.elapsed();
+        let to = self.timeline.began.elapsed();
         let (lane, text) = (std::mem::take(&mut self.lane), std::mem::take(&mut self.text));
-        push(&self.story.spans, Span { from: self.from, to, lane, text });
+        push(&self.timeline.spans, Span { from: self.from, to, lane, text });
     }
 }
 

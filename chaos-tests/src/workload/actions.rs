@@ -1,5 +1,4 @@
-//! What operators do to a workflow that is under way and to its activities: hold them, let them go on, give them other
-//! options, have them begin anew.
+//! Operator actions on a running workflow and its activities: pause, unpause, update options and reset.
 
 use std::time::Duration;
 
@@ -26,52 +25,52 @@ use tokio::time::sleep;
 use tonic::Code;
 
 use super::{
-    PATIENCE, Workload,
+    RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, WAIT, rpc},
     messages::{duration, execution},
 };
 
-/// How often an operator looks whether a workflow has an activity under way.
+/// How many times an operator checks for a pending activity.
 const LOOKS: usize = 12;
 
-/// Pause between two looks.
+/// Interval between those checks.
 const LOOK_PAUSE: Duration = Duration::from_millis(150);
 
-/// Of so many workflows one is tended in each way.
+/// Each kind of action is applied to one in this many workflows.
 const ONE_IN: u64 = 10;
 
-/// A longer time for tries of an activity than they begin with.
+/// A start-to-close timeout that is longer than the initial one.
 const LONGER: Duration = Duration::from_secs(4);
 
-/// What a workflow skips at least.
+/// The least time that a workflow skips.
 const FORWARD: Duration = Duration::from_secs(20);
 
-/// Pause before a node is asked again that may not know yet what others have done.
+/// Backoff before retrying a read that may have been stale.
 const OUT_OF_DATE: Duration = Duration::from_secs(5);
 
-/// How often somebody who waits for that asks again: it takes no longer than without a skip.
+/// The most polls for a time skip. The wait takes no longer than it would without the skip.
 const POLLS: usize = 5;
 
-/// Refusals of what came too late: the activity has ended, the run goes on as another one, somebody was faster.
+/// The errors of an action that came too late: the activity has finished, the run has a successor, or another call won.
 const TOO_LATE: [Code; 2] = [Code::NotFound, Code::FailedPrecondition];
 
-/// What is done to a workflow.
+/// An operator action on a workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Care {
-    /// It is held for so long.
+pub(super) enum Action {
+    /// Pauses it for this long.
     Pause(Duration),
-    /// It gets this priority.
+    /// Sets its priority.
     Prioritise(i32),
-    /// Its time goes on by so much as soon as it has nothing to do.
+    /// Skips this much time as soon as it is idle.
     FastForward(Duration),
-    /// One of its activities is held for so long, is given more time and begins anew.
+    /// Pauses one of its activities for this long, extends its timeout and resets it.
     Activity(Duration),
-    /// The same by the calls that standalone activities have too.
+    /// The same, through the RPCs that also serve standalone activities.
     ActivityExecution(Duration),
 }
 
-impl Care {
-    /// What a workflow needs; mostly nothing.
+impl Action {
+    /// A random action, or none.
     pub(super) fn draw(random: &mut impl Random) -> Option<Self> {
         let hold = Duration::from_millis(random.below(1500));
         match random.below(ONE_IN) {
@@ -93,26 +92,26 @@ impl Care {
     }
 }
 
-/// A workflow that is tended.
-pub(super) struct Tended {
+/// A workflow that an operator acts on.
+pub(super) struct Operator {
     pub(super) workload: Workload,
-    /// Decides which node is asked first.
+    /// Selects the node that is called first.
     pub(super) first: usize,
     pub(super) workflow_id: String,
 }
 
-impl Tended {
-    pub(super) async fn care(&self, care: Care) {
-        match care {
-            Care::Pause(hold) => self.pause(hold).await,
-            Care::Prioritise(priority) => self.prioritise(priority).await,
-            Care::FastForward(by) => self.fast_forward(by).await,
-            Care::Activity(hold) => {
+impl Operator {
+    pub(super) async fn apply(&self, action: Action) {
+        match action {
+            Action::Pause(hold) => self.pause(hold).await,
+            Action::Prioritise(priority) => self.prioritise(priority).await,
+            Action::FastForward(by) => self.fast_forward(by).await,
+            Action::Activity(hold) => {
                 if let Some((run_id, activity_id)) = self.pending().await {
                     self.tend_activity(hold, &run_id, &activity_id).await;
                 }
             }
-            Care::ActivityExecution(hold) => {
+            Action::ActivityExecution(hold) => {
                 if let Some((run_id, activity_id)) = self.pending().await {
                     self.tend_execution(hold, &run_id, &activity_id).await;
                 }
@@ -124,12 +123,12 @@ impl Tended {
         self.workload.0.namespace.clone()
     }
 
-    fn patiently(&self) -> (usize, Duration, Duration) {
-        (self.first, PATIENCE, SHORT_CALL)
+    fn retry_options(&self) -> (usize, Duration, Duration) {
+        (self.first, RETRY_LIMIT, SHORT_CALL)
     }
 
-    fn expected<R>(&self, what: &str, answer: super::calls::Answer<R>, fair: &[Code]) -> Option<R> {
-        self.workload.answered(&self.workflow_id, what, answer, fair)
+    fn expected<R>(&self, what: &str, answer: super::calls::Answer<R>, allowed: &[Code]) -> Option<R> {
+        self.workload.answered(&self.workflow_id, what, answer, allowed)
     }
 
     async fn pause(&self, hold: Duration) {
@@ -140,24 +139,24 @@ impl Tended {
             request_id: format!("{}/pause", self.workflow_id),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(pause_workflow_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(pause_workflow_execution)).await;
         self.expected("pause", answer, &[]);
         sleep(hold).await;
         self.let_go().await;
     }
 
-    /// Ends a pause. What a worker had may have made another run of it meanwhile, which is not paused.
+    /// Unpauses the workflow. A task in flight may have continued it as a new run, which is not paused.
     async fn let_go(&self) {
         let request = UnpauseWorkflowExecutionRequest {
             namespace: self.namespace(),
             workflow_id: self.workflow_id.clone(),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(unpause_workflow_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(unpause_workflow_execution)).await;
         self.expected("unpause", answer, &TOO_LATE);
     }
 
-    /// Ends pauses that took effect after their end was asked for: a request without an answer may arrive late.
+    /// Undoes pauses that took effect after their unpause: a request with an unknown outcome may arrive late.
     pub(super) async fn release(&self) {
         self.let_go().await;
         let request = UnpauseActivityRequest {
@@ -166,7 +165,7 @@ impl Tended {
             activity: Some(Unpaused::UnpauseAll(true)),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(unpause_activity)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(unpause_activity)).await;
         self.expected("unpause its activities", answer, &TOO_LATE);
     }
 
@@ -182,16 +181,17 @@ impl Tended {
             update_mask: Some(FieldMask { paths: vec!["priority".to_owned()] }),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(update_workflow_execution_options)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(update_workflow_execution_options)).await;
         let Some(response) = self.expected("change its options", answer, &[]) else { return };
         let told = response.workflow_execution_options.and_then(|options| options.priority);
         if told != priority {
-            let found = format!("its priority was set to {priority:?}, and is told as {told:?}");
+            let found = format!("its priority was set to {priority:?}, but the response has {told:?}");
             self.workload.broken(Invariant::NothingAcknowledgedIsLost, &self.workflow_id, found);
         }
     }
 
-    /// Has the workflow skip time, and waits until it has. Should it be reset or end meanwhile, it need not.
+    /// Makes the workflow skip time, and waits until it has. The skip need not happen if the workflow is reset or
+    /// closes first.
     async fn fast_forward(&self, by: Duration) {
         let id = format!("{}/forward", self.workflow_id);
         let fast_forward_config = Some(FastForwardConfig { id: id.clone(), duration: Some(duration(by)) });
@@ -208,8 +208,8 @@ impl Tended {
             update_mask: Some(FieldMask { paths: vec!["time_skipping_config".to_owned()] }),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(update_workflow_execution_options)).await;
-        if self.expected("have it skip time", answer, &[]).is_none() {
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(update_workflow_execution_options)).await;
+        if self.expected("request a time skip", answer, &[]).is_none() {
             return;
         }
         let request = PollWorkflowExecutionTimeSkippingRequest {
@@ -218,16 +218,17 @@ impl Tended {
             fast_forward_id: id,
         };
         for poll in 1..=POLLS {
-            let patiently = (self.first, PATIENCE, WAIT);
-            let answer = self.workload.repeat(patiently, &request, rpc!(poll_workflow_execution_time_skipping)).await;
-            let Some(response) = self.expected("wait for its time", answer, &[]) else { return };
+            let retry_options = (self.first, RETRY_LIMIT, WAIT);
+            let answer =
+                self.workload.retry(retry_options, &request, rpc!(poll_workflow_execution_time_skipping)).await;
+            let Some(response) = self.expected("poll the time skip", answer, &[]) else { return };
             if response.failed_reason.contains("does not match") {
-                // A node that does not know yet that others have its shard may tell what it was before.
+                // A node that has lost the shard without noticing may return stale state.
                 if poll < POLLS && !self.workload.0.load.calm {
                     sleep(OUT_OF_DATE).await;
                     continue;
                 }
-                let found = "it was told to skip time, and knows nothing of it".to_owned();
+                let found = "its time skip was acknowledged but is unknown".to_owned();
                 self.workload.broken(Invariant::NothingAcknowledgedIsLost, &self.workflow_id, found);
             }
             if response.fast_forward_polling_result() != FastForwardPollingResult::PollTimeout {
@@ -236,14 +237,14 @@ impl Tended {
         }
     }
 
-    /// An activity under way, with the run that it belongs to.
+    /// The run id and activity id of a pending activity.
     async fn pending(&self) -> Option<(String, String)> {
         let request = DescribeWorkflowExecutionRequest {
             namespace: self.namespace(),
             execution: Some(execution(&self.workflow_id, "")),
         };
         for _ in 0..LOOKS {
-            let answer = self.workload.repeat(self.patiently(), &request, rpc!(describe_workflow_execution)).await;
+            let answer = self.workload.retry(self.retry_options(), &request, rpc!(describe_workflow_execution)).await;
             let described = self.expected("describe", answer, &[])?;
             let run_id = described.workflow_execution_info.and_then(|info| info.execution).unwrap_or_default().run_id;
             if let Some(pending) = described.pending_activities.into_iter().next() {
@@ -264,7 +265,7 @@ impl Tended {
             request_id: format!("{}/pause/{activity_id}", self.workflow_id),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(pause_activity)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(pause_activity)).await;
         self.expected("pause an activity", answer, &TOO_LATE);
         sleep(hold).await;
 
@@ -277,7 +278,7 @@ impl Tended {
             update_mask: Some(more_time_only()),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(update_activity_options)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(update_activity_options)).await;
         let options = self.expected("change an activity", answer, &TOO_LATE).map(|response| response.activity_options);
         self.has_more_time(activity_id, options);
 
@@ -285,13 +286,13 @@ impl Tended {
         let (namespace, execution, id) = named();
         let request =
             ResetActivityRequest { namespace, execution, activity: Some(Reset::Id(id)), ..Default::default() };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(reset_activity)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(reset_activity)).await;
         self.expected("reset an activity", answer, &TOO_LATE);
 
         let (namespace, execution, id) = named();
         let request =
             UnpauseActivityRequest { namespace, execution, activity: Some(Unpaused::Id(id)), ..Default::default() };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(unpause_activity)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(unpause_activity)).await;
         self.expected("unpause an activity", answer, &TOO_LATE);
     }
 
@@ -306,7 +307,7 @@ impl Tended {
             request_id: format!("{}/pause", self.workflow_id),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(pause_activity_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(pause_activity_execution)).await;
         self.expected("pause an activity", answer, &TOO_LATE);
         sleep(hold).await;
 
@@ -320,7 +321,7 @@ impl Tended {
             update_mask: Some(more_time_only()),
             ..Default::default()
         };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(update_activity_execution_options)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(update_activity_execution_options)).await;
         let options = self.expected("change an activity", answer, &TOO_LATE).map(|response| response.activity_options);
         self.has_more_time(&request.activity_id, options);
 
@@ -328,21 +329,21 @@ impl Tended {
         self.workload.0.ledger.borrow_mut().restarts_attempts(&run_id, &activity_id);
         let request =
             ResetActivityExecutionRequest { namespace, workflow_id, run_id, activity_id, ..Default::default() };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(reset_activity_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(reset_activity_execution)).await;
         self.expected("reset an activity", answer, &TOO_LATE);
 
         let (namespace, workflow_id, run_id, activity_id) = named();
         let request =
             UnpauseActivityExecutionRequest { namespace, workflow_id, run_id, activity_id, ..Default::default() };
-        let answer = self.workload.repeat(self.patiently(), &request, rpc!(unpause_activity_execution)).await;
+        let answer = self.workload.retry(self.retry_options(), &request, rpc!(unpause_activity_execution)).await;
         self.expected("unpause an activity", answer, &TOO_LATE);
     }
 
-    /// `told` is absent when the change came too late.
+    /// Checks the updated timeout. `told` is `None` if the update came too late.
     fn has_more_time(&self, activity_id: &str, told: Option<Option<ActivityOptions>>) {
         let Some(told) = told else { return };
         if told.as_ref().and_then(|options| options.start_to_close_timeout) != more_time().start_to_close_timeout {
-            let found = format!("activity {activity_id} was given {LONGER:?}, and is told to have {told:?}");
+            let found = format!("activity {activity_id} was given {LONGER:?}, but the response has {told:?}");
             self.workload.broken(Invariant::NothingAcknowledgedIsLost, &self.workflow_id, found);
         }
     }

@@ -1,5 +1,4 @@
-//! What a run does next, as the commands of its worker say it. Pure: a worker that takes a run up anywhere decides as the
-//! last one would have.
+//! Computes the next commands of a run. This is deterministic, so any worker decides as the previous one would have.
 
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use perdure_proto::api::{
         RecordMarkerCommandAttributes, RequestCancelActivityTaskCommandAttributes,
         RequestCancelExternalWorkflowExecutionCommandAttributes, ScheduleActivityTaskCommandAttributes,
         SignalExternalWorkflowExecutionCommandAttributes, StartChildWorkflowExecutionCommandAttributes,
-        StartTimerCommandAttributes, UpsertWorkflowSearchAttributesCommandAttributes, command::Attributes as Order,
+        StartTimerCommandAttributes, UpsertWorkflowSearchAttributesCommandAttributes, command::Attributes,
     },
     common::{ActivityType, Memo, Payload, Payloads, RetryPolicy, SearchAttributes, WorkflowType},
     enums::CommandType,
@@ -26,33 +25,33 @@ use super::{
 /// The type of every workflow and activity.
 pub(super) const TYPE: &str = "chaos";
 
-/// A try of an activity that no worker answers is made again after this.
-pub(super) const TRY_TIMEOUT: Duration = Duration::from_secs(3);
+/// The start-to-close timeout of activities.
+pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A try that stops to beat is made again after this.
-pub(super) const BEAT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The heartbeat timeout of activities.
+pub(super) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Workflow tasks that are not answered are given out again after this.
+/// The workflow task timeout.
 pub(super) const TASK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// An activity in a queue that no worker asks is given up after this.
+/// The schedule-to-start timeout of an activity on a queue that no worker polls.
 const UNWANTED_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The time of a child that waits for ever.
+/// The run timeout of a child that waits forever.
 const CHILD_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// A search attribute that every namespace has and workflows may set: a list of keywords.
 const ATTRIBUTE: &str = "TemporalChangeVersion";
 
-/// Pause before an activity is tried again.
+/// The retry interval of activities.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 impl Progress {
-    /// What the run does now. `result` is what it completes with.
+    /// The run's next commands. `result` produces the result that it completes with.
     pub(super) fn next(&self, workflow_id: &str, queue: &str, result: impl FnOnce() -> String) -> Vec<Command> {
         if self.cancel_asked {
             let details = CancelWorkflowExecutionCommandAttributes::default();
-            let order = Order::CancelWorkflowExecutionCommandAttributes(details);
+            let order = Attributes::CancelWorkflowExecutionCommandAttributes(details);
             return vec![messages::command(CommandType::CancelWorkflowExecution, order)];
         }
         let mut all = Vec::new();
@@ -65,18 +64,18 @@ impl Progress {
         }
         all.push(if self.script.planned_end == PlannedEnd::Fails {
             let order = FailWorkflowExecutionCommandAttributes { failure: Some(messages::failure()) };
-            let order = Order::FailWorkflowExecutionCommandAttributes(order);
+            let order = Attributes::FailWorkflowExecutionCommandAttributes(order);
             messages::command(CommandType::FailWorkflowExecution, order)
         } else {
             let result = Some(messages::payloads(&result()));
             let order = CompleteWorkflowExecutionCommandAttributes { result };
-            let order = Order::CompleteWorkflowExecutionCommandAttributes(order);
+            let order = Attributes::CompleteWorkflowExecutionCommandAttributes(order);
             messages::command(CommandType::CompleteWorkflowExecution, order)
         });
         all
     }
 
-    /// What a step still needs, and whether the run has to wait for it.
+    /// The commands that a step still needs, and whether the run must wait for the step.
     fn step(&self, number: usize, step: &Step, workflow_id: &str, queue: &str) -> (Vec<Command>, bool) {
         match step {
             Step::Activities(tasks) => {
@@ -108,7 +107,7 @@ impl Progress {
                         .then(|| messages::duration(CHILD_TIMEOUT)),
                     ..Default::default()
                 };
-                let order = Order::StartChildWorkflowExecutionCommandAttributes(order);
+                let order = Attributes::StartChildWorkflowExecutionCommandAttributes(order);
                 let runs = self.started.contains(&id) && !self.ended.contains(&id);
                 let (mut commands, waits) = self.once(id.clone(), CommandType::StartChildWorkflowExecution, order);
                 match script.planned_end {
@@ -127,7 +126,7 @@ impl Progress {
                     workflow_task_timeout: Some(messages::duration(TASK_TIMEOUT)),
                     ..Default::default()
                 };
-                let order = Order::ContinueAsNewWorkflowExecutionCommandAttributes(order);
+                let order = Attributes::ContinueAsNewWorkflowExecutionCommandAttributes(order);
                 (vec![messages::command(CommandType::ContinueAsNewWorkflowExecution, order)], true)
             }
         }
@@ -136,29 +135,29 @@ impl Progress {
     fn timer(&self, id: String, millis: u64) -> (Vec<Command>, bool) {
         let wait = Some(messages::duration(Duration::from_millis(millis)));
         let order = StartTimerCommandAttributes { timer_id: id.clone(), start_to_fire_timeout: wait };
-        self.once(id, CommandType::StartTimer, Order::StartTimerCommandAttributes(order))
+        self.once(id, CommandType::StartTimer, Attributes::StartTimerCommandAttributes(order))
     }
 
-    /// An activity and a timer. Whichever ends first, the other is cancelled; the end of the activity is waited for.
+    /// Races an activity against a timer and cancels the loser. The step waits until the activity is resolved.
     fn limited(&self, number: usize, task: &Task, millis: u64, queue: &str) -> (Vec<Command>, bool) {
         let (activity, timer) = (format!("{number}.0"), format!("{number}.limit"));
         let (mut commands, in_time) = self.timer(timer.clone(), millis);
         if !self.begun.contains(&activity) {
             commands.push(schedule(&activity, task, queue));
         } else if self.ended.contains(&activity) && in_time {
-            let order = Order::CancelTimerCommandAttributes(CancelTimerCommandAttributes { timer_id: timer });
+            let order = Attributes::CancelTimerCommandAttributes(CancelTimerCommandAttributes { timer_id: timer });
             commands.push(messages::command(CommandType::CancelTimer, order));
         } else if !self.ended.contains(&activity) && !in_time && !self.begun.contains(&cancel_of(&activity)) {
             let scheduled = self.names.iter().find(|(_, name)| **name == activity);
             let scheduled_event_id = scheduled.map_or(0, |(event_id, _)| *event_id);
             let order = RequestCancelActivityTaskCommandAttributes { scheduled_event_id };
-            let order = Order::RequestCancelActivityTaskCommandAttributes(order);
+            let order = Attributes::RequestCancelActivityTaskCommandAttributes(order);
             commands.push(messages::command(CommandType::RequestCancelActivityTask, order));
         }
         (commands, !self.ended.contains(&activity))
     }
 
-    /// What a run says of itself, once.
+    /// Records a marker and upserts a search attribute and a memo, once.
     fn notes(&self, name: String) -> Vec<Command> {
         if self.begun.contains(&name) {
             return Vec::new();
@@ -174,14 +173,14 @@ impl Progress {
         let upsert = UpsertWorkflowSearchAttributesCommandAttributes { search_attributes: Some(attributes) };
         let modify = ModifyWorkflowPropertiesCommandAttributes { upserted_memo: Some(memo) };
         vec![
-            messages::command(CommandType::RecordMarker, Order::RecordMarkerCommandAttributes(marker)),
+            messages::command(CommandType::RecordMarker, Attributes::RecordMarkerCommandAttributes(marker)),
             messages::command(
                 CommandType::UpsertWorkflowSearchAttributes,
-                Order::UpsertWorkflowSearchAttributesCommandAttributes(upsert),
+                Attributes::UpsertWorkflowSearchAttributesCommandAttributes(upsert),
             ),
             messages::command(
                 CommandType::ModifyWorkflowProperties,
-                Order::ModifyWorkflowPropertiesCommandAttributes(modify),
+                Attributes::ModifyWorkflowPropertiesCommandAttributes(modify),
             ),
         ]
     }
@@ -196,23 +195,23 @@ impl Progress {
             child_workflow_only: is_child,
             ..Default::default()
         };
-        let order = Order::SignalExternalWorkflowExecutionCommandAttributes(order);
+        let order = Attributes::SignalExternalWorkflowExecutionCommandAttributes(order);
         self.once(name, CommandType::SignalExternalWorkflowExecution, order)
     }
 
-    /// A request to another workflow to stop.
+    /// A cancellation request to another workflow.
     fn cancel(&self, workflow_id: &str, is_child: bool) -> (Vec<Command>, bool) {
         let order = RequestCancelExternalWorkflowExecutionCommandAttributes {
             workflow_id: workflow_id.to_owned(),
             child_workflow_only: is_child,
             ..Default::default()
         };
-        let order = Order::RequestCancelExternalWorkflowExecutionCommandAttributes(order);
+        let order = Attributes::RequestCancelExternalWorkflowExecutionCommandAttributes(order);
         self.once(cancel_of(workflow_id), CommandType::RequestCancelExternalWorkflowExecution, order)
     }
 
-    /// Something with an id that is begun once and then waited for.
-    fn once(&self, id: String, kind: CommandType, order: Order) -> (Vec<Command>, bool) {
+    /// Issues a command once for its id, and waits until it is resolved.
+    fn once(&self, id: String, kind: CommandType, order: Attributes) -> (Vec<Command>, bool) {
         let commands = if self.begun.contains(&id) { Vec::new() } else { vec![messages::command(kind, order)] };
         (commands, !self.ended.contains(&id))
     }
@@ -223,7 +222,7 @@ pub(super) fn input(script: &Script) -> Payloads {
     messages::payloads(&serde_json::to_string(script).unwrap_or_default())
 }
 
-/// How activities are tried again.
+/// The retry policy of activities.
 pub(super) fn retries(tries_max: u32) -> RetryPolicy {
     RetryPolicy {
         initial_interval: Some(messages::duration(RETRY_AFTER)),
@@ -241,10 +240,10 @@ fn schedule(id: &str, task: &Task, queue: &str) -> Command {
         task_queue: Some(messages::normal_queue(&queue)),
         input: Some(messages::payloads(&serde_json::to_string(task).unwrap_or_default())),
         schedule_to_start_timeout: task.unwanted.then(|| messages::duration(UNWANTED_TIMEOUT)),
-        start_to_close_timeout: Some(messages::duration(TRY_TIMEOUT)),
-        heartbeat_timeout: (task.beats > 0).then(|| messages::duration(BEAT_TIMEOUT)),
+        start_to_close_timeout: Some(messages::duration(ATTEMPT_TIMEOUT)),
+        heartbeat_timeout: (task.beats > 0).then(|| messages::duration(HEARTBEAT_TIMEOUT)),
         retry_policy: Some(retries(task.tries_max)),
         ..Default::default()
     };
-    messages::command(CommandType::ScheduleActivityTask, Order::ScheduleActivityTaskCommandAttributes(order))
+    messages::command(CommandType::ScheduleActivityTask, Attributes::ScheduleActivityTaskCommandAttributes(order))
 }

@@ -1,4 +1,4 @@
-//! A run that ends early on somebody's own cluster takes back what would go on without it.
+//! Cleanup on an existing cluster, after a run that ends early.
 
 use std::time::Duration;
 
@@ -14,13 +14,13 @@ use tonic::{Code, Status, transport::Channel};
 
 use super::{OperatorServiceClient, WorkflowServiceClient, Workload};
 
-/// Pause before a list is read: it may lag, and children may be on their way.
+/// Pause before each list call: visibility may lag, and children may still be starting.
 const LIST_PAUSE: Duration = Duration::from_secs(1);
 
 const REASON: &str = "perdure chaos has ended early";
 
 impl Workload {
-    /// The namespace that it makes beside the one that it is given, and deletes again.
+    /// The name of the extra namespace that the workload creates and deletes.
     pub fn own_namespace(&self) -> String {
         format!("{}-own", self.0.queue)
     }
@@ -29,13 +29,13 @@ impl Workload {
         format!("{}-schedule", self.0.queue)
     }
 
-    /// Stops clients and workers, deletes the schedule and the namespace, and terminates what runs. Goes on until nothing
-    /// does: the caller bounds the time.
+    /// Stops clients and workers, deletes the schedule and the namespace, and terminates running executions. It loops
+    /// until none is left, so the caller must set a timeout.
     ///
     /// # Errors
     ///
-    /// The cluster refuses a call.
-    pub async fn withdraw(&self, channel: Channel) -> Result<(), Status> {
+    /// The cluster rejects a call.
+    pub async fn clean_up(&self, channel: Channel) -> Result<(), Status> {
         self.0.workers.take().iter().for_each(JoinHandle::abort);
         let (counts, namespace) = (self.0.counts.halt(), || self.0.namespace.clone());
         let mut rpc = WorkflowServiceClient::with_interceptor(channel.clone(), counts.clone());
@@ -70,7 +70,7 @@ impl Workload {
     }
 }
 
-/// What has ended by itself needs nothing.
+/// Ignores the errors for something that has already ended.
 fn if_there<T>(answer: Result<T, Status>) -> Result<(), Status> {
     match answer {
         Err(status) if !matches!(status.code(), Code::NotFound | Code::FailedPrecondition) => Err(status),
