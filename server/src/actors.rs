@@ -1,4 +1,4 @@
-//! The way from a program that embeds a server to its own archetypes.
+//! The client through which an embedding program calls its own archetypes.
 
 use std::{fmt, marker::PhantomData, sync::Arc};
 
@@ -37,12 +37,12 @@ impl<A: Actor> Actors<A> {
         Self { history, namespaces, namespace, archetype: PhantomData }
     }
 
-    /// Sends an input to the actor `id` and waits for its reply. What the reply tells is durable.
+    /// Sends an input to the actor `id` and waits for its reply. The state behind the reply is durable.
     ///
     /// # Errors
     ///
-    /// The actor's own refusal. `Unavailable` when it is not known whether the input was taken: an actor that
-    /// must not take one twice remembers an id that the input brings.
+    /// The error that the actor returns. `Unavailable` if it is unknown whether the input was applied: an actor that
+    /// must not apply an input twice deduplicates by an id in the input.
     pub async fn send(&self, id: &str, input: A::Input) -> ServiceResult<A::Reply> {
         let namespace = self.namespaces.by_id(&self.namespace).ok_or_else(|| {
             let kind = ErrorKind::NamespaceNotFound { namespace: self.namespace.to_string() };

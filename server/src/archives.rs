@@ -1,4 +1,4 @@
-//! The archives that a static configuration names.
+//! Opens the archives of a static configuration.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use tracing::{info, warn};
 
 use crate::{StartError, config_source::refuse};
 
-/// The archives. One that new namespaces use must let this server in: what they leave there is to be found again. One that
-/// does not answer may do so later, and workflows wait for it.
+/// Opens the archives. The default archive of new namespaces must grant this server access, or archived workflows could
+/// not be read back. An unreachable archive is only a warning: closed workflows are kept until it is back.
 pub(crate) async fn open(config: &StaticConfig, dynamic: &DynamicConfig) -> Result<Arc<Archives>, StartError> {
     let dynamic = dynamic.clone();
     let settings = Arc::new(move || dynamic.settings().read(At::Server));
@@ -24,10 +24,10 @@ pub(crate) async fn open(config: &StaticConfig, dynamic: &DynamicConfig) -> Resu
         match archives.check(subject, default.uri).await {
             Ok(()) => info!(archive = name, uri = default.uri, "closed workflows are archived"),
             Err(error) if error.kind == ArchiveErrorKind::Away => {
-                warn!(archive = name, uri = default.uri, %error, "closed workflows are kept until it answers");
+                warn!(archive = name, uri = default.uri, %error, "the archive is unreachable; closed workflows are kept until it is back");
             }
             Err(error) => refused.push(format!(
-                "namespaceDefaults.archival.{name}.URI is {}: {error}; make it, let this server in, or write state: disabled",
+                "namespaceDefaults.archival.{name}.URI is {}: {error}; create it, grant this server access, or write state: disabled",
                 default.uri
             )),
         }

@@ -1,4 +1,4 @@
-//! All that a claim mapper or an authorizer of one's own needs. [`ConfiguredNode`](crate::ConfiguredNode) takes them.
+//! The types needed to write a custom claim mapper or authorizer for [`ConfiguredNode`](crate::ConfiguredNode).
 
 pub use async_trait::async_trait;
 pub use perdure_auth::{

@@ -6,11 +6,10 @@ use perdure_config::static_config::Rpc;
 
 use crate::StartError;
 
-/// The variable with the address that `bindOnLocalHost` means.
+/// The environment variable that overrides the address of `bindOnLocalHost`.
 const LOCALHOST: &str = "LOCALHOST_IP";
 
-/// The address that a static configuration gives a service: that of `bindOnIP`, this machine alone with
-/// `bindOnLocalHost`, else the machine's own.
+/// A service's bind address: loopback with `bindOnLocalHost`, else `bindOnIP`, else this machine's routable address.
 pub(crate) fn address(rpc: &Rpc) -> Result<IpAddr, StartError> {
     if *rpc.bind_on_localhost {
         return match std::env::var(LOCALHOST).ok().filter(|text| !text.is_empty()) {
@@ -26,7 +25,7 @@ pub(crate) fn address(rpc: &Rpc) -> Result<IpAddr, StartError> {
     of_this_machine(rpc)
 }
 
-/// The address by which others would call this machine.
+/// The address at which other hosts reach this machine.
 pub(crate) fn of_this_machine(rpc: &Rpc) -> Result<IpAddr, StartError> {
     let interfaces = if_addrs::get_if_addrs()
         .map_err(|error| StartError::Failed(format!("the machine's addresses cannot be read: {error}")))?;
@@ -38,8 +37,7 @@ pub(crate) fn of_this_machine(rpc: &Rpc) -> Result<IpAddr, StartError> {
     })
 }
 
-/// Of a machine's addresses the one that others would call it by: not that of the machine to itself, not one that
-/// only holds on one cable, and rather the older kind.
+/// Picks an address that is neither loopback nor link-local. IPv4 is preferred.
 fn own(addresses: impl Iterator<Item = IpAddr>) -> Option<IpAddr> {
     let usable = |address: &IpAddr| match address {
         IpAddr::V4(address) => !address.is_loopback() && !address.is_link_local(),
@@ -67,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_is_called_by_an_address_of_its_own() {
+    fn a_routable_address_is_preferred() {
         for (addresses, expected) in [
             (&["127.0.0.1", "::1"][..], None),
             (&["127.0.0.1", "fe80::1", "2001:db8::1", "10.0.0.7", "10.0.0.8"], Some("10.0.0.7")),

@@ -1,5 +1,5 @@
-//! The command line: the flags of `temporal server start-dev` and of `temporal-server`, so that what starts Temporal's
-//! servers starts this one.
+//! The command line. It accepts the flags of `temporal server start-dev` and `temporal-server`, so scripts that start
+//! Temporal also start Perdure.
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +8,10 @@ use std::{
     path::PathBuf,
 };
 
-use clap::{ArgAction, Args, CommandFactory, Parser, Subcommand, error::ErrorKind};
+use clap::{
+    Arg, ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand,
+    error::{ContextKind, ContextValue, ErrorKind},
+};
 use clap_complete::Shell;
 use perdure_config::{Assignment, Environment};
 use perdure_proto::api::enums::IndexedValueType;
@@ -19,6 +22,7 @@ use crate::{
     chaos::{self, ChaosOptions},
     config_check::{CheckOptions, ConfigCommand},
     config_flags::ConfigFlags,
+    config_keys,
     error::EXIT_CODES,
     operator::{
         Operate,
@@ -33,28 +37,28 @@ use crate::{
     start_flags::{START_EXAMPLES, StartFlags},
 };
 
-/// What the command line asks for.
+/// A parsed command line.
 #[derive(Debug, PartialEq)]
 pub enum Command {
-    /// `start`. Which frontends it runs: [`frontends`].
+    /// `start`. [`frontends`] returns which frontends it runs.
     Start(StartOptions),
-    /// `server start-dev`. What it serves beside gRPC: [`dev_ports`].
+    /// `server start-dev`. [`dev_ports`] returns its ports other than gRPC.
     StartDev(Box<StartDevOptions>),
     /// `test-server`, and `server start-dev --time-skipping`
     SkipTime(Box<StartDevOptions>, TimeSkipping),
     /// `db`, `visibility`, `describe`, `tls` and `auth`
     Operate(Operate),
-    /// `config check`
+    /// `config check`. [`wants_json`] returns its output format.
     ConfigCheck(CheckOptions),
-    /// `simulate`, with a log if one was asked for.
+    /// `simulate`, with log options if `--log-level` was given. [`wants_json`] returns its output format.
     Simulate(SimulateOptions, Option<LogOptions>),
-    /// `chaos`, likewise.
+    /// `chaos`, with log options if `--log-level` was given.
     Chaos(Box<ChaosOptions>, Option<LogOptions>),
-    /// `--help`, `--version` and `completion`: print this to stdout and end well.
+    /// `--help`, `version`, `config keys` and `completion`: print this to stdout and exit with 0.
     Print(String),
 }
 
-/// Reads the command line. The first argument is the program's name.
+/// Parses the command line. The first argument is the program's name.
 pub fn parse<I, T>(arguments: I) -> Result<Command, StartError>
 where
     I: IntoIterator<Item = T>,
@@ -63,7 +67,7 @@ where
     parse_in(arguments, &|name| std::env::var(name).ok())
 }
 
-/// The same with the variables of `environment`.
+/// Like [`parse`], with environment variables from `environment`.
 pub(crate) fn parse_in<I, T>(arguments: I, environment: Environment<'_>) -> Result<Command, StartError>
 where
     I: IntoIterator<Item = T>,
@@ -71,25 +75,34 @@ where
 {
     let mut arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
     if arguments.get(1).and_then(|first| first.to_str()).is_some_and(is_number) {
-        // As SDKs start a test server: they know no commands.
+        // SDKs start a test server with only a port, without a subcommand.
         arguments.insert(1, TEST_SERVER.into());
     }
-    match Cli::try_parse_from(arguments) {
+    match Cli::from_arguments(&arguments) {
         Ok(Cli { command, global, before }) => match command {
             TopCommand::Start(flags) => {
                 let (log, allowed) = ((global.log_level, global.log_format), before.allow_no_auth);
                 flags.into_options(before.into(), allowed, log, environment).map(Command::Start)
             }
             _ if before != BeforeFlags::default() => {
-                Err(StartError::Usage(format!("{} goes with perdure start", before.given().join(", "))))
+                Err(StartError::Usage(format!("{} applies only to perdure start", before.given().join(", "))))
             }
             TopCommand::Server { command: ServerCommand::StartDev(flags) } => flags.into_command(&global),
             TopCommand::TestServer(flags) => Ok(flags.into_command(&global)),
-            TopCommand::Config { command: ConfigCommand::Check(options) } => Ok(Command::ConfigCheck(options)),
-            TopCommand::Simulate(options) => {
-                Ok(Command::Simulate(options.with_profile(global.client.profile.as_deref())?, global.asked_log()))
+            TopCommand::Config { command: ConfigCommand::Check(options) } => {
+                global.client.json().map(|_| Command::ConfigCheck(options))
             }
-            TopCommand::Chaos(options) => Ok(Command::Chaos(options, global.asked_log())),
+            TopCommand::Config { command: ConfigCommand::Keys } => {
+                Ok(Command::Print(config_keys::render(global.client.json()?)))
+            }
+            TopCommand::Version => Ok(Command::Print(version(global.client.json()?))),
+            TopCommand::Simulate(options) => {
+                let options = options.with_profile(global.client.profile.as_deref())?;
+                global.client.json().map(|_| Command::Simulate(options, global.asked_log()))
+            }
+            TopCommand::Chaos(options) => {
+                Ok(Command::Chaos(Box::new(options.with_json(global.client.json()?)), global.asked_log()))
+            }
             TopCommand::Completion { shell } => Ok(Command::Print(completion(shell))),
             TopCommand::Db { command } => {
                 command.into_command(global.client.json()?, environment).map(Command::Operate)
@@ -98,7 +111,7 @@ where
                 let options = command.into_options(global.client.json()?, environment)?;
                 Ok(Command::Operate(Operate::Rebuild(options)))
             }
-            TopCommand::Describe(flags) => Ok(Command::Operate(flags.into_command(global.client.json()?))),
+            TopCommand::Describe(flags) => flags.into_command(global.client.json()?).map(Command::Operate),
             TopCommand::Tls { command: TlsCommand::Init(options) } => Ok(Command::Operate(Operate::TlsInit(options))),
             TopCommand::Tls { command: TlsCommand::Check(flags) } => {
                 flags.into_options(environment).map(|options| Command::Operate(Operate::TlsCheck(options)))
@@ -111,34 +124,98 @@ where
             ErrorKind::DisplayHelp
             | ErrorKind::DisplayVersion
             | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => Ok(Command::Print(error.render().to_string())),
-            _ => Err(StartError::Usage(one_line(&error.render().to_string()))),
+            _ => Err(StartError::Usage(
+                temporal_hint(&error, &arguments).unwrap_or_else(|| one_line(&error.render().to_string())),
+            )),
         },
     }
 }
 
-/// What a command line for a development server has it serve beside its gRPC service.
+/// The ports other than gRPC that a `server start-dev` command line asks for.
 pub fn dev_ports<I, T>(arguments: I) -> DevPorts
 where
     I: IntoIterator<Item = T>,
     T: Into<OsString> + Clone,
 {
-    match Cli::try_parse_from(arguments) {
+    match Cli::from_arguments(arguments) {
         Ok(Cli { command: TopCommand::Server { command: ServerCommand::StartDev(flags) }, .. }) => flags.ports(),
-        // Test servers are for programs alone.
+        // A test server has no console and no HTTP API.
         Ok(_) | Err(_) => DevPorts::default(),
     }
 }
 
-/// The frontends that a command line of `start` asks for, which [`parse`] has accepted.
+/// The frontends that a `start` command line asks for. [`parse`] must have accepted it.
 pub fn frontends<I, T>(arguments: I) -> Frontends
 where
     I: IntoIterator<Item = T>,
     T: Into<OsString> + Clone,
 {
-    let Ok(Cli { command: TopCommand::Start(flags), .. }) = Cli::try_parse_from(arguments) else {
+    let Ok(Cli { command: TopCommand::Start(flags), .. }) = Cli::from_arguments(arguments) else {
         return Frontends::default();
     };
     flags.services(&|name| std::env::var(name).ok()).map(|(_, frontends)| frontends).unwrap_or_default()
+}
+
+/// True if a command line asks for JSON output. [`parse`] must have accepted it.
+pub fn wants_json<I, T>(arguments: I) -> bool
+where
+    I: IntoIterator<Item = T>,
+    T: Into<OsString> + Clone,
+{
+    Cli::from_arguments(arguments).is_ok_and(|cli| cli.global.client.json().unwrap_or(false))
+}
+
+/// The definition of the command line, from which help, completions and `docs/reference/cli.md` are generated.
+#[doc(hidden)]
+pub fn command() -> clap::Command {
+    let root = Cli::command();
+    let globals: Vec<Arg> = root.get_arguments().filter(|flag| flag.is_global_set()).cloned().collect();
+    root.mut_subcommands(|command| list_globals(command, "", &globals))
+}
+
+/// The commands that log.
+const LOGGING_COMMANDS: &[&str] = &["start", "server start-dev", "test-server", "simulate", "chaos"];
+
+/// The commands that can print JSON, including their subcommands.
+const JSON_COMMANDS: &[&str] =
+    &["config check", "config keys", "db check", "visibility rebuild", "describe", "simulate", "chaos", "version"];
+
+/// Global flags are accepted everywhere and hidden. This adds a visible copy to each command that acts on one.
+fn list_globals(mut command: clap::Command, parent: &str, globals: &[Arg]) -> clap::Command {
+    let path = format!("{parent}{}", command.get_name());
+    for (id, commands) in [("output", JSON_COMMANDS), ("log_level", LOGGING_COMMANDS), ("log_format", LOGGING_COMMANDS)]
+    {
+        if commands.contains(&path.as_str()) {
+            command =
+                command.args(globals.iter().filter(|flag| flag.get_id() == id).map(|flag| flag.clone().hide(false)));
+        }
+    }
+    command.mut_subcommands(|command| list_globals(command, &format!("{path} "), globals))
+}
+
+/// Commands of the `temporal` CLI that `perdure` does not have.
+const TEMPORAL_COMMANDS: &[&str] =
+    &["activity", "batch", "env", "nexus", "operator", "schedule", "task-queue", "worker", "workflow"];
+
+/// The subcommands of `temporal config`.
+const TEMPORAL_CONFIG_COMMANDS: &[&str] = &["delete", "delete-profile", "get", "list", "set"];
+
+/// Points to the `temporal` CLI if the unknown subcommand is one of its commands.
+fn temporal_hint(error: &clap::Error, arguments: &[OsString]) -> Option<String> {
+    let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) else { return None };
+    let follows_config = arguments.windows(2).any(|pair| pair[0] == "config" && pair[1] == name.as_str());
+    let (parent, known) = if follows_config { ("config ", TEMPORAL_CONFIG_COMMANDS) } else { ("", TEMPORAL_COMMANDS) };
+    known.contains(&name.as_str()).then(|| {
+        format!("'{parent}{name}' is a command of the temporal CLI, which works with Perdure; run: temporal {parent}{name} --help")
+    })
+}
+
+fn version(json: bool) -> String {
+    if json {
+        format!("{}\n", serde_json::json!({ "version": crate::VERSION }))
+    } else {
+        Cli::command().render_version()
+    }
 }
 
 const ABOUT: &str = "Perdure runs durable workflows. Every Temporal SDK and the temporal command line \
@@ -146,12 +223,16 @@ work with it.";
 
 const EXAMPLES: &str = "\
 Examples:
-  Start a development server that forgets everything when it stops:
+  Start an in-memory development server:
       perdure server start-dev
   Keep workflows in a file:
       perdure server start-dev --db-filename perdure.db
   Then, in another terminal:
-      temporal operator namespace list --address localhost:7233";
+      temporal operator namespace list --address localhost:7233
+  Start a production node:
+      perdure start --config-file production.yaml
+
+To work with workflows, schedules and namespaces, use the temporal CLI.";
 
 const START_DEV_EXAMPLES: &str = "\
 Examples:
@@ -159,7 +240,7 @@ Examples:
       perdure server start-dev --db-filename perdure.db
   Another port, two more namespaces and a search attribute:
       perdure server start-dev --port 7000 -n orders -n billing --search-attribute Customer=Keyword
-  A limit of Temporal's dynamic configuration:
+  Override a dynamic setting:
       perdure server start-dev --dynamic-config-value limit.maxIDLength=500";
 
 /// The command of the test server.
@@ -186,7 +267,13 @@ struct Cli {
     before: BeforeFlags,
 }
 
-/// Flags of `start` that may stand before it, as before `temporal-server start`. Others are global already.
+impl Cli {
+    fn from_arguments(arguments: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Self, clap::Error> {
+        Self::from_arg_matches(&command().try_get_matches_from(arguments)?)
+    }
+}
+
+/// Flags of `start` that may precede it, as with `temporal-server start`. Its other flags of that kind are global.
 #[derive(Args, Debug, Default, PartialEq)]
 struct BeforeFlags {
     #[arg(long, short, hide = true)]
@@ -201,76 +288,78 @@ struct BeforeFlags {
 
 #[derive(Subcommand)]
 enum TopCommand {
-    /// Run a server in production, from Temporal's static configuration.
+    /// Run a production node from Temporal's static configuration (like temporal-server start).
     ///
-    /// Takes the flags of `temporal-server start`.
+    /// For a development server that needs no configuration, use `perdure server start-dev`.
     #[command(args_override_self = true, after_help = format!("{START_EXAMPLES}\n\n{EXIT_CODES}"))]
     Start(Box<StartFlags>),
-    /// Run a server.
+    /// Run a development server without a configuration (like temporal server start-dev).
     #[command(arg_required_else_help = true, args_override_self = true)]
     Server {
         #[command(subcommand)]
         command: ServerCommand,
     },
-    /// Run the server that time-skipping test environments of SDKs start: a workflow's year passes in an instant.
+    /// Run the time-skipping test server that SDK test environments start.
     ///
-    /// Takes the command line of Temporal's test server, also without the command's name: perdure PORT.
+    /// Takes the arguments of Temporal's test server. The command's name may be omitted: perdure PORT.
     #[command(name = TEST_SERVER, arg_required_else_help = true, args_override_self = true, after_help = TEST_SERVER_EXAMPLES)]
     TestServer(TestServerFlags),
-    /// Look after a database.
+    /// Create, migrate, check and back up databases.
     #[command(arg_required_else_help = true)]
     Db {
         #[command(subcommand)]
         command: DbCommand,
     },
-    /// Look after lists of executions.
+    /// Manage the visibility store.
     #[command(arg_required_else_help = true)]
     Visibility {
         #[command(subcommand)]
         command: VisibilityCommand,
     },
-    /// Show what a running server knows of itself, with -o json as JSON.
+    /// Show the state of a running cluster, node, shard, task queue or namespace.
     #[command(arg_required_else_help = true)]
     Describe(DescribeFlags),
-    /// Look at configuration files.
+    /// Check configuration files and list dynamic settings.
     #[command(arg_required_else_help = true, args_override_self = true)]
     Config {
         #[command(subcommand)]
         command: ConfigCommand,
     },
-    /// Make and check certificates.
+    /// Create and check TLS certificates.
     #[command(arg_required_else_help = true)]
     Tls {
         #[command(subcommand)]
         command: TlsCommand,
     },
-    /// Look at who may do what.
+    /// Debug authorization decisions.
     #[command(arg_required_else_help = true)]
     Auth {
         #[command(subcommand)]
         command: AuthCommand,
     },
-    /// Simulate a cluster under faults, and see whether it keeps its promises.
+    /// Simulate a cluster under faults and check its invariants.
     #[command(args_override_self = true, after_help = simulate::EXAMPLES)]
     Simulate(SimulateOptions),
-    /// Put a real cluster under load and faults, and see whether it keeps its promises.
+    /// Run a real cluster under load and faults and check its invariants.
     ///
-    /// The cluster is made for it and removed after, unless one of yours is named.
+    /// Creates a temporary cluster, unless you name one of your own.
     #[command(args_override_self = true, after_help = chaos::EXAMPLES)]
     Chaos(Box<ChaosOptions>),
-    /// Print what a shell needs to complete this program's commands and flags.
+    /// Print a shell completion script.
     #[command(after_help = COMPLETION_HELP)]
     Completion {
         /// The shell.
         shell: Shell,
     },
+    /// Print the version.
+    Version,
 }
 
 #[derive(Subcommand)]
 enum ServerCommand {
-    /// Run a development server: one process, one node, no security, in memory or on a SQLite file.
+    /// Run a development server: a single node without security, in memory or on a SQLite file.
     ///
-    /// Takes the flags of `temporal server start-dev`.
+    /// Takes the flags of `temporal server start-dev`. For production, use `perdure start`.
     #[command(args_override_self = true, after_help = format!("{START_DEV_EXAMPLES}\n\n{EXIT_CODES}"))]
     StartDev(Box<StartDevFlags>),
 }
@@ -278,9 +367,9 @@ enum ServerCommand {
 /// The command line of Temporal's test server.
 #[derive(Args)]
 struct TestServerFlags {
-    /// Port of the gRPC service; 0 takes a free one.
+    /// Port of the gRPC service; 0 picks a free one.
     port: u16,
-    /// Skip time from the start, not only once a client unlocks it.
+    /// Start with time skipping unlocked.
     #[arg(long)]
     enable_time_skipping: bool,
 }
@@ -298,23 +387,38 @@ impl TestServerFlags {
     }
 }
 
-/// Flags of every command of Temporal's command line.
+/// Flags that every command accepts, as in the `temporal` CLI. [`command`] lists them where they have an effect.
 #[derive(Args)]
 #[command(next_help_heading = "Logging")]
 struct GlobalFlags {
-    /// Least level that is logged; logs go to stderr.
-    /// [default: warn; with start, what the configuration says]
-    #[arg(long, global = true, value_enum, ignore_case = true)]
+    /// Minimum level: debug, info, warn, error or never. [default: warn; start: log.level; simulate, chaos: never]
+    #[arg(
+        long,
+        global = true,
+        hide = true,
+        value_enum,
+        value_name = "LEVEL",
+        ignore_case = true,
+        hide_possible_values = true
+    )]
     log_level: Option<LogLevel>,
-    /// Form of a log line. [default: text; with start, what the configuration says]
-    #[arg(long, global = true, value_enum, ignore_case = true)]
+    /// Format: text, json or pretty. [default: text; start: log.format]
+    #[arg(
+        long,
+        global = true,
+        hide = true,
+        value_enum,
+        value_name = "FORMAT",
+        ignore_case = true,
+        hide_possible_values = true
+    )]
     log_format: Option<LogFormat>,
     #[command(flatten)]
     client: ClientFlags,
 }
 
 impl GlobalFlags {
-    /// The log of a server that is started without a configuration.
+    /// Log options of a server that has no static configuration.
     fn server_log(&self) -> LogOptions {
         LogOptions {
             level: self.log_level.unwrap_or(LogLevel::Warn),
@@ -322,14 +426,14 @@ impl GlobalFlags {
         }
     }
 
-    /// A log for a command that has none unless it is asked for.
+    /// Log options of a command that logs only with `--log-level`.
     fn asked_log(&self) -> Option<LogOptions> {
         let format = self.log_format.unwrap_or(LogFormat::Text);
         self.log_level.map(|level| LogOptions { level, format })
     }
 }
 
-/// Global flags that only concern a client. Taken because wrappers around Temporal's command line pass them.
+/// The global client flags of the `temporal` CLI. They are accepted because wrappers around that CLI pass them.
 #[derive(Args)]
 struct ClientFlags {
     #[arg(long, global = true, hide = true)]
@@ -352,7 +456,8 @@ struct ClientFlags {
     command_timeout: Option<String>,
     #[arg(long, global = true, hide = true)]
     no_json_shorthand_payloads: bool,
-    #[arg(long, short, global = true, hide = true)]
+    /// Output format: text or json. [default: text]
+    #[arg(long, short, global = true, hide = true, value_name = "FORMAT", help_heading = "Output")]
     output: Option<String>,
     #[arg(long, global = true, hide = true)]
     time_format: Option<String>,
@@ -360,64 +465,63 @@ struct ClientFlags {
 
 #[derive(Args)]
 struct StartDevFlags {
-    /// File for all state, made if it does not exist; without it state is lost when the server stops.
+    /// SQLite file for all state, created if missing. Without it, state is lost when the server stops.
     #[arg(long, short = 'f', value_name = "FILE")]
     db_filename: Option<PathBuf>,
-    /// Port of the gRPC service; 0 takes a free one.
+    /// Port of the gRPC service; 0 picks a free one.
     #[arg(long, short, default_value_t = DEFAULT_PORT)]
     port: u16,
-    /// Port of the HTTP API; a free one unless given.
+    /// Port of the HTTP API. [default: a free port]
     #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
     http_port: u16,
     /// IP address of the gRPC service, the HTTP API and metrics.
     #[arg(long, value_name = "IP", default_value = "localhost", value_parser = ip)]
     ip: IpAddr,
-    /// Namespace to make at start; may be given again. "default" is always made.
+    /// Namespace to create at startup; repeatable. "default" is always created.
     #[arg(long, short, value_name = "NAME")]
     namespace: Vec<String>,
-    /// Search attribute to register, as KEY=TYPE; may be given again. Types: Text, Keyword, Int, Double,
-    /// Bool, Datetime, KeywordList.
+    /// Search attribute to register; repeatable. Types: Text, Keyword, Int, Double, Bool, Datetime, KeywordList.
     #[arg(long, value_name = "KEY=TYPE")]
     search_attribute: Vec<String>,
-    /// Port of the Prometheus endpoint /metrics; a free one unless given.
+    /// Port of the Prometheus endpoint /metrics. [default: a free port]
     #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
     metrics_port: u16,
-    /// Dynamic config value, as KEY=VALUE with a JSON value; may be given again. Text needs quotes of its
-    /// own: 'history.longPollExpirationInterval="10s"'.
+    /// Dynamic config value, in JSON; repeatable. Strings need their own quotes:
+    /// 'history.longPollExpirationInterval="10s"'.
     #[arg(long, value_name = "KEY=VALUE")]
     dynamic_config_value: Vec<String>,
-    /// File of dynamic config in Temporal's format, read again when it changes.
+    /// Dynamic config file in Temporal's format, reloaded when it changes.
     #[arg(long, value_name = "FILE")]
     dynamic_config_file: Option<PathBuf>,
-    /// SQLite pragma, as NAME=VALUE; may be given again.
+    /// SQLite pragma; repeatable.
     #[arg(long, value_name = "NAME=VALUE")]
     sqlite_pragma: Vec<String>,
-    /// Skip the time in which nothing happens, for tests: a workflow's year passes in an instant. Clients may lock time
-    /// (temporal.api.testservice). Goes without --db-filename.
+    /// Skip idle time, for tests. Clients can lock time skipping through temporal.api.testservice. Cannot be used with
+    /// --db-filename.
     #[arg(long)]
     time_skipping: bool,
-    /// Print the configuration in force to stderr.
+    /// Print the effective configuration to stderr.
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value_t = false, hide_default_value = true, hide_possible_values = true, value_name = "BOOL")]
     log_config: bool,
-    /// Port of the console, the server's web pages; 0 takes a free one. [default: that of --port + 1000]
+    /// Port of the web console; 0 picks a free one. [default: --port + 1000]
     #[arg(long, value_name = "PORT")]
     ui_port: Option<u16>,
-    /// IP address of the console. [default: that of --ip]
+    /// IP address of the console. [default: --ip]
     #[arg(long, value_name = "IP", value_parser = ip)]
     ui_ip: Option<IpAddr>,
-    /// Codec server that browsers ask for the console, unless they have named another.
+    /// Default codec server of the console. Each browser can override it.
     #[arg(long, value_name = "URL")]
     ui_codec_endpoint: Option<String>,
-    /// No console.
+    /// Disable the console.
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value_t = false, hide_default_value = true, hide_possible_values = true, value_name = "BOOL")]
     headless: bool,
     #[command(flatten)]
     unbuilt: UnbuiltFlags,
 }
 
-/// Flags of parts that this release does not have. Taken, and named in one line of the log.
+/// Flags of Temporal's Web UI that do not apply to the console. They are accepted, and one log line lists them.
 #[derive(Args)]
-#[command(next_help_heading = "Taken without effect (the console needs no such thing)")]
+#[command(next_help_heading = "Accepted for compatibility, without effect")]
 struct UnbuiltFlags {
     /// Base path of the Web UI.
     #[arg(long, value_name = "PATH")]
@@ -425,14 +529,14 @@ struct UnbuiltFlags {
     /// Path of the Web UI's own assets.
     #[arg(long, value_name = "PATH")]
     ui_asset_path: Option<String>,
-    /// No news in the Web UI.
+    /// Disable the Web UI's news feed.
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value_t = false, hide_default_value = true, hide_possible_values = true, value_name = "BOOL")]
     ui_disable_news_fetch: bool,
 }
 
 impl StartDevFlags {
     fn ports(&self) -> DevPorts {
-        // Where that port cannot be, a free one is as good.
+        // Fall back to a free port if the sum overflows.
         let usual = if self.port == 0 { 0 } else { self.port.checked_add(CONSOLE_PORT_DISTANCE).unwrap_or(0) };
         let console = SocketAddr::new(self.ui_ip.unwrap_or(self.ip), self.ui_port.unwrap_or(usual));
         DevPorts {
@@ -448,7 +552,7 @@ impl StartDevFlags {
         let database = self.db_filename.filter(|path| !path.as_os_str().is_empty());
         if self.time_skipping && database.is_some() {
             return Err(StartError::Usage(
-                "--time-skipping goes without --db-filename: what is stored would lie in the future at the next start"
+                "--time-skipping cannot be used with --db-filename: stored times would be in the future at the next start"
                     .to_owned(),
             ));
         }
@@ -508,7 +612,7 @@ impl UnbuiltFlags {
 }
 
 impl ClientFlags {
-    /// Whether JSON is asked for.
+    /// True if `--output` asks for JSON.
     fn json(&self) -> Result<bool, StartError> {
         match self.output.as_deref() {
             None | Some("text") => Ok(false),
@@ -552,7 +656,7 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// The default namespace and those given, each once.
+/// The default namespace followed by the given ones, without duplicates.
 fn namespaces(given: Vec<String>) -> Result<Vec<String>, StartError> {
     let mut names = vec![DEFAULT_NAMESPACE.to_owned()];
     for name in given {
@@ -573,7 +677,7 @@ fn key_value<'a>(flag: &str, text: &'a str) -> Result<(&'a str, &'a str), StartE
     }
 }
 
-/// Pragmas become SQL text: nothing but one name and one value may pass.
+/// Parses a pragma. It is interpolated into SQL, so only a plain name and a plain value are accepted.
 fn pragma(text: &str) -> Result<(String, String), StartError> {
     let (name, value) = key_value("--sqlite-pragma", text)?;
     let plain = |text: &str, others: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || others.contains(c));
@@ -585,7 +689,7 @@ fn pragma(text: &str) -> Result<(String, String), StartError> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-/// Search attributes by name; of a name given twice the last type holds.
+/// Parses search attributes, sorted by name. If a name is repeated, the last type wins.
 fn search_attributes(given: &[String]) -> Result<Vec<(String, IndexedValueType)>, StartError> {
     const TYPES: [(&str, IndexedValueType); 7] = [
         ("Text", IndexedValueType::Text),
@@ -610,10 +714,10 @@ fn search_attributes(given: &[String]) -> Result<Vec<(String, IndexedValueType)>
     Ok(attributes.into_iter().collect())
 }
 
-/// What `shell` needs to complete the command line.
+/// The completion script for `shell`.
 fn completion(shell: Shell) -> String {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Cli::command(), "perdure", &mut script);
+    clap_complete::generate(shell, &mut command(), "perdure", &mut script);
     String::from_utf8_lossy(&script).into_owned()
 }
 
@@ -626,7 +730,7 @@ fn one_line(message: &str) -> String {
         .filter(|paragraph| !paragraph.is_empty())
         .filter(|paragraph| !paragraph.starts_with("Usage:") && !paragraph.starts_with("For more information"))
         .collect();
-    format!("{} (--help tells more)", paragraphs.join("; "))
+    format!("{} (see --help)", paragraphs.join("; "))
 }
 
 #[cfg(test)]

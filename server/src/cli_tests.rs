@@ -24,7 +24,7 @@ fn start_dev(flags: &[&str]) -> Result<StartDevOptions, String> {
 
 #[test]
 fn the_command_definition_is_sound() {
-    Cli::command().debug_assert();
+    command().debug_assert();
 }
 
 #[test]
@@ -35,12 +35,12 @@ fn a_profile_names_the_faults_of_a_simulation() {
 }
 
 #[test]
-fn without_flags_the_defaults_hold() {
+fn without_flags_the_defaults_apply() {
     assert_eq!(start_dev(&[]).unwrap(), StartDevOptions::default());
 }
 
 #[test]
-fn every_flag_of_the_official_command_is_taken() {
+fn every_flag_of_the_official_command_is_accepted() {
     let options = start_dev(&[
         "--db-filename",
         "a.db",
@@ -117,7 +117,7 @@ fn every_flag_of_the_official_command_is_taken() {
 }
 
 #[test]
-fn what_the_sdks_pass_is_taken() {
+fn flags_of_the_sdks_are_accepted() {
     for flags in [
         // The core that the Python, TypeScript, .NET and Ruby SDKs share.
         "--port 7000 --namespace default --ip 127.0.0.1 --log-format pretty --log-level warn \
@@ -236,11 +236,11 @@ fn a_development_server_skips_time_in_memory_only() {
     let expected = Ok((StartDevOptions::default(), time));
     assert_eq!(skip_time(&["server", "start-dev", "--time-skipping"]), expected);
     let line = skip_time(&["server", "start-dev", "--time-skipping", "-f", "a.db"]).unwrap_err();
-    assert!(line.contains("--time-skipping goes without --db-filename"), "{line}");
+    assert!(line.contains("--time-skipping cannot be used with --db-filename"), "{line}");
 }
 
 #[test]
-fn bad_flags_are_told_in_one_line() {
+fn bad_flags_are_reported_in_one_line() {
     for (flags, expected) in [
         (&["--bogus"][..], "unexpected argument '--bogus' found"),
         (&["--namspace", "a"], "a similar argument exists: '--namespace'"),

@@ -1,4 +1,4 @@
-//! What a cluster knows about itself from its first start on: its id, its name, its shards.
+//! Cluster metadata that is fixed at the first start: id, name and shard map.
 
 use std::sync::{Arc, Mutex};
 
@@ -13,30 +13,30 @@ use crate::StartError;
 const CLUSTER: &str = "cluster";
 const SHARD_MAP: &str = "shard_map";
 
-/// Name of a cluster that was given none, as Temporal's development server has it.
+/// The default cluster name, as in Temporal's development server.
 pub(crate) const DEFAULT_NAME: &str = "active";
 
-/// A cluster's lasting facts.
+/// A cluster's stored metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
-    /// UUID of its first start.
+    /// UUID generated at the first start.
     pub id: String,
-    /// Its name.
+    /// The cluster's name.
     pub name: String,
-    /// Ranges of its shards.
+    /// Token ranges of its shards.
     pub shard_map: ShardMap,
 }
 
-/// Reads them, or makes them at a cluster's first start. Of two nodes that start at once, one makes them.
+/// Loads the cluster metadata, or creates it at the first start. If two nodes race, exactly one creates it.
 ///
 /// # Errors
 ///
-/// The store fails or holds something else.
+/// The store fails, or a record is corrupt.
 pub async fn load_or_create(store: &SharedStore, shards: u32, seed: u64) -> Result<Cluster, StartError> {
     open(store, DEFAULT_NAME, shards, seed).await
 }
 
-/// Reads them, or makes them with this name and so many shards.
+/// Loads the cluster metadata, or creates it with this name and shard count.
 pub(crate) async fn open(store: &SharedStore, name: &str, shards: u32, seed: u64) -> Result<Cluster, StartError> {
     let fresh = records::Cluster { cluster_id: ids(seed)(), cluster_name: name.to_owned() };
     let cluster = record(store, CLUSTER, fresh).await?;
@@ -49,11 +49,11 @@ pub(crate) async fn open(store: &SharedStore, name: &str, shards: u32, seed: u64
     decoded(cluster, &map)
 }
 
-/// Reads them; `None` where no server was started yet.
+/// Loads the cluster metadata. Returns `None` if no server has ever started on the store.
 ///
 /// # Errors
 ///
-/// The store fails or holds something else.
+/// The store fails, or a record is corrupt.
 pub async fn load(store: &SharedStore) -> Result<Option<Cluster>, StartError> {
     let stored = async |name| store.cluster_record(name).await.map_err(|error| unreadable(name, &error));
     let (Some((_, cluster)), Some((_, map))) = (stored(CLUSTER).await?, stored(SHARD_MAP).await?) else {

@@ -1,5 +1,4 @@
-//! `perdure config check`: tells everything that is wrong with configuration files, before a server meets
-//! them.
+//! `perdure config check`: reports every problem in configuration files without starting a server.
 
 use std::{
     fmt::Write as _,
@@ -14,6 +13,7 @@ use perdure_config::{
 };
 use perdure_kernel::Clock;
 use perdure_runtime::SystemClock;
+use serde_json::{Value, json};
 
 use crate::{StartError, config_source::credentials, files};
 
@@ -32,28 +32,29 @@ Exit codes:
   0  no errors
   2  errors, or a file that cannot be read";
 
-/// Commands about configuration files.
+/// Subcommands of `perdure config`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
-    /// Tell what is wrong with configuration files, without starting anything.
+    /// Report the problems in configuration files without starting a server.
     ///
-    /// Takes Temporal's static configuration (log, persistence, services...) and files of dynamic configuration, also
-    /// inside of a ConfigMap of Kubernetes or of the values of Temporal's Helm chart. Top-level keys tell which is which.
+    /// Accepts Temporal's static configuration (log, persistence, services...) and dynamic configuration, also inside a
+    /// Kubernetes ConfigMap or the values of Temporal's Helm chart. The kind is detected from the top-level keys.
     #[command(args_override_self = true, after_help = EXAMPLES)]
     Check(CheckOptions),
+    /// List the dynamic settings: key, default, scope and meaning.
+    Keys,
 }
 
-/// What to check.
+/// Options of `config check`.
 #[derive(Args, Debug, PartialEq)]
 pub struct CheckOptions {
     /// Files to check; - is standard input.
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<String>,
-    /// What the files are, whatever they look like.
+    /// Kind of the files, instead of detecting it.
     #[arg(long, value_enum)]
     pub kind: Option<Kind>,
-    /// Check static files as the one configuration that Temporal merges them to, later files over earlier
-    /// ones.
+    /// Merge static files as Temporal does and check the result. Later files override earlier ones.
     #[arg(long)]
     pub merge: bool,
 }
@@ -61,23 +62,33 @@ pub struct CheckOptions {
 /// Kinds of configuration files.
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 pub enum Kind {
-    /// What a server is started with.
+    /// Read once at startup.
     Static,
-    /// Limits and switches that may change while it runs.
+    /// Limits and switches that are reloaded at run time.
     Dynamic,
 }
 
-/// Checks the files and prints what is found to stdout.
+/// Checks the files and prints the problems to stdout as text.
 ///
 /// # Errors
 ///
-/// There are errors in the files; all of them have been printed.
+/// The files have errors. All of them have been printed.
 pub fn run(options: &CheckOptions) -> Result<(), StartError> {
+    run_with(options, false)
+}
+
+/// Like [`run`]. With `json`, prints one JSON object instead of text.
+///
+/// # Errors
+///
+/// As for [`run`].
+pub fn run_with(options: &CheckOptions, json: bool) -> Result<(), StartError> {
     if options.merge && options.kind == Some(Kind::Dynamic) {
         return Err(StartError::Usage("--merge takes static files; check dynamic ones without it".to_owned()));
     }
-    let (text, errors) = report(options);
-    // A reader that has gone (`perdure config check x.yaml | head -1`) is no failure.
+    let Report { text, configurations, errors } = report(options);
+    let text = if json { format!("{}\n", json!({ "errors": errors, "configurations": configurations })) } else { text };
+    // A closed pipe (`perdure config check x.yaml | head -1`) is not an error.
     let _ = io::stdout().write_all(text.as_bytes());
     match errors {
         0 => Ok(()),
@@ -85,22 +96,28 @@ pub fn run(options: &CheckOptions) -> Result<(), StartError> {
     }
 }
 
-/// What is printed, and the number of errors in it.
-fn report(options: &CheckOptions) -> (String, usize) {
-    let (mut text, mut errors) = (String::new(), 0);
+/// The result of a check, in both output formats.
+#[derive(Default)]
+struct Report {
+    text: String,
+    /// One JSON object per file, or per merged configuration.
+    configurations: Vec<Value>,
+    errors: usize,
+}
+
+/// Checks the files.
+fn report(options: &CheckOptions) -> Report {
+    let mut report = Report::default();
     let mut files: Vec<(&str, String)> = Vec::new();
     for name in &options.files {
         match read(name) {
             Ok(content) => files.push((name, content)),
-            Err(problem) => {
-                errors += 1;
-                line(&mut text, format_args!("{name}: error: cannot be read: {problem}"));
-            }
+            Err(error) => add_unreadable(&mut report, name, &error),
         }
     }
     let environment: Environment<'_> = &|variable| std::env::var(variable).ok();
     if options.merge {
-        return merged(&files, environment, text, errors);
+        return merged(&files, environment, report);
     }
     let kind = options.kind.map(|kind| match kind {
         Kind::Static => FileKind::Static,
@@ -115,30 +132,25 @@ fn report(options: &CheckOptions) -> (String, usize) {
             let found = of_credentials(&[&rendered.text]).into_iter().map(|problem| rendered.placed(problem));
             checked.problems.extend(found);
         }
-        errors += tell(&mut text, &[name], name, checked);
+        add(&mut report, &[name], name, checked);
     }
-    (text, errors)
+    report
 }
 
-/// The same for files that are one configuration.
-fn merged(
-    files: &[(&str, String)],
-    environment: Environment<'_>,
-    mut text: String,
-    mut errors: usize,
-) -> (String, usize) {
+/// Checks files that are merged into one configuration.
+fn merged(files: &[(&str, String)], environment: Environment<'_>, mut report: Report) -> Report {
     let mut rendered = Vec::new();
     for (name, content) in files {
         match render(content, environment) {
             Ok(file) => rendered.push(file),
             Err(problem) => {
                 let checked = Checked { kind: Some(FileKind::Static), problems: vec![problem] };
-                errors += tell(&mut text, &[name], name, checked);
+                add(&mut report, &[name], name, checked);
             }
         }
     }
-    // Without one of its files a merged configuration says nothing.
-    if errors == 0 {
+    // A merged configuration is meaningless if one of its files is missing.
+    if report.errors == 0 {
         let names: Vec<&str> = files.iter().map(|(name, _)| *name).collect();
         let texts: Vec<&str> = rendered.iter().map(|rendered| rendered.text.as_str()).collect();
         let mut checked = check_merged(&texts);
@@ -151,16 +163,16 @@ fn merged(
             None => problem,
         });
         let checked = Checked { kind, problems: placed.collect() };
-        errors += tell(&mut text, &names, &names.join("+"), checked);
+        add(&mut report, &names, &names.join("+"), checked);
     }
-    (text, errors)
+    report
 }
 
 fn has_errors(checked: &Checked) -> bool {
     checked.problems.iter().any(|problem| problem.severity() == Severity::Error)
 }
 
-/// What is wrong with the files that a static configuration names: certificates, keys, rules.
+/// Checks what a static configuration refers to: certificates, keys, access rules and SQL connection attributes.
 fn of_credentials(texts: &[&str]) -> Vec<Problem> {
     let (config, now) = (StaticConfig::read(texts).0, SystemClock::new().time_of_day());
     let mut problems = credentials(&config, now);
@@ -173,12 +185,23 @@ fn of_credentials(texts: &[&str]) -> Vec<Problem> {
     problems
 }
 
-/// Writes the problems of a configuration and its verdict; returns how many errors there are.
-fn tell(text: &mut String, names: &[&str], all: &str, checked: Checked) -> usize {
+fn add_unreadable(report: &mut Report, name: &str, error: &io::Error) {
+    let message = format!("cannot be read: {error}");
+    line(&mut report.text, format_args!("{name}: error: {message}"));
+    let problem = json!({ "file": name, "line": null, "column": null, "severity": "error", "message": message });
+    report.configurations.push(json!({ "name": name, "kind": null, "problems": [problem] }));
+    report.errors += 1;
+}
+
+/// Adds a configuration's problems and verdict. `names` are its files, and `all` is the name of the whole.
+fn add(report: &mut Report, names: &[&str], all: &str, checked: Checked) {
+    let (text, mut problems) = (&mut report.text, Vec::new());
     for problem in &checked.problems {
         let Position { file, line: row, column } = problem.at;
         let name = names.get(file).unwrap_or(&all);
-        line(text, format_args!("{name}:{row}:{column}: {}: {}", problem.severity(), problem.cause));
+        let (severity, message) = (problem.severity().to_string(), problem.cause.to_string());
+        line(text, format_args!("{name}:{row}:{column}: {severity}: {message}"));
+        problems.push(json!({ "file": name, "line": row, "column": column, "severity": severity, "message": message }));
     }
     let of = |severity| checked.problems.iter().filter(|problem| problem.severity() == severity).count();
     let errors = of(Severity::Error);
@@ -187,19 +210,20 @@ fn tell(text: &mut String, names: &[&str], all: &str, checked: Checked) -> usize
         .filter(|(number, _)| *number > 0)
         .map(|(number, word)| count(number, word))
         .collect();
-    let kind = match checked.kind {
-        Some(FileKind::Static) => "static configuration",
-        Some(FileKind::Dynamic) => "dynamic configuration",
-        Some(FileKind::ConfigMap) => "ConfigMap of Kubernetes",
-        Some(FileKind::HelmValues) => "values of Temporal's Helm chart",
-        None => "not a configuration",
+    let (kind, json_kind) = match checked.kind {
+        Some(FileKind::Static) => ("static configuration", Some("static")),
+        Some(FileKind::Dynamic) => ("dynamic configuration", Some("dynamic")),
+        Some(FileKind::ConfigMap) => ("ConfigMap of Kubernetes", Some("config_map")),
+        Some(FileKind::HelmValues) => ("values of Temporal's Helm chart", Some("helm_values")),
+        None => ("not a configuration", None),
     };
     match (errors, counts.join(", ")) {
         (0, counts) if counts.is_empty() => line(text, format_args!("{all}: {kind}, ok")),
         (0, counts) => line(text, format_args!("{all}: {kind}, ok ({counts})")),
         (_, counts) => line(text, format_args!("{all}: {kind}, {counts}")),
     }
-    errors
+    report.configurations.push(json!({ "name": all, "kind": json_kind, "problems": problems }));
+    report.errors += errors;
 }
 
 fn line(text: &mut String, words: std::fmt::Arguments<'_>) {

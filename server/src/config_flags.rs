@@ -1,4 +1,4 @@
-//! Flags and variables that name a static configuration: those of `temporal-server`.
+//! The flags and environment variables that locate a static configuration, as in `temporal-server`.
 
 use std::path::PathBuf;
 
@@ -7,36 +7,38 @@ use perdure_config::Environment;
 
 use crate::{ConfigSource, StartError};
 
-/// Variables of the flags.
+/// Environment variables that back the flags.
 pub(crate) const CONFIG_FILE: &str = "TEMPORAL_SERVER_CONFIG_FILE_PATH";
 pub(crate) const ROOT: &str = "TEMPORAL_ROOT";
 pub(crate) const FOLDER: &str = "TEMPORAL_CONFIG_DIR";
 pub(crate) const ENV: &str = "TEMPORAL_ENVIRONMENT";
-/// The second is misspelt, and in use.
+/// The second is a misspelling that deployments use.
 pub(crate) const ZONES: [&str; 2] = ["TEMPORAL_AVAILABILITY_ZONE", "TEMPORAL_AVAILABILTY_ZONE"];
 
-/// Which configuration a command goes by. `temporal-server` takes these flags before its command too.
+const HEADING: &str = "Configuration";
+
+/// Locates the static configuration. `temporal-server` also accepts these flags before its subcommand.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ConfigFlags {
-    /// File of the static configuration.
-    #[arg(long, value_name = "FILE")]
+    /// Static configuration file.
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
     pub(crate) config_file: Option<String>,
-    /// Folder that --config is in.
-    #[arg(long, short, value_name = "FOLDER")]
+    /// Directory that --config is relative to.
+    #[arg(long, short, value_name = "DIR", help_heading = HEADING)]
     pub(crate) root: Option<String>,
-    /// Folder of files that are merged: base.yaml, ENV.yaml, ENV_ZONE.yaml. [default: config]
-    #[arg(long, short, value_name = "FOLDER")]
+    /// Directory of files to merge: base.yaml, ENV.yaml, ENV_ZONE.yaml. [default: config]
+    #[arg(long, short, value_name = "DIR", help_heading = HEADING)]
     pub(crate) config: Option<String>,
-    /// Name of the second of them. [default: development]
-    #[arg(long, short, value_name = "ENV")]
+    /// Environment name: selects ENV.yaml. [default: development]
+    #[arg(long, short, value_name = "ENV", help_heading = HEADING)]
     pub(crate) env: Option<String>,
-    /// What the third adds to that name.
-    #[arg(long, alias = "az", value_name = "ZONE")]
+    /// Availability zone: selects ENV_ZONE.yaml.
+    #[arg(long, alias = "az", value_name = "ZONE", help_heading = HEADING)]
     pub(crate) zone: Option<String>,
 }
 
 impl ConfigFlags {
-    /// These, and `before` where they say nothing.
+    /// Fills unset flags from `before`.
     pub(crate) fn or(self, before: Self) -> Self {
         Self {
             config_file: self.config_file.or(before.config_file),
@@ -47,7 +49,7 @@ impl ConfigFlags {
         }
     }
 
-    /// Where the configuration comes from, as `temporal-server` decides.
+    /// Resolves the source by the rules of `temporal-server`.
     pub(crate) fn source(self, environment: Environment<'_>) -> Result<ConfigSource, StartError> {
         let given = |flag: Option<String>, variable: &str| {
             flag.or_else(|| environment(variable)).filter(|value| !value.is_empty())
@@ -61,11 +63,11 @@ impl ConfigFlags {
         let others: Vec<&str> = others.iter().filter(|(_, value)| value.is_some()).map(|(flag, _)| *flag).collect();
         match file {
             Some(_) if !others.is_empty() => Err(StartError::Usage(format!(
-                "--config-file names the one file there is; leave out {} (or its variable)",
+                "--config-file is the whole configuration; leave out {} (or its variable)",
                 others.join(", ")
             ))),
             Some(file) => Ok(ConfigSource::File(file.into())),
-            // The root alone names nothing.
+            // `--root` alone does not select a configuration.
             None if folder.is_none() && env.is_none() && zone.is_none() => Ok(ConfigSource::Environment),
             None => Ok(ConfigSource::Folder {
                 folder: PathBuf::from(root.as_deref().unwrap_or(".")).join(folder.as_deref().unwrap_or("config")),

@@ -1,4 +1,4 @@
-//! Where a static configuration comes from: a file, a folder of files as Temporal merges them, or the environment.
+//! Loads a static configuration from a file, from a directory of files merged as in Temporal, or from the environment.
 
 use std::path::{Path, PathBuf};
 
@@ -16,21 +16,21 @@ use crate::{StartError, files};
 pub enum ConfigSource {
     /// One file.
     File(PathBuf),
-    /// Files of a folder, later ones over earlier ones: `base.yaml`, `ENV.yaml`, `ENV_ZONE.yaml`. Those that are
-    /// missing are left out.
+    /// Files of a directory, merged in this order: `base.yaml`, `ENV.yaml`, `ENV_ZONE.yaml`. Later files override
+    /// earlier ones, and missing files are skipped.
     Folder {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
-        /// Name of the second file, such as `development`.
+        /// The environment name, such as `development`.
         env: String,
-        /// What the third one adds to that name.
+        /// The availability zone.
         zone: Option<String>,
     },
-    /// Variables of the environment, as Temporal's container image takes them.
+    /// The environment variables of Temporal's container image.
     Environment,
 }
 
-/// A static configuration without errors, and what was said about it.
+/// A static configuration without errors, and its warnings.
 #[derive(Clone, Debug)]
 pub struct LoadedConfig {
     /// The configuration.
@@ -40,20 +40,20 @@ pub struct LoadedConfig {
     texts: Vec<Text>,
 }
 
-/// A text of a configuration.
+/// One source text of a configuration.
 #[derive(Clone, Debug)]
 struct Text {
-    /// Name of the file; none for the environment.
+    /// The file's name; `None` for the environment.
     name: Option<String>,
     rendered: Rendered,
 }
 
 impl ConfigSource {
-    /// Reads the configuration and checks it. Templates see `environment`.
+    /// Reads and validates the configuration. Templates are rendered with `environment`.
     ///
     /// # Errors
     ///
-    /// A file cannot be read, or the configuration contradicts itself: a line for each error.
+    /// A file cannot be read, or the configuration is invalid. The message has one line per error.
     pub fn load(&self, environment: Environment<'_>) -> Result<LoadedConfig, StartError> {
         let texts = self.texts(environment)?;
         let contents: Vec<&str> = texts.iter().map(|text| text.rendered.text.as_str()).collect();
@@ -98,12 +98,12 @@ impl ConfigSource {
 }
 
 impl LoadedConfig {
-    /// Refuses a configuration that asks for what is not served and must not be left out. `own` are names of custom
-    /// datastores that the program brings. Gives the keys that are without effect.
+    /// Rejects a configuration that needs an unsupported feature, and returns the keys that are safely ignored. `own`
+    /// names the custom datastores that the embedding program provides.
     ///
     /// # Errors
     ///
-    /// A line for each part that is not served.
+    /// One line per unsupported feature.
     pub fn served(&self, own: &[&str]) -> Result<Vec<String>, StartError> {
         let (mut refused, mut without_effect) = (Vec::new(), Vec::new());
         for problem in self.config.unserved(own) {
@@ -112,17 +112,17 @@ impl LoadedConfig {
                 _ => refused.push(line(&self.texts, problem)),
             }
         }
-        refuse("the configuration asks for what is not served", refused)?;
+        refuse("the configuration needs unsupported features", refused)?;
         Ok(without_effect)
     }
 }
 
 impl LoadedConfig {
-    /// Reads the certificates, keys and rules that the configuration names. A line for each doubt.
+    /// Reads the certificates, keys and access rules that the configuration refers to. Returns one line per warning.
     ///
     /// # Errors
     ///
-    /// A line for each that cannot be used.
+    /// One line per item that cannot be used.
     pub fn credentials(&self, now: Timestamp) -> Result<Vec<String>, StartError> {
         let found = credentials(&self.config, now).into_iter();
         let (errors, doubts): (Vec<_>, Vec<_>) = found.partition(|problem| problem.severity() == Severity::Error);
@@ -133,26 +133,26 @@ impl LoadedConfig {
         }
     }
 
-    /// The refusal that these problems are.
+    /// Turns problems into one error.
     pub(crate) fn refused(&self, problems: Vec<Problem>) -> StartError {
         let lines: Vec<String> = problems.into_iter().map(|problem| self.placed(problem)).collect();
         StartError::Usage(lines.join("\n"))
     }
 
-    /// A problem with its place.
+    /// Formats a problem with its location.
     pub(crate) fn placed(&self, problem: Problem) -> String {
         line(&self.texts, problem)
     }
 }
 
-/// What is wrong with the certificates, keys and rules that a configuration names.
+/// Checks the certificates, keys and access rules that a configuration refers to.
 pub(crate) fn credentials(config: &StaticConfig, now: Timestamp) -> Vec<Problem> {
     let mut problems = perdure_tls::check(&config.global.tls, now);
     problems.extend(perdure_auth::check(&config.global.authorization));
     problems
 }
 
-/// One line says it all; several begin with what they are about.
+/// Fails unless `lines` is empty. `about` is put in front if there are several lines.
 pub(crate) fn refuse(about: &str, mut lines: Vec<String>) -> Result<(), StartError> {
     match lines.len() {
         0 => Ok(()),
@@ -161,7 +161,7 @@ pub(crate) fn refuse(about: &str, mut lines: Vec<String>) -> Result<(), StartErr
     }
 }
 
-/// A problem with its place: `FILE:LINE:COLUMN`, or the variables that it rests on.
+/// Formats a problem with its location: `FILE:LINE:COLUMN`, or the environment variables that caused it.
 fn line(texts: &[Text], problem: Problem) -> String {
     let Some(text) = texts.get(problem.at.file) else { return problem.cause.to_string() };
     let problem = text.rendered.placed(problem);

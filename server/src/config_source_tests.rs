@@ -4,7 +4,7 @@ use std::fs;
 
 use super::*;
 
-/// A configuration without a fault.
+/// A valid configuration.
 pub(crate) const PLAIN: &str = "\
 persistence:
   defaultStore: main
@@ -27,7 +27,7 @@ fn environment(name: &str) -> Option<String> {
     (name == "SHARDS").then(|| "8".to_owned())
 }
 
-/// What is loaded from a folder with these files, its path cut out of the words.
+/// Loads from a directory with these files. The directory's path is removed from errors.
 fn load(files: &[(&str, &str)], source: impl Fn(&Path) -> ConfigSource) -> Result<LoadedConfig, String> {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in files {
@@ -74,7 +74,7 @@ fn files_of_a_folder_are_merged() {
 }
 
 #[test]
-fn every_error_is_told_with_its_place() {
+fn every_error_is_reported_with_its_location() {
     for (loaded, expected) in [
         (one("- a"), "a.yaml:1:1: the file takes keys and values, not a list"),
         (
@@ -142,7 +142,7 @@ fn the_environment_names_its_variables() {
 }
 
 #[test]
-fn what_is_not_served_is_refused_or_named() {
+fn unsupported_features_are_rejected_or_listed() {
     let served = |text: &str| one(text).unwrap().served(&[]).map_err(|error| error.to_string());
     assert_eq!(served(PLAIN), Ok(Vec::new()));
     let harmless = format!(

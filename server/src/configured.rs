@@ -1,4 +1,4 @@
-//! A node from a static configuration: the embedding API of programs that are configured as a Temporal server is.
+//! The embedding API for programs that start a node from Temporal's static configuration.
 
 use std::{
     net::{SocketAddr, TcpListener},
@@ -35,15 +35,15 @@ use crate::{
 /// The key of the port that clients connect to.
 const PORT: &str = "services.frontend.rpc.grpcPort";
 
-/// The same for the cluster's own.
+/// The key of the internal frontend's port.
 const INTERNAL_PORT: &str = "services.internal-frontend.rpc.grpcPort";
 
-/// The file of dynamic configuration that Temporal's container image brings along. Elsewhere it need not exist.
+/// The dynamic config file in Temporal's container image. This one path may be missing.
 const IMAGE_DYNAMIC_CONFIG: &str = "/etc/temporal/config/dynamicconfig/docker.yaml";
 
-/// A node that a static configuration describes, with what a program adds to it.
+/// Builds a node from a static configuration and the embedding program's extensions.
 ///
-/// Logs, metrics and traces are the process's own: see [`crate::logging::start_configured`], [`crate::metrics`] and
+/// Logs, metrics and traces are process-wide: see [`crate::logging::start_configured`], [`crate::metrics`] and
 /// [`crate::traces`].
 pub struct ConfiguredNode {
     config: StaticConfig,
@@ -56,7 +56,7 @@ pub struct ConfiguredNode {
 }
 
 impl ConfiguredNode {
-    /// A node of a configuration that was read, or that the program has built.
+    /// Uses a configuration that the program has read or built.
     pub fn new(config: StaticConfig) -> Self {
         Self {
             config,
@@ -69,75 +69,75 @@ impl ConfiguredNode {
         }
     }
 
-    /// A node of the configuration that is there. Templates see the environment of this process.
+    /// Loads the configuration from `source`. Templates are rendered with this process's environment.
     ///
     /// # Errors
     ///
-    /// The configuration cannot be read, or contradicts itself.
+    /// The configuration cannot be read or is invalid.
     pub fn load(source: &ConfigSource) -> Result<Self, StartError> {
         let loaded = source.load(&|name| std::env::var(name).ok())?;
         loaded.warnings.iter().for_each(|line| warn!("{line}"));
         Ok(Self::new(loaded.config))
     }
 
-    /// Brings the store that the configuration calls `customDatastore: {name: NAME}`.
+    /// Registers the store that the configuration calls `customDatastore: {name: NAME}`.
     #[must_use]
     pub fn datastore(mut self, name: impl Into<String>, store: SharedStore) -> Self {
         self.stores.main.insert(name.into(), store);
         self
     }
 
-    /// The same for `persistence.visibilityStore`: lists are kept there then, with a delay. The node does not close
-    /// it.
+    /// Registers a custom store for `persistence.visibilityStore`. It is written asynchronously. The node does not
+    /// close it.
     #[must_use]
     pub fn visibility(mut self, name: impl Into<String>, store: Arc<dyn SeparateVisibility>) -> Self {
         self.stores.lists.insert(name.into(), store);
         self
     }
 
-    /// Kinds of durable actors beside the server's own.
+    /// Registers archetypes (kinds of durable actors) in addition to the built-in ones.
     #[must_use]
     pub fn archetypes(mut self, archetypes: Registry) -> Self {
         self.archetypes = archetypes;
         self
     }
 
-    /// What this node runs; without this, everything. Others of its cluster run the rest.
+    /// Selects the services of this node; the default is all. Other nodes must run the rest.
     #[must_use]
     pub fn services(mut self, services: Services) -> Self {
         self.services = services;
         self
     }
 
-    /// Which ports its frontend opens; without this, all that the configuration names.
+    /// Selects which frontend ports are opened; the default is all that are configured.
     #[must_use]
     pub fn frontends(mut self, frontends: Frontends) -> Self {
         self.frontends = frontends;
         self
     }
 
-    /// Makes a namespace if there is none of that name.
+    /// Creates a namespace at startup if it does not exist.
     #[must_use]
     pub fn namespace(mut self, name: impl Into<String>) -> Self {
         self.namespaces.push((name.into(), None));
         self
     }
 
-    /// The same with a retention of its own, which holds even if the name was given before.
+    /// Like [`Self::namespace`], with a retention that applies even if the name was already added.
     #[must_use]
     pub(crate) fn namespace_with_retention(mut self, asked: Option<(String, Duration)>) -> Self {
         self.namespaces.splice(..0, asked.map(|(name, retention)| (name, Some(retention))));
         self
     }
 
-    /// Says who callers are, in place of `global.authorization.claimMapper`.
+    /// Authenticates callers with `mapper` instead of `global.authorization.claimMapper`.
     #[must_use]
     pub fn claim_mapper(mut self, mapper: impl ClaimMapper) -> Self {
         self.own.claim_mapper = Some(Arc::new(mapper));
         self
     }
 
-    /// Says what callers may do, in place of `global.authorization.authorizer`.
+    /// Authorizes calls with `authorizer` instead of `global.authorization.authorizer`.
     #[must_use]
     pub fn authorizer(mut self, authorizer: impl Authorizer) -> Self {
         self.own.authorizer = Some(Arc::new(authorizer));
@@ -148,14 +148,13 @@ impl ConfiguredNode {
     ///
     /// # Errors
     ///
-    /// The configuration contradicts itself or asks for what is not served; a port is taken; the database cannot be
-    /// used.
+    /// The configuration is invalid or needs an unsupported feature, a port is in use, or the database cannot be used.
     pub async fn start(self) -> Result<Node, StartError> {
         let Self { config, stores: own, archetypes, services, frontends, namespaces, own: brought } = self;
         let config = checked(config, &own)?;
         let security = Security::new(&config, brought)?;
         let (dynamic, follower) = dynamic_config(&config)?;
-        // The ports first: two servers must not meet at the database.
+        // Bind the ports first, so that a duplicate server fails before it opens the database.
         let opens = |section| services.contains(Service::Frontend) && frontends.opens(section);
         let listener = opens("frontend").then(|| frontend(&config)).transpose()?;
         let internal = if opens(INTERNAL_FRONTEND) { internal_frontend(&config)? } else { None };
@@ -208,7 +207,7 @@ impl ConfiguredNode {
     }
 }
 
-/// A configuration that can be served.
+/// Rejects a configuration that is invalid or unsupported.
 fn checked(config: StaticConfig, own: &OwnStores) -> Result<StaticConfig, StartError> {
     let (config, problems) = config.checked();
     let errors = problems.into_iter().filter(|problem| problem.severity() == perdure_config::Severity::Error);
@@ -217,7 +216,7 @@ fn checked(config: StaticConfig, own: &OwnStores) -> Result<StaticConfig, StartE
     let unserved = config.unserved(&brought).into_iter();
     let refused = unserved.filter(|problem| matches!(problem.cause, perdure_config::Cause::NotServed(_)));
     let lines = refused.map(|problem| problem.cause.to_string()).collect();
-    refuse("the configuration asks for what is not served", lines)?;
+    refuse("the configuration needs unsupported features", lines)?;
     Ok(config)
 }
 
@@ -270,7 +269,7 @@ fn cluster_parts(config: &StaticConfig) -> ClusterParts {
     }
 }
 
-/// What a database says of its cluster holds; a database of another cluster is not touched.
+/// Rejects the database of another cluster. If the shard counts differ, the stored one wins.
 async fn agree(store: &SharedStore, name: &str, told: &ClusterParts) -> Result<(), StartError> {
     let Some(stored) = cluster::load(store).await? else { return Ok(()) };
     if stored.name != told.name {
@@ -286,7 +285,7 @@ async fn agree(store: &SharedStore, name: &str, told: &ClusterParts) -> Result<(
     let shards = stored.shard_map.shards().count();
     if shards != told.shards as usize {
         warn!(
-            "persistence.numHistoryShards is {}, and the database was made with {shards}, which hold; write {shards}",
+            "persistence.numHistoryShards is {}, and the database was created with {shards}, which stays in effect; write {shards}",
             told.shards
         );
     }

@@ -1,4 +1,4 @@
-//! What can be said about a database file before a driver opens it.
+//! Checks a SQLite file before the driver opens it.
 
 use std::{
     fs::OpenOptions,
@@ -11,8 +11,8 @@ use crate::StartError;
 /// The first bytes of every SQLite file that is not empty.
 const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 
-/// Makes sure that `path` is, or can become, a SQLite file that this process may write. A missing file is
-/// made, empty; SQLite takes it for a new database.
+/// Checks that `path` is, or can become, a SQLite file that this process may write. A missing file is created empty,
+/// which SQLite treats as a new database.
 pub fn check_database(path: &Path) -> Result<(), StartError> {
     let refuse = |problem: String| StartError::Database { path: path.to_owned(), problem };
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_file_is_made_and_taken_again() {
+    fn a_missing_file_is_created_and_accepted_again() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("new.db");
         check_database(&path).unwrap();

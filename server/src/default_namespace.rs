@@ -12,7 +12,7 @@ const SKIP: &str = "SKIP_DEFAULT_NAMESPACE_CREATION";
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// Its name and retention. None is made unless a variable speaks of it.
+/// Returns the namespace's name and retention, or `None` if no variable asks for one.
 pub(crate) fn asked(environment: Environment<'_>) -> Result<Option<(String, Duration)>, StartError> {
     let [name, retention, skip] = [NAME, RETENTION, SKIP].map(|name| environment(name).filter(|it| !it.is_empty()));
     if skip.as_deref().map_or(name.is_none() && retention.is_none(), is_true) {

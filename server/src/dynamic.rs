@@ -1,4 +1,4 @@
-//! Dynamic configuration of a running server: loaded at start, loaded again when its file changes.
+//! Loads the dynamic configuration at startup and reloads it when its file changes.
 
 use std::{
     path::{Path, PathBuf},
@@ -12,43 +12,43 @@ use tracing::{error, info, warn};
 
 use crate::{DynamicConfigOptions, StartError, files};
 
-/// How often the file is looked at, as Temporal does.
+/// How often the file is polled, as in Temporal.
 pub const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Characters of a rejection that are kept: a file can have an error in every line, and the log has them all.
+/// Characters kept of a rejection's reason. A file can have an error on every line, and the log has them all.
 const REASON_CHARS_MAX: usize = 1_000;
 
-/// What a development server has in place of Temporal's defaults: those rates share a cluster among
-/// tenants, and here they would only be in the way of the one user.
+/// A development server's overrides of Temporal's defaults. The rate limits protect tenants from each other and would
+/// only hinder a single user.
 static DEVELOPMENT_DEFAULTS: [(&str, Value); 9] = [
     ("frontend.rps", Value::Int(1_000_000)),
     ("frontend.namespaceRPS", Value::Int(1_000_000)),
     ("frontend.namespaceCount", Value::Int(50_000)),
     ("admin.matchingNamespaceToPartitionDispatchRate", Value::Int(1_000_000)),
     ("admin.matchingNamespaceTaskqueueToPartitionDispatchRate", Value::Int(1_000_000)),
-    // One node has no use for several partitions: they only spread pollers away from tasks.
+    // On one node, more partitions only separate pollers from tasks.
     ("matching.numTaskqueueReadPartitions", Value::Int(1)),
     ("matching.numTaskqueueWritePartitions", Value::Int(1)),
-    // Temporal's development server lets operators touch standalone activities too.
+    // Temporal's development server also enables operator commands for standalone activities.
     ("history.enableStandaloneActivityOperatorCommands", Value::Bool(true)),
     ("frontend.enableBatchOperationsForStandaloneActivities", Value::Bool(true)),
 ];
 
-/// Values that stand in for the built-in defaults.
+/// Overrides of the built-in defaults.
 type Defaults = &'static [(&'static str, Value)];
 
-/// Loads the configuration of a development server and logs its warnings. With a file comes a follower,
-/// to be run for as long as the server does.
+/// Loads a development server's dynamic configuration and logs its warnings. If there is a file, also returns a
+/// [`Follower`], which the caller runs for the server's lifetime.
 pub fn start(options: &DynamicConfigOptions) -> Result<(DynamicConfig, Option<Follower>), StartError> {
     load(options, &DEVELOPMENT_DEFAULTS)
 }
 
-/// The same for any server.
+/// Like [`start`], with the given defaults.
 pub(crate) fn load(
     options: &DynamicConfigOptions,
     defaults: Defaults,
 ) -> Result<(DynamicConfig, Option<Follower>), StartError> {
-    // Before the read: a change between the two is then seen as one.
+    // Stat before reading, so that a change between the two triggers a reload.
     let state = options.file.as_deref().map(FileState::of);
     let file = options.file.as_deref().map(read).transpose()?;
     let Loaded { settings, warnings } = load_with(defaults, file.as_deref(), &options.values)?;
@@ -65,7 +65,7 @@ pub(crate) fn load(
     Ok((config, follower))
 }
 
-/// Why the file in its present state is not in effect, if it is not. Clones share it.
+/// Why the current file was rejected, if it was. Clones share the value.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rejection(Arc<Mutex<Option<String>>>);
 
@@ -81,7 +81,7 @@ impl Rejection {
     }
 }
 
-/// Keeps a configuration in step with its file.
+/// Reloads the dynamic configuration when its file changes.
 #[derive(Debug)]
 pub struct Follower {
     path: PathBuf,
@@ -99,16 +99,15 @@ impl Follower {
         Self { rejection, ..self }
     }
 
-    /// Looks at the file every `interval` ([`POLL_INTERVAL`] in production) and puts what it says in force
-    /// when it has changed. Does not end. A file that cannot be read or is refused leaves the former
-    /// settings in force; that is told once per change.
+    /// Polls the file every `interval` ([`POLL_INTERVAL`] by default) and applies changes. Never returns. If the file
+    /// is unreadable or invalid, the previous settings stay in effect and one error is logged per change.
     pub async fn run(mut self, interval: Duration) {
         metrics::gauge!("dynamic_config_update_failure").set(0.0);
         loop {
             tokio::time::sleep(interval).await;
             self = match tokio::task::spawn_blocking(move || self.look()).await {
                 Ok(follower) => follower,
-                Err(panic) => return error!("dynamic config is no longer followed: {panic}"),
+                Err(panic) => return error!("dynamic config is no longer reloaded: {panic}"),
             };
         }
     }
@@ -125,16 +124,16 @@ impl Follower {
         match reloaded {
             Ok(Loaded { settings, warnings }) => {
                 report(&warnings);
-                info!(path = %self.path.display(), "dynamic config changed and is in force");
+                info!(path = %self.path.display(), "dynamic config reloaded");
                 self.config.replace(settings);
             }
-            Err(problem) => error!("dynamic config not taken, the former stays in force: {problem}"),
+            Err(problem) => error!("dynamic config rejected, the previous one stays in effect: {problem}"),
         }
         self
     }
 }
 
-/// What tells that a file has changed.
+/// A file's modification time and size, used to detect changes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct FileState(Option<(SystemTime, u64)>);
 
@@ -196,12 +195,12 @@ mod tests {
         let wrong = start(&options(None, &[("limit.maxIDLength", -1)])).unwrap_err();
         assert!(wrong.to_string().ends_with("takes a whole number of 0 or more, not -1"), "{wrong}");
         assert_eq!((missing.exit_code(), wrong.exit_code()), (2, 2));
-        // A file outlives the release that it was written for.
+        // Unknown keys are only warnings: the file may have been written for another release.
         start(&options(None, &[("limit.maxIDLengths", 1)])).unwrap();
     }
 
     #[test]
-    fn a_rejection_lasts_until_the_file_is_taken() {
+    fn a_rejection_lasts_until_the_file_is_valid() {
         let directory = tempfile::tempdir().unwrap();
         let (path, rejection) = (directory.path().join("dynamic.yaml"), Rejection::default());
         std::fs::write(&path, "").unwrap();

@@ -1,16 +1,16 @@
-//! Why a server does not start, and the exit code that says so.
+//! Errors of commands, and their exit codes.
 
 use std::{io, net::SocketAddr, path::PathBuf};
 
 use perdure_config::DynamicConfigError;
 
-/// Why a server did not start or had to stop. Each displays as a line that says what to change.
+/// Why a server did not start, or a command failed. The message says what to change.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A flag has a value that cannot be used, or the static configuration is refused: a line for each reason then.
+    /// A flag value or the static configuration is invalid. Configuration errors take one line each.
     #[error("{0}")]
     Usage(String),
-    /// The dynamic configuration is refused.
+    /// The dynamic configuration is invalid.
     #[error("{0}")]
     DynamicConfig(#[from] DynamicConfigError),
     /// The dynamic configuration file cannot be read.
@@ -18,19 +18,19 @@ pub enum StartError {
     DynamicConfigFile {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
     /// An address cannot be listened on.
     #[error("{}", address_problem(.service, .flag, .address, .source))]
     Address {
-        /// Whose address: `gRPC`, `metrics`.
+        /// The listener's name, such as `gRPC` or `metrics`.
         service: &'static str,
-        /// The flag, or the key of the configuration, that chooses another port.
+        /// The flag or configuration key that sets the port.
         flag: &'static str,
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
     /// The database cannot be opened or written.
@@ -38,10 +38,10 @@ pub enum StartError {
     Database {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         problem: String,
     },
-    /// The database holds something else: another program's data, or that of a newer release.
+    /// The database belongs to another program or to a newer release.
     #[error("cannot use database {}: {problem}", path.display())]
     Schema {
         /// The file.
@@ -49,12 +49,12 @@ pub enum StartError {
         /// What it holds.
         problem: String,
     },
-    /// A server that a command asks does not answer as it should.
-    #[error("cannot ask the server at {address}: {problem}")]
+    /// A command's request to a server failed.
+    #[error("cannot call the server at {address}: {problem}")]
     Server {
-        /// Its address.
+        /// The server's address.
         address: String,
-        /// Why.
+        /// The cause.
         problem: String,
     },
     /// Anything else.
@@ -75,17 +75,17 @@ impl StartError {
     }
 }
 
-/// The exit codes, as `--help` lists them. An interrupt that does not wait for the drain ends with 128
-/// plus the signal's number, as shells expect.
+/// The exit codes for `--help`. A second signal skips the drain and exits with 128 plus the signal's number, as shells
+/// expect.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
-  0  stopped as asked (SIGINT, SIGTERM)
-  1  failed for a reason of its own
+  0  clean shutdown (SIGINT, SIGTERM)
+  1  any other failure
   2  bad flag, flag value or configuration
   3  an address cannot be listened on
   4  the database cannot be opened or written
   5  the database is of a newer release or of another program
-  130, 143  ended at once by a second SIGINT or SIGTERM";
+  130, 143  aborted by a second SIGINT or SIGTERM";
 
 fn address_problem(service: &str, flag: &str, address: &SocketAddr, source: &io::Error) -> String {
     match source.kind() {

@@ -14,7 +14,7 @@ pub(crate) fn read(path: &Path) -> io::Result<String> {
     text(File::open(path)?)
 }
 
-/// The text of a configuration, wherever it comes from.
+/// Reads and decodes a configuration from any reader.
 pub(crate) fn text(source: impl Read) -> io::Result<String> {
     let mut bytes = Vec::new();
     source.take(SIZE_MAX + 1).read_to_end(&mut bytes)?;

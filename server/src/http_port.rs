@@ -6,22 +6,22 @@ use perdure_config::static_config::StaticConfig;
 
 use crate::{Node, StartError, bind, listen::listen};
 
-/// Frontends, and the keys of their ports. Whoever reaches the second one may do everything.
+/// Each frontend's section, the key of its HTTP port, and whether it skips authorization.
 const FRONTENDS: [(&str, &str, bool); 2] = [
     ("frontend", "services.frontend.rpc.httpPort", false),
     ("internal-frontend", "services.internal-frontend.rpc.httpPort", true),
 ];
 
-/// A port that is taken, and served once the node is up.
+/// A bound HTTP port that is served once the node is up.
 pub(crate) struct HttpPort {
     listener: TcpListener,
     trusted: bool,
-    /// Headers that services see too.
+    /// Additional headers that are forwarded to the gRPC services.
     forwarded: Vec<String>,
 }
 
 impl HttpPort {
-    /// Takes the ports that a configuration names, of the sections that this node `opens`.
+    /// Binds the configured HTTP ports of the sections for which `opens` is true.
     pub(crate) fn listen(config: &StaticConfig, opens: impl Fn(&'static str) -> bool) -> Result<Vec<Self>, StartError> {
         let mut ports = Vec::new();
         for (name, key, trusted) in FRONTENDS.into_iter().filter(|(name, ..)| opens(name)) {

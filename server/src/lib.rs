@@ -1,11 +1,10 @@
-//! The perdure binary's parts: command line, wiring, and the API for those who embed a server.
+//! The library behind the `perdure` binary: command line, wiring and the embedding API.
 //!
-//! [`start`] runs a server from a static configuration, [`start_dev`] a development server from plain
-//! [`StartDevOptions`]; [`cli::parse`] makes the options of both from a command line. [`config_check`] looks at
+//! [`start`] runs a server from a static configuration, and [`start_dev`] runs a development server from
+//! [`StartDevOptions`]. [`cli::parse`] builds the options of both from a command line. [`config_check`] validates
 //! configuration files.
 //!
-//! Programs that embed a server start a [`Node`] from [`NodeOptions`], or a [`ConfiguredNode`] from what a static
-//! configuration says.
+//! To embed a server, start a [`Node`] from [`NodeOptions`], or a [`ConfiguredNode`] from a static configuration.
 
 mod actors;
 mod archives;
@@ -16,6 +15,7 @@ pub mod cli;
 pub mod cluster;
 pub mod config_check;
 mod config_flags;
+mod config_keys;
 mod config_source;
 mod configured;
 pub mod database;
@@ -73,7 +73,7 @@ pub fn start_dev(options: StartDevOptions) -> Result<(), StartError> {
     start_dev_on(options, DevPorts::default())
 }
 
-/// The same with more ports than that of its gRPC service.
+/// Like [`start_dev`], and also serves the HTTP API and the console on `ports`.
 ///
 /// # Errors
 ///
@@ -82,7 +82,7 @@ pub fn start_dev_on(options: StartDevOptions, ports: DevPorts) -> Result<(), Sta
     start_dev::run(&options, None, ports)
 }
 
-/// Runs a server in memory that skips the time in which nothing happens, for tests, until it is asked to stop.
+/// Runs an in-memory, time-skipping server for tests until it is asked to stop.
 ///
 /// # Errors
 ///

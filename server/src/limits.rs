@@ -1,17 +1,17 @@
-//! What the operating system lets this process have.
+//! Resource limits of the process.
 
 use rustix::process::{Resource, getrlimit, setrlimit};
 
-/// Raises the number of files that this process may have open to the most that it may ask for. Every client is
-/// one, and the usual limit of 1,024 is meant for programs that use `select`.
+/// Raises the soft limit on open files to the hard limit. Each connection needs a descriptor, and the usual limit of
+/// 1,024 exists for programs that use `select`.
 pub fn raise_open_files() {
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
-    // Where that is refused, the server works with fewer clients and says so when there are no more to be had.
+    // If this fails, the server serves fewer clients and logs when it runs out of descriptors.
     let _ = setrlimit(Resource::Nofile, limit);
 }
 
-/// The number of files that this process may have open; `None` for as many as it likes.
+/// The limit on open files; `None` if unlimited.
 pub(crate) fn open_files_max() -> Option<u64> {
     getrlimit(Resource::Nofile).current
 }

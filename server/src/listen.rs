@@ -1,4 +1,4 @@
-//! Taking ports before anything is built on them, so that a taken one is told at once.
+//! Binds ports early in startup, so that a port conflict is reported at once.
 
 use std::net::{SocketAddr, TcpListener};
 
@@ -6,14 +6,14 @@ use socket2::{Domain, Protocol, Socket, Type};
 
 use crate::StartError;
 
-/// Connections that may wait to be accepted: a fleet of workers that reconnects at once must not be refused.
+/// The accept backlog, sized for a fleet of workers that all reconnect at once.
 const BACKLOG: i32 = 4096;
 
-/// Listens on `address`, without blocking, ready to be given to tokio. `service` and `flag` word the error.
+/// Binds a non-blocking listener that tokio can take over. `service` and `flag` are used in the error message.
 pub fn listen(service: &'static str, flag: &'static str, address: SocketAddr) -> Result<TcpListener, StartError> {
     let open = || {
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-        // A restarted server takes its port back while connections of the former one linger.
+        // Lets a restarted server rebind while old connections are in TIME_WAIT.
         #[cfg(unix)]
         socket.set_reuse_address(true)?;
         socket.set_nonblocking(true)?;

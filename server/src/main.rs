@@ -10,7 +10,7 @@ use perdure_server::{
     simulate, start_dev_on, start_skipping, start_with,
 };
 
-/// Made for many small allocations on several threads.
+/// mimalloc suits many small allocations on several threads.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -29,15 +29,15 @@ fn main() -> ExitCode {
 fn run() -> Result<(), StartError> {
     match cli::parse(std::env::args_os())? {
         Command::Print(text) => {
-            // A reader that has gone (`perdure --help | head -1`) is no failure.
+            // A closed pipe (`perdure --help | head -1`) is not an error.
             let _ = std::io::stdout().write_all(text.as_bytes());
             Ok(())
         }
         Command::Operate(command) => operate(command),
-        Command::ConfigCheck(options) => config_check::run(&options),
+        Command::ConfigCheck(options) => config_check::run_with(&options, cli::wants_json(std::env::args_os())),
         Command::Simulate(options, logs) => {
             log(logs, logging::start_simulated)?;
-            simulate::run(&options)
+            simulate::run_with(&options, cli::wants_json(std::env::args_os()))
         }
         Command::Chaos(options, logs) => {
             log(logs, logging::start)?;
@@ -60,7 +60,7 @@ fn run() -> Result<(), StartError> {
     }
 }
 
-/// Logs as the options say; without any, nothing.
+/// Starts logging with `options`, or disables it if there are none.
 fn log(options: Option<LogOptions>, start: fn(LogOptions) -> Result<(), StartError>) -> Result<(), StartError> {
     options.map_or(Ok(()), start)?;
     logging::never();

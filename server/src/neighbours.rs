@@ -1,4 +1,4 @@
-//! Where a node is reached by the others of its cluster, as a static configuration says it.
+//! Binds the port for traffic between nodes, from the static configuration.
 
 use std::net::{SocketAddr, TcpListener};
 
@@ -22,9 +22,9 @@ fn key(service: Service) -> &'static str {
     }
 }
 
-/// Listens to other nodes, if the database is one that several can share. Of the `services` that run here the first one's
-/// membership port is taken, for everything between nodes. Without a port any free one will do: others learn it from the
-/// database. Clients connect to `public`.
+/// Binds the peer port if several nodes can share the database. All traffic between nodes uses the membership port of
+/// the first of `services`. If none is configured, a free port is used, and peers read it from the database. `public`
+/// is the listener for clients.
 pub(crate) fn listen(
     config: &StaticConfig,
     (services, frontends): (Services, Frontends),
@@ -62,7 +62,7 @@ pub(crate) fn listen(
     }))
 }
 
-/// Whoever is alone on a database has to do everything.
+/// The error for a subset of services on a database that no other node can share.
 fn not_shared(services: Services) -> StartError {
     StartError::Usage(format!(
         "--service leaves out {}, and only a database of PostgreSQL, MySQL or Cassandra can be shared with a process that runs them; \
@@ -71,7 +71,7 @@ fn not_shared(services: Services) -> StartError {
     ))
 }
 
-/// Whether other nodes can use the main store too. Of a store that a program brings, a port says so.
+/// True if other nodes can use the main store too. A custom store is shared if a membership port is configured.
 fn is_shared(config: &StaticConfig, port: u16) -> bool {
     let store = |name: &str| config.persistence.datastores.get(name);
     let is_file = |store: &DataStore| store.sql.as_ref().is_some_and(|sql| *sql.plugin_name == Some(SqlPlugin::Sqlite));
@@ -79,7 +79,7 @@ fn is_shared(config: &StaticConfig, port: u16) -> bool {
     match main.kind() {
         Some(StoreKind::Sql) => !is_file(main),
         Some(StoreKind::Custom) => port != 0,
-        // Its lists live in another one.
+        // Cassandra needs a separate visibility store, which must be shared too.
         Some(StoreKind::Cassandra) => store(&config.persistence.visibility_store).is_some_and(|lists| !is_file(lists)),
         Some(StoreKind::Elasticsearch) | None => false,
     }

@@ -1,24 +1,24 @@
-//! What a service manager is told of the server: `Type=notify` of systemd, and of others that took it over.
+//! Readiness notification for systemd's `Type=notify` and compatible service managers.
 
 use std::{ffi::OsString, io, os::unix::net::UnixDatagram};
 
-/// The variable with the address that the manager listens at.
+/// The environment variable with the manager's socket address.
 const ADDRESS: &str = "NOTIFY_SOCKET";
 
-/// What it is told.
+/// The state that is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     /// Requests are served.
     Ready,
-    /// No longer.
+    /// Shutdown has begun.
     Stopping,
 }
 
-/// Tells the manager, if there is one that wants to know.
+/// Notifies the service manager, if there is one.
 pub(crate) fn tell(state: State) {
     let Some(address) = std::env::var_os(ADDRESS).filter(|address| !address.is_empty()) else { return };
     if let Err(error) = send(address, state) {
-        tracing::warn!(%error, "the service manager cannot be told: {state:?}");
+        tracing::warn!(%error, "the service manager cannot be notified: {state:?}");
     }
 }
 
@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn a_manager_is_told_at_a_path() {
+    fn a_manager_is_notified_at_a_path() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("notify");
         let manager = UnixDatagram::bind(&path).unwrap();
@@ -62,7 +62,7 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[test]
-    fn a_manager_is_told_at_an_address_without_a_path() {
+    fn a_manager_is_notified_at_an_abstract_socket() {
         use std::os::{linux::net::SocketAddrExt, unix::net::SocketAddr};
         let name = format!("perdure-{}", std::process::id());
         let manager = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();

@@ -1,4 +1,4 @@
-//! What a server is started with, as plain values: the seam for those who embed it.
+//! Options of a development server, as plain values for embedding programs.
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
@@ -11,39 +11,39 @@ use perdure_proto::api::enums::IndexedValueType;
 /// The namespace that always exists.
 pub(crate) const DEFAULT_NAMESPACE: &str = "default";
 
-/// The port of the gRPC service when none is named.
+/// The default port of the gRPC service.
 pub(crate) const DEFAULT_PORT: u16 = 7233;
 
-/// How far the port of the console is from that of the gRPC service when none is named, as Temporal has it.
+/// The console's default port is the gRPC port plus this offset, as in Temporal.
 pub(crate) const CONSOLE_PORT_DISTANCE: u16 = 1000;
 
-/// How a test server skips the time in which nothing happens.
+/// Options of a time-skipping test server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimeSkipping {
-    /// Whether time goes on as it does until a client unlocks it.
+    /// If true, time passes normally until a client unlocks time skipping.
     pub locked: bool,
-    /// Whether a namespace is there as soon as somebody names it.
+    /// If true, namespaces are created on first use.
     pub any_namespace: bool,
 }
 
-/// What a development server serves beside its gRPC service: by itself nothing. Port 0 takes a free one.
+/// What a development server serves in addition to gRPC; by default nothing. Port 0 picks a free one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DevPorts {
     /// Address of the HTTP API.
     pub http: Option<SocketAddr>,
-    /// Address of the console, the server's web pages.
+    /// Address of the web console.
     pub console: Option<SocketAddr>,
-    /// Address of the codec server that browsers ask for the console, unless they have named another.
+    /// URL of the console's default codec server. Each browser can override it.
     pub codec: Option<String>,
 }
 
-/// Everything `perdure server start-dev` is told. The default is what the command does without flags.
+/// Options of `perdure server start-dev`. The default matches the command without flags.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StartDevOptions {
-    /// Address of the gRPC service. Port 0 takes a free one.
+    /// Address of the gRPC service. Port 0 picks a free one.
     pub frontend: SocketAddr,
-    /// Namespaces that exist once the server is up, each once; `default` is the first.
+    /// Namespaces to create at startup, without duplicates. `default` is the first.
     pub namespaces: Vec<String>,
     /// Database file; without one nothing outlives the process.
     pub database: Option<PathBuf>,
@@ -53,11 +53,11 @@ pub struct StartDevOptions {
     pub search_attributes: Vec<(String, IndexedValueType)>,
     /// Dynamic configuration.
     pub dynamic_config: DynamicConfigOptions,
-    /// Address of the Prometheus endpoint. Port 0 takes a free one.
+    /// Address of the Prometheus endpoint. Port 0 picks a free one.
     pub metrics: SocketAddr,
-    /// What is logged, and how.
+    /// Log level and format.
     pub log: LogOptions,
-    /// Print the configuration in force to stderr before starting.
+    /// Print the effective configuration to stderr before starting.
     pub print_config: bool,
     /// Flags that were given and have no effect, for a line in the log.
     pub without_effect: Vec<&'static str>,
@@ -66,37 +66,37 @@ pub struct StartDevOptions {
 /// Where dynamic configuration comes from besides the built-in defaults.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DynamicConfigOptions {
-    /// A file in Temporal's format, read again when it changes.
+    /// A file in Temporal's format, reloaded when it changes.
     pub file: Option<PathBuf>,
-    /// Values that beat the file.
+    /// Values that override the file.
     pub values: Vec<Assignment>,
 }
 
-/// What is logged to stderr, and how.
+/// Level and format of the log on stderr.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogOptions {
-    /// The least level that is logged.
+    /// The minimum level.
     pub level: LogLevel,
-    /// The form of a line.
+    /// The line format.
     pub format: LogFormat,
 }
 
-/// The least level that is logged.
+/// The minimum level that is logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum LogLevel {
     /// Everything.
     Debug,
-    /// What happens in the ordinary course.
+    /// Normal operation.
     Info,
     /// What an operator should look at.
     Warn,
-    /// What went wrong.
+    /// Failures.
     Error,
     /// Nothing.
     Never,
 }
 
-/// The form of a log line.
+/// The format of a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum LogFormat {
     /// Plain text.

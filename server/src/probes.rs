@@ -1,5 +1,5 @@
-//! The gRPC ports of services that other nodes call in Temporal. Here nobody calls them: they answer health checks,
-//! for probes that look at each service. That of history serves once the node's shards are loaded.
+//! Health checks on the gRPC ports of history, matching and worker. Temporal's nodes call each other on these ports;
+//! Perdure serves only per-service health probes there. History reports serving once the node's shards are loaded.
 
 use std::{
     io,
@@ -24,8 +24,7 @@ use tonic_health::{
 
 use crate::{StartError, bind, listen::listen};
 
-/// Sections with such a port, whose service has it, the names that health checks know them by, and the keys of their
-/// ports.
+/// For each port: its configuration section, service, health check name and configuration key.
 const SERVICES: [(&str, Service, &str, &str); 3] = [
     ("history", Service::History, "temporal.api.workflowservice.v1.HistoryService", "services.history.rpc.grpcPort"),
     (
@@ -37,7 +36,7 @@ const SERVICES: [(&str, Service, &str, &str); 3] = [
     ("worker", Service::Worker, "temporal.api.workflowservice.v1.WorkerService", "services.worker.rpc.grpcPort"),
 ];
 
-/// How long a connection that asks nothing is kept.
+/// Interval of keepalive pings on an idle connection.
 const IDLE_MAX: Duration = Duration::from_secs(300);
 
 /// A port that answers health checks.
@@ -48,7 +47,7 @@ pub(crate) struct Probe {
 }
 
 impl Probe {
-    /// Takes the ports that a configuration gives to the services that run here.
+    /// Binds the configured ports of the services that this node runs.
     pub(crate) fn listen(config: &StaticConfig, services: Services) -> Result<Vec<Self>, StartError> {
         let mut probes = Vec::new();
         for (section, service, name, key) in SERVICES.into_iter().filter(|(_, service, ..)| services.contains(*service))
@@ -67,8 +66,8 @@ impl Probe {
         self.service
     }
 
-    /// Answers until the system stops, for the service and for the whole server: that they serve once `ready` resolves,
-    /// and that they do not when what this returns is told so.
+    /// Answers health checks for the service and the whole server until the system stops. The status is `SERVING` from
+    /// when `ready` resolves until [`Answering::end`].
     pub(crate) async fn answer(
         self,
         system: &ActorSystem,
@@ -101,7 +100,7 @@ impl Probe {
     }
 }
 
-/// A connection with the TLS that there is between nodes.
+/// Accepts a connection, with internode TLS if that is configured.
 fn open(io: TcpStream, tls: Option<Arc<ServerSide>>) -> Connection {
     let Some(tls) = tls else { return Connection::new(io) };
     Connection::new(Opening::new(async move {
@@ -116,17 +115,17 @@ async fn tell(reporter: &HealthReporter, names: [&str; 2], status: ServingStatus
     }
 }
 
-/// A port that answers health checks, while it does.
+/// A handle to a running health check port.
 #[derive(Clone, Debug)]
 pub(crate) struct Answering {
     names: [&'static str; 2],
     reporter: HealthReporter,
-    /// Says that the service serves, when it does.
+    /// The task that sets the status to `SERVING`.
     begin: Task,
 }
 
 impl Answering {
-    /// Tells that the server is going away.
+    /// Sets the status to `NOT_SERVING` for shutdown.
     pub(crate) async fn end(&self) {
         self.begin.abort();
         self.begin.finished().await;

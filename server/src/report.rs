@@ -1,4 +1,4 @@
-//! What a person who starts a server reads: the first screen, and the configuration in force.
+//! What a development server prints at startup: the banner and the effective configuration.
 
 use std::{fmt::Write, net::SocketAddr};
 
@@ -6,16 +6,15 @@ use perdure_config::Settings;
 
 use crate::{StartDevOptions, TimeSkipping, VERSION, options::DEFAULT_PORT};
 
-/// Namespaces named on the first screen; more are counted.
+/// Namespaces listed in the banner. The rest are only counted.
 const NAMESPACES_SHOWN: usize = 8;
 
-/// The first screen of a development server that serves: `frontend` and `metrics` are the addresses it
-/// got. For stdout.
+/// The startup banner of a development server, for stdout. `frontend` and `metrics` are the bound addresses.
 pub fn first_screen(options: &StartDevOptions, frontend: SocketAddr, metrics: SocketAddr) -> String {
     screen(options, None, Addresses { frontend, metrics, http: None, console: None })
 }
 
-/// Where a server is reached.
+/// A server's bound addresses.
 pub(crate) struct Addresses {
     pub(crate) frontend: SocketAddr,
     pub(crate) metrics: SocketAddr,
@@ -23,7 +22,7 @@ pub(crate) struct Addresses {
     pub(crate) console: Option<SocketAddr>,
 }
 
-/// The same for a server that may skip time, and may have a console.
+/// Like [`first_screen`], for a server that may skip time or have a console.
 pub(crate) fn screen(
     options: &StartDevOptions,
     time_skipping: Option<TimeSkipping>,
@@ -31,7 +30,7 @@ pub(crate) fn screen(
 ) -> String {
     let server = friendly(frontend);
     if matches!(time_skipping, Some(TimeSkipping { any_namespace: true, .. })) {
-        // SDKs start one for each test, and their tests show it all.
+        // One line only: SDKs start a server per test and show all its output.
         return format!("perdure {VERSION}: test server on {server}\n");
     }
     let shown = options.namespaces.len().min(NAMESPACES_SHOWN);
@@ -70,7 +69,7 @@ pub(crate) fn screen(
     )
 }
 
-/// The configuration in force, for `--log-config`.
+/// The effective configuration, for `--log-config`.
 pub fn configuration(options: &StartDevOptions, settings: &Settings) -> String {
     let StartDevOptions {
         frontend,
@@ -97,7 +96,7 @@ pub fn configuration(options: &StartDevOptions, settings: &Settings) -> String {
          # search attributes: {}\n\
          # log: {:?}, {:?}\n\
          # dynamic config file: {}\n\
-         # dynamic config in force:\n{settings}",
+         # effective dynamic config:\n{settings}",
         namespaces.join(", "),
         file(database, "in memory"),
         pairs(sqlite_pragmas.iter().map(|(name, value)| format!("{name}={value}")).collect()),

@@ -4,10 +4,10 @@ use perdure_membership::{Service, Services};
 
 use crate::StartError;
 
-/// The frontend for the cluster's own tools and workers, which asks nobody who he is.
+/// The frontend for the cluster's own tools and workers. It skips authorization.
 pub(crate) const INTERNAL_FRONTEND: &str = "internal-frontend";
 
-/// Which ports a node opens that runs the frontend.
+/// Which frontend ports a node opens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Frontends {
     /// Those of `services.frontend`, and of `services.internal-frontend` if there is one.
@@ -26,7 +26,7 @@ impl Frontends {
     }
 }
 
-/// The services that names stand for; all of them without a name. `source` says where the names are from.
+/// Parses service names; no names means all services. `source` is the flag or variable, for the error message.
 pub(crate) fn named(names: &[String], source: &str) -> Result<(Services, Frontends), StartError> {
     // Temporal's container image separates them by colons, commas or blanks.
     let names = names.iter().flat_map(|list| list.split([',', ':', ' '])).filter(|name| !name.is_empty());
@@ -50,7 +50,7 @@ pub(crate) fn named(names: &[String], source: &str) -> Result<(Services, Fronten
     Ok((services, frontends))
 }
 
-/// Those that are not among `services`, for messages.
+/// The services that are not in `services`, for messages.
 pub(crate) fn missing(services: Services) -> String {
     let missing: Services = Service::ALL.into_iter().filter(|service| !services.contains(*service)).collect();
     missing.to_string().replace(',', ", ")

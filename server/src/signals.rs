@@ -1,10 +1,10 @@
-//! Being asked to stop.
+//! Shutdown signals.
 
 use std::{future::Future, io};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Which signal asked.
+/// The signal that requested the shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
     /// SIGINT: Ctrl-C.
@@ -13,9 +13,8 @@ pub enum Stop {
     Terminate,
 }
 
-/// A future that resolves when the process is first asked to stop; once it has, a second asking ends the
-/// process at once. From this call on the signals no longer end the process by themselves. To be called
-/// within a tokio runtime.
+/// Returns a future that resolves at the first SIGINT or SIGTERM. After that, a second signal exits the process at
+/// once. This call replaces the default signal handlers, and needs a tokio runtime.
 pub fn stop_requested() -> io::Result<impl Future<Output = Stop> + Send + 'static> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
@@ -31,7 +30,7 @@ pub fn stop_requested() -> io::Result<impl Future<Output = Stop> + Send + 'stati
 }
 
 impl Stop {
-    /// What a shell expects of a process that this signal ended: 128 plus its number.
+    /// The shell convention for a process ended by a signal: 128 plus its number.
     fn exit_code(self) -> i32 {
         128 + match self {
             Self::Interrupt => SignalKind::interrupt().as_raw_value(),

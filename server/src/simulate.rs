@@ -72,17 +72,9 @@ pub struct SimulateOptions {
     /// found to violate an invariant.
     #[arg(long, value_name = "FILE")]
     pub trace: Option<PathBuf>,
-    #[arg(skip)]
-    json: bool,
 }
 
 impl SimulateOptions {
-    /// Applies the global `-o json`: stdout gets one JSON object, and progress goes to stderr.
-    #[must_use]
-    pub fn with_json(self, json: bool) -> Self {
-        Self { json, ..self }
-    }
-
     /// Takes the fault profile from the global `--profile` flag.
     pub(crate) fn with_profile(self, profile: Option<&str>) -> Result<Self, StartError> {
         let Some(profile) = profile else { return Ok(self) };
@@ -105,6 +97,15 @@ fn name_of(profile: Profile) -> String {
 ///
 /// An invariant was violated, or the trace file cannot be written.
 pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
+    run_with(options, false)
+}
+
+/// Like [`run`]. With `json`, stdout gets one JSON object and progress goes to stderr.
+///
+/// # Errors
+///
+/// As for [`run`].
+pub fn run_with(options: &SimulateOptions, json: bool) -> Result<(), StartError> {
     let first = options.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
     let simulated = Options {
         profile: options.faults,
@@ -114,7 +115,7 @@ pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
     };
     let program: Arc<dyn Program> = Arc::new(ThisProgram);
     let began = Instant::now();
-    let progress: fn(&str) = if options.json { say_on_stderr } else { say };
+    let progress: fn(&str) = if json { say_on_stderr } else { say };
     if options.seeds > 1 {
         progress(&format!("simulating {} seeds, starting at {first}", options.seeds));
     }
@@ -146,7 +147,7 @@ pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
     }
     tracing::debug!(calls = ?report.calls, "calls by clients and workers");
     let (took, verdict) = (began.elapsed(), summary.verdict(violated));
-    if options.json {
+    if json {
         let result = json!({
             "firstSeed": first,
             "seeds": report.seeds,

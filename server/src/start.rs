@@ -1,4 +1,4 @@
-//! `perdure start`: a node in production, from a static configuration.
+//! `perdure start`: runs a production node from a static configuration.
 
 use std::time::Duration;
 
@@ -17,26 +17,26 @@ use crate::{
     signals, traces,
 };
 
-/// How long a stop may take before what is left is cut off.
+/// How long a graceful shutdown may take before the remaining work is aborted.
 const STOP_DEADLINE: Duration = Duration::from_secs(20);
 
 /// The key of the address that metrics are served at.
 const METRICS_ADDRESS: &str = "global.metrics.prometheus.listenAddress";
 
-/// What `perdure start` is told.
+/// Options of `perdure start`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartOptions {
     /// Where the static configuration comes from.
     pub source: ConfigSource,
-    /// What this process runs of a cluster.
+    /// The services that this process runs.
     pub services: Services,
-    /// Namespaces that exist once the node is up.
+    /// Namespaces to create at startup if they are missing.
     pub namespaces: Vec<String>,
-    /// Say nothing of everybody being let in.
+    /// Run without authorization, and do not warn about it.
     pub allow_no_auth: bool,
-    /// Least level that is logged, in place of `log.level`.
+    /// Overrides `log.level`.
     pub log_level: Option<LogLevel>,
-    /// Form of a log line, in place of `log.format`.
+    /// Overrides `log.format`.
     pub log_format: Option<LogFormat>,
 }
 
@@ -49,7 +49,7 @@ pub fn start(options: &StartOptions) -> Result<(), StartError> {
     start_with(options, Frontends::Both)
 }
 
-/// The same with the ports of one frontend only.
+/// Like [`start`], and opens only the ports of `frontends`.
 ///
 /// # Errors
 ///
@@ -67,7 +67,7 @@ pub fn start_with(options: &StartOptions, frontends: Frontends) -> Result<(), St
     let authorization = &loaded.config.global.authorization;
     let tls = &loaded.config.global.tls.frontend.server;
     if !options.allow_no_auth && authorization.authorizer.is_none() && !*tls.require_client_auth {
-        warn!("everybody who can connect may do everything; --allow-no-auth says that this is meant");
+        warn!("authorization is off, so any client can do anything; pass --allow-no-auth if this is intended");
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -79,7 +79,7 @@ pub fn start_with(options: &StartOptions, frontends: Frontends) -> Result<(), St
 async fn run(options: &StartOptions, frontends: Frontends, loaded: LoadedConfig) -> Result<(), StartError> {
     let mut stop = Box::pin(
         signals::stop_requested()
-            .map_err(|error| StartError::Failed(format!("signals cannot be listened to: {error}")))?,
+            .map_err(|error| StartError::Failed(format!("signal handlers cannot be installed: {error}")))?,
     );
     let default_namespace = default_namespace::asked(&|name| std::env::var(name).ok())?;
     serve_metrics(&loaded).await?;
@@ -90,7 +90,7 @@ async fn run(options: &StartOptions, frontends: Frontends, loaded: LoadedConfig)
     let node = tokio::select! {
         biased;
         node = node.start() => node?,
-        // Whoever waits for a database can be stopped too.
+        // A signal also interrupts the wait for the database.
         asked = &mut stop => {
             info!(signal = ?asked, "stopped before it served");
             return Ok(());
@@ -103,14 +103,14 @@ async fn run(options: &StartOptions, frontends: Frontends, loaded: LoadedConfig)
     notify::tell(State::Stopping);
     let report = node.stop(STOP_DEADLINE).await;
     if !report.abandoned.is_empty() {
-        warn!(abandoned = ?report.abandoned, "stopped before everything had ended");
+        warn!(abandoned = ?report.abandoned, "the shutdown timed out; remaining work was aborted");
     }
     traces.finish().await;
     info!("all services are stopped");
     Ok(())
 }
 
-/// Metrics before everything else: handles are taken from the recorder when they are first used.
+/// Must run before any metric is used: a handle binds to the recorder that is installed at its first use.
 async fn serve_metrics(loaded: &LoadedConfig) -> Result<(), StartError> {
     let Some(metrics) = &loaded.config.global.metrics else { return Ok(()) };
     let Some(prometheus) = &metrics.prometheus else { return Ok(()) };

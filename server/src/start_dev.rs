@@ -1,4 +1,4 @@
-//! `perdure server start-dev`: one node with everything in it.
+//! `perdure server start-dev`: runs a single node with all services.
 
 use std::{io::Write, net::TcpListener, num::NonZeroUsize, thread, time::Duration};
 
@@ -11,13 +11,13 @@ use crate::{
     metrics, report, signals, stores, traces,
 };
 
-/// How long a stop may take before what is left is cut off.
+/// How long a graceful shutdown may take before the remaining work is aborted.
 const STOP_DEADLINE: Duration = Duration::from_secs(4);
 
 /// History shards of a new development cluster.
 const SHARDS: u32 = 4;
 
-/// Threads at most, however many cores there are: beyond that a development server gains nothing.
+/// Maximum number of threads. A development server gains nothing from more.
 const THREADS_MAX: usize = 4;
 
 /// Runs a development server until it is asked to stop.
@@ -35,7 +35,7 @@ pub(crate) fn run(
     }
     let codec = ports.codec.as_deref().map(Codec::at).transpose();
     let codec = codec.map_err(|why| StartError::Usage(format!("invalid --ui-codec-endpoint: {why}")))?;
-    // The ports first: two servers must not meet at the database.
+    // Bind the ports first, so that a duplicate server fails before it opens the database.
     let listener = listen::listen("gRPC", "--port", options.frontend)?;
     let http = ports.http.map(|address| listen::listen("HTTP", "--http-port", address)).transpose()?;
     let console = ports.console.map(|address| listen::listen("console", "--ui-port", address)).transpose()?;
@@ -46,7 +46,7 @@ pub(crate) fn run(
     runtime.block_on(serve((options, time_skipping), config, follower, Sockets { listener, http, console, codec }))
 }
 
-/// Where the server is reached, and whom its console has browsers ask.
+/// The server's listeners, and the console's default codec server.
 struct Sockets {
     listener: TcpListener,
     http: Option<TcpListener>,
@@ -61,7 +61,7 @@ async fn serve(
     Sockets { listener, http, console, codec }: Sockets,
 ) -> Result<(), StartError> {
     let stop = signals::stop_requested()
-        .map_err(|error| StartError::Failed(format!("signals cannot be listened to: {error}")))?;
+        .map_err(|error| StartError::Failed(format!("signal handlers cannot be installed: {error}")))?;
     let metrics_address = metrics::serve(options.metrics)?;
     let traces = traces::start(&Otel::default(), &|name| std::env::var(name).ok())?;
     let store = open_store(options).await?;
@@ -90,7 +90,7 @@ async fn serve(
     }
 
     let console = console.map(|listener| node.serve_console_with(listener, codec)).transpose()?;
-    // Whoever closed our stdout does not want the screen; the server is up all the same.
+    // A closed stdout loses only the banner; the server keeps running.
     let addresses =
         report::Addresses { frontend: node.address(), metrics: metrics_address, http: http_address, console };
     let screen = report::screen(options, time_skipping, addresses);
@@ -99,7 +99,7 @@ async fn serve(
     tracing::info!(signal = ?asked, "stopping");
     let report = node.stop(STOP_DEADLINE).await;
     if !report.abandoned.is_empty() {
-        tracing::warn!(abandoned = ?report.abandoned, "stopped before everything had ended");
+        tracing::warn!(abandoned = ?report.abandoned, "the shutdown timed out; remaining work was aborted");
     }
     traces.finish().await;
     Ok(())

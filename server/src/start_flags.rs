@@ -1,4 +1,4 @@
-//! Flags and variables of `perdure start`: those of `temporal-server`.
+//! The flags and environment variables of `perdure start`, as in `temporal-server`.
 
 use clap::Args;
 use perdure_config::Environment;
@@ -7,10 +7,10 @@ use crate::{
     Frontends, LogFormat, LogLevel, Services, StartError, config_flags::ConfigFlags, services, start::StartOptions,
 };
 
-/// Variables of the flags.
+/// Environment variables that back the flags.
 const ALLOW_NO_AUTH: &str = "TEMPORAL_ALLOW_NO_AUTH";
 const TEMPORAL_SERVICES: &str = "TEMPORAL_SERVICES";
-/// The same in Temporal's container image.
+/// The name of `TEMPORAL_SERVICES` in Temporal's container image.
 const SERVICES: &str = "SERVICES";
 
 pub(crate) const START_EXAMPLES: &str = "\
@@ -24,31 +24,31 @@ Examples:
   A part of a cluster on PostgreSQL; other processes run the other services:
       perdure start --config-file production.yaml --service history --service matching
 
-Without a flag, variables hold: TEMPORAL_SERVER_CONFIG_FILE_PATH, TEMPORAL_ROOT, TEMPORAL_CONFIG_DIR,
+Environment variables apply where a flag is not given: TEMPORAL_SERVER_CONFIG_FILE_PATH, TEMPORAL_ROOT, TEMPORAL_CONFIG_DIR,
 TEMPORAL_ENVIRONMENT, TEMPORAL_AVAILABILITY_ZONE, TEMPORAL_SERVICES (or SERVICES), TEMPORAL_ALLOW_NO_AUTH.
-perdure config check tells what is wrong with a file without starting anything.";
+perdure config check validates a file without starting anything.";
 
 #[derive(Args)]
 pub(crate) struct StartFlags {
     #[command(flatten)]
     config: ConfigFlags,
-    /// Say nothing of everybody being let in.
+    /// Run without authorization, and do not warn about it.
     #[arg(long)]
     allow_no_auth: bool,
-    /// Service to run: frontend, internal-frontend, history, matching or worker; may be given again, or as a list with commas.
+    /// Service to run: frontend, internal-frontend, history, matching or worker; repeatable or comma-separated.
     /// [default: all]
     #[arg(long, alias = "svc", value_name = "NAME", value_delimiter = ',')]
     service: Vec<String>,
-    /// The same as Temporal once had it.
+    /// Temporal's former name of `--service`.
     #[arg(long, short, hide = true, value_delimiter = ',')]
     services: Vec<String>,
-    /// Namespace to make if it is missing; may be given again.
+    /// Namespace to create if it is missing; repeatable.
     #[arg(long, short, value_name = "NAME")]
     namespace: Vec<String>,
 }
 
 impl StartFlags {
-    /// What is to be run, by the flags or else by the variables.
+    /// The services to run, from the flags or else from the environment.
     pub(crate) fn services(&self, environment: Environment<'_>) -> Result<(Services, Frontends), StartError> {
         let flags = [&self.service[..], &self.services].concat();
         let variables = [TEMPORAL_SERVICES, SERVICES].into_iter();
@@ -61,7 +61,7 @@ impl StartFlags {
         services::named(&names, source)
     }
 
-    /// `before` stood before the command, and so did `--allow-no-auth` if it is `allowed`.
+    /// `before` holds the flags that preceded the subcommand. `allowed` is true if `--allow-no-auth` was among them.
     pub(crate) fn into_options(
         self,
         before: ConfigFlags,
@@ -84,7 +84,7 @@ impl StartFlags {
     }
 }
 
-/// Whether a variable says yes.
+/// Parses a boolean environment variable.
 pub(crate) fn is_true(value: &str) -> bool {
     matches!(value, "1" | "t" | "true" | "TRUE" | "True")
 }
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_told_in_one_line() {
+    fn invalid_flags_are_reported_in_one_line() {
         for (arguments, variables, expected) in [
             (&["start", "--config-file", "a", "--env", "b"][..], &[][..], "leave out --env (or its variable)"),
             (&["start", "--config-file", "a"], &[(ROOT, "/r"), (FOLDER, "c")], "leave out --root, --config"),
@@ -163,7 +163,7 @@ mod tests {
             (&["start"], &[(SERVICES, "fronted")], "SERVICES: there is no service \"fronted\""),
             (&["start", "frontend"], &[], "unexpected argument 'frontend' found"),
             (&["start", "--namespace", ""], &[], "--namespace takes a name"),
-            (&["--root", "/r", "server", "start-dev"], &[], "--root goes with perdure start"),
+            (&["--root", "/r", "server", "start-dev"], &[], "--root applies only to perdure start"),
         ] {
             let line = start(arguments, variables).unwrap_err();
             assert!(line.contains(expected) && !line.contains('\n'), "{line:?}");

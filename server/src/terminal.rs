@@ -1,9 +1,8 @@
-//! Text of users on an operator's screen.
+//! Escapes user input before it is printed to a terminal.
 
 use std::borrow::Cow;
 
-/// The text with control characters written as escapes, so that a terminal shows them and does not obey them. Those in
-/// `kept` stay as they are.
+/// Escapes control characters, except those in `kept`, so that a terminal displays them instead of interpreting them.
 pub(crate) fn printable<'a>(text: &'a str, kept: &[char]) -> Cow<'a, str> {
     let is_hidden = |letter: char| letter.is_control() && !kept.contains(&letter);
     if !text.contains(is_hidden) {
@@ -12,7 +11,7 @@ pub(crate) fn printable<'a>(text: &'a str, kept: &[char]) -> Cow<'a, str> {
     let mut shown = String::with_capacity(text.len());
     for letter in text.chars() {
         if is_hidden(letter) {
-            // As JSON writes it, so that a line of JSON stays one, with the same meaning.
+            // JSON's escape syntax, so that a JSON line stays valid and keeps its meaning.
             shown.push_str(&format!("\\u{:04x}", u32::from(letter)));
         } else {
             shown.push(letter);

@@ -1,4 +1,4 @@
-//! Time zones: rules that are newer than the program go before its own.
+//! Loads the system's time zone rules if they are newer than the built-in ones.
 
 use std::{
     fs, io,
@@ -8,22 +8,22 @@ use std::{
 use perdure_kernel::time_zones::ZoneRules;
 use tracing::{info, warn};
 
-/// Names a folder of compiled time zones that holds whatever its age, as everywhere on Unix.
+/// The standard Unix variable for a directory of compiled time zones. If set, it is used regardless of its age.
 const TZDIR: &str = "TZDIR";
 
-/// Where systems keep theirs.
+/// The system's time zone directory.
 const SYSTEM: &str = "/usr/share/zoneinfo";
 
-/// The release of the tz database in the program. The tests of the house hold it against the crate that brings it.
+/// The release of the built-in tz database. A test in `tests/house` compares it with the crate that provides it.
 const BUILT_IN: &str = "2026e";
 
 /// The largest file that can be a zone, in bytes.
 const ZONE_MAX: u64 = 256 * 1024;
 
-/// Folders in folders that are looked through: `America/Argentina/Ushuaia` is two down.
+/// The maximum directory depth. `America/Argentina/Ushuaia` is at depth two.
 const DEPTH_MAX: u32 = 3;
 
-/// Has this process go by newer rules, if there are any.
+/// Installs the rules of `TZDIR`, or the system's if they are newer.
 pub(crate) fn load() {
     let named = std::env::var_os(TZDIR).filter(|folder| !folder.is_empty()).map(PathBuf::from);
     let (folder, release) = match named {
@@ -35,18 +35,18 @@ pub(crate) fn load() {
     };
     let mut rules = ZoneRules::default();
     if let Err(error) = read(&folder, "", DEPTH_MAX, &mut rules) {
-        warn!(folder = %folder.display(), %error, "time zones cannot be read; those of the program hold");
+        warn!(folder = %folder.display(), %error, "time zones cannot be read; using the built-in ones");
         return;
     }
     let zones = rules.len();
     if rules.is_empty() {
-        warn!(folder = %folder.display(), "there are no time zones here; those of the program hold");
+        warn!(folder = %folder.display(), "there are no time zones here; using the built-in ones");
     } else if rules.install() {
-        info!(folder = %folder.display(), zones, release, "time zones go by the system's rules");
+        info!(folder = %folder.display(), zones, release, "using the system's time zone rules");
     }
 }
 
-/// The release of a folder's rules, such as `2026b`. Later ones are greater.
+/// The release of a directory's rules, such as `2026b`. Releases sort chronologically.
 fn release(folder: &Path) -> Option<String> {
     let text = fs::read_to_string(folder.join("tzdata.zi")).ok()?;
     text.lines().next()?.strip_prefix("# version ").map(|release| release.trim().to_owned())
@@ -61,7 +61,7 @@ fn read(folder: &Path, prefix: &str, depth: u32, rules: &mut ZoneRules) -> io::R
             continue;
         }
         let (path, name) = (entry.path(), format!("{prefix}{name}"));
-        // Links to files are zones of other names.
+        // Follow symlinks: they are aliases of zones.
         let kind = fs::metadata(&path)?;
         if kind.is_dir() && depth > 0 {
             read(&path, &format!("{name}/"), depth - 1, rules)?;

@@ -1,5 +1,5 @@
-//! Says why a client's calls are reset. The `h2` crate refuses an `:authority` that is none by the rules of URIs before we see the
-//! request, and tells of it in a debug event alone.
+//! Logs why a client's calls are reset. The `h2` crate rejects an `:authority` that is not a valid URI authority before
+//! the server sees the request, and reports it only in a debug event.
 
 use std::fmt::{self, Write};
 
@@ -9,7 +9,7 @@ use tracing::{
 };
 use tracing_subscriber::layer::{Context, Layer};
 
-/// Whose debug events are needed.
+/// The target whose debug events are inspected.
 pub(super) const TARGET: &str = "h2::server";
 
 /// Turns that event into a warning, and drops the other debug events of its target.

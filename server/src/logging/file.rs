@@ -1,4 +1,4 @@
-//! The log in a file, written by a thread of its own: a slow disk delays nobody, and costs lines at worst.
+//! Writes the log file from a dedicated thread. A slow disk drops lines instead of blocking callers.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -16,22 +16,22 @@ use std::{
 
 use tracing_subscriber::fmt::MakeWriter;
 
-/// Lines that wait for the disk. More are dropped.
+/// Capacity of the queue of unwritten lines. Further lines are dropped.
 const LINES_WAITING_MAX: usize = 8192;
 
-/// How often it is looked whether the file was moved away.
+/// How often to check whether the file was rotated.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a process that ends waits for its last lines.
+/// How long an exiting process waits for the queue to be flushed.
 const LAST_LINES_WAIT: Duration = Duration::from_secs(2);
 
 enum Note {
     Line(Vec<u8>),
-    /// Say when all before this is written.
+    /// Acknowledged once all earlier lines are written.
     Finish(SyncSender<()>),
 }
 
-/// Takes lines for the file. Never waits.
+/// Queues lines for the file. Never blocks.
 #[derive(Clone)]
 pub(super) struct Lines {
     notes: SyncSender<Note>,
@@ -39,7 +39,7 @@ pub(super) struct Lines {
 }
 
 impl Lines {
-    /// Opens a file, and has a thread write to it.
+    /// Opens the file and starts the writer thread.
     pub(super) fn to(path: &Path) -> io::Result<Self> {
         let target = Target::open(path)?;
         let (notes, waiting) = sync_channel(LINES_WAITING_MAX);
@@ -49,7 +49,7 @@ impl Lines {
         Ok(lines)
     }
 
-    /// Waits a moment until everything is written that was logged.
+    /// Waits up to [`LAST_LINES_WAIT`] for the queued lines to be written.
     pub(super) fn finish(&self) {
         let (done, written) = sync_channel(1);
         if self.notes.try_send(Note::Finish(done)).is_ok() {
@@ -59,7 +59,7 @@ impl Lines {
 }
 
 impl Write for Lines {
-    /// A line comes as a whole.
+    /// Each call carries one whole line.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if self.notes.try_send(Note::Line(line.to_vec())).is_err() {
             self.dropped.fetch_add(1, Ordering::Relaxed);
@@ -98,12 +98,12 @@ fn write(mut target: Target, waiting: &Receiver<Note>, dropped: &AtomicU64) {
     }
 }
 
-/// The file that a path leads to.
+/// The open log file and its path.
 struct Target {
     path: PathBuf,
     file: File,
     looked: Instant,
-    /// It was said that lines are lost.
+    /// A write error has been reported.
     troubled: bool,
 }
 
@@ -117,8 +117,7 @@ impl Target {
         self.tell(written);
     }
 
-    /// Whoever rotates logs moves the file away, and may put a new one in its place. One that is cut short needs nothing:
-    /// every write goes to the end.
+    /// Reopens the path if log rotation has moved the file. Truncation needs no handling, because writes append.
     fn follow(&mut self) {
         if self.looked.elapsed() < LOOK_INTERVAL {
             return;
@@ -132,7 +131,7 @@ impl Target {
         self.tell(opened);
     }
 
-    /// There is no log to say it in.
+    /// Reports the first of a series of errors to stderr, since the log itself is failing.
     fn tell(&mut self, result: io::Result<()>) {
         match result {
             Err(error) if !self.troubled => {

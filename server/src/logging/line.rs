@@ -1,4 +1,4 @@
-//! What callers send ends up in log lines. Whatever it is, a line stays short and stays text.
+//! Truncates and escapes log lines, which can contain arbitrary input from callers.
 
 use std::{
     borrow::Cow,
@@ -10,21 +10,21 @@ use tracing_subscriber::fmt::MakeWriter;
 
 use crate::terminal::printable;
 
-/// Bytes of a line that is left as it is: what container runtimes pass on in one piece.
+/// The longest line that is not truncated, in bytes. Container runtimes split longer ones.
 const LINE_MAX: usize = 16 * 1024;
 
 /// Bytes that are kept of each field of a longer line of JSON.
 const FIELD_MAX: usize = 2 * 1024;
 
-/// Stands where something was left out.
+/// Marks a truncation.
 const CUT: &str = "... (cut)";
 
-/// What a line is made of.
+/// The format of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
     Json,
     Text,
-    /// Text with escape sequences of our own.
+    /// Text with the logger's own ANSI colour sequences.
     Coloured,
 }
 
@@ -40,7 +40,7 @@ impl<'w, W: MakeWriter<'w>> MakeWriter<'w> for Bounded<W> {
 }
 
 impl<W: Write> Write for Bounded<W> {
-    /// A line comes as a whole.
+    /// Each call carries one whole line.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(line);
         let kept: &[char] = if self.1 == Form::Coloured { &['\n', '\t', '\x1b'] } else { &['\n', '\t'] };

@@ -29,23 +29,23 @@ use line::{Bounded, Form};
 use throttle::Throttle;
 use time::Time;
 
-/// Crates below us that tell every frame and statement at debug. They are held to warnings.
+/// Dependencies that log every frame or statement at debug level. They are limited to warnings.
 const CHATTY: [&str; 7] = ["h2", "hyper", "hyper_util", "scylla", "sqlx", "tonic", "tower"];
 
 /// The file that is logged to, if any.
 static FILE: OnceLock<Lines> = OnceLock::new();
 
-/// Starts logging to stderr, once in a process.
+/// Starts logging to stderr. Call once per process.
 pub fn start(options: LogOptions) -> Result<(), StartError> {
     start_to(options, BoxMakeWriter::new(stderr), stderr().is_terminal(), Time::Real)
 }
 
-/// As [`start`], for simulations: lines have the time of theirs, and none is left out.
+/// Like [`start`], for simulations: lines carry simulated time and are not throttled.
 pub fn start_simulated(options: LogOptions) -> Result<(), StartError> {
     start_to(options, BoxMakeWriter::new(stderr), stderr().is_terminal(), Time::Simulated)
 }
 
-/// Starts logging as a static configuration says, once in a process. `level` and `format` have the last word.
+/// Starts logging from a static configuration. `level` and `format` override it. Call once per process.
 pub fn start_configured(log: &Log, level: Option<LogLevel>, format: Option<LogFormat>) -> Result<(), StartError> {
     let options = LogOptions {
         level: level.unwrap_or(match *log.level {
@@ -82,7 +82,7 @@ pub fn start_configured(log: &Log, level: Option<LogLevel>, format: Option<LogFo
     }
 }
 
-/// Waits a moment until everything that was logged is in its file. To be called before a process ends.
+/// Flushes the log file, waiting briefly. Call before the process exits.
 pub fn finish() {
     if let Some(lines) = FILE.get() {
         lines.finish();
@@ -95,7 +95,7 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: Ti
         LogLevel::Info => LevelFilter::INFO,
         LogLevel::Warn => LevelFilter::WARN,
         LogLevel::Error => LevelFilter::ERROR,
-        // Whoever embeds the server may still have a subscriber of their own.
+        // An embedding program may install its own subscriber.
         LogLevel::Never => return Ok(()),
     };
     let chatty = CHATTY.map(|target| (target, level.min(LevelFilter::WARN)));
@@ -121,8 +121,8 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: Ti
         .map_err(|error| StartError::Failed(format!("cannot start logging: {error}")))
 }
 
-/// Has nothing logged for as long as the process runs, unless something is logged already. Until there is a subscriber,
-/// if only one that wants nothing, each span is put into words for the `log` crate: 5 % of a simulation's time.
+/// Disables logging for the process, unless a subscriber is already installed. Without any subscriber, `tracing`
+/// formats each span for the `log` crate, which costs 5 % of a simulation's time.
 pub fn never() {
     let _ = tracing::subscriber::set_global_default(NoSubscriber::default());
 }

@@ -1,4 +1,4 @@
-//! Bounds the lines that every request may cause. While a database is away they would bury the one line that says so.
+//! Rate-limits log lines that every request can trigger. In a database outage they would bury the line with the cause.
 
 use std::{
     collections::HashMap,
@@ -10,14 +10,14 @@ use perdure_runtime::lock;
 use tracing::{Event, Subscriber, callsite::Identifier};
 use tracing_subscriber::layer::{Context, Layer};
 
-/// The field of such lines. It also tells their reader that there may have been more.
+/// The field that opts a line in. It also shows the reader that similar lines may have been dropped.
 const MARK: &str = "throttled";
 
-/// Lines of one place in the code within [`WINDOW`].
+/// Lines per call site within [`WINDOW`].
 const LINES_MAX: u32 = 20;
 const WINDOW: Duration = Duration::from_secs(60);
 
-/// Lets all lines pass but those with [`MARK`] that are too many.
+/// Drops lines with [`MARK`] that exceed the limit.
 #[derive(Default)]
 pub(super) struct Throttle {
     windows: Mutex<HashMap<Identifier, Window>>,
@@ -38,7 +38,7 @@ impl Window {
     }
 }
 
-// Not a filter of one layer: those keep a state that a line which is left out this late puts out of step.
+// Not a per-layer filter: those keep state that becomes inconsistent when an event is dropped this late.
 impl<S: Subscriber> Layer<S> for Throttle {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         let place = event.metadata();
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_window_has_room_again() {
+    fn the_limit_resets_in_the_next_window() {
         let began = Instant::now();
         let mut window = Window { began, lines: LINES_MAX };
         assert!(!window.admits(began + WINDOW / 2));

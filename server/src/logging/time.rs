@@ -1,4 +1,4 @@
-//! The time with which a line begins.
+//! Timestamps of log lines.
 
 use std::fmt;
 
@@ -7,11 +7,11 @@ use tracing_subscriber::fmt::{
     time::{FormatTime, SystemTime},
 };
 
-/// Whose clock is asked.
+/// The clock that timestamps come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Time {
     Real,
-    /// Seconds since the simulation began, as its report and its picture have them.
+    /// Seconds since the simulation began, as in its report and timeline.
     Simulated,
 }
 

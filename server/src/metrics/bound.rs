@@ -1,4 +1,4 @@
-//! An end to the number of metrics, whatever users call their namespaces and task queues.
+//! Caps the cardinality of metrics, however many namespaces and task queues users create.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -8,19 +8,19 @@ use std::{
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Label, Metadata, Recorder, SharedString};
 use perdure_runtime::lock;
 
-/// Labels whose values users choose, and what only tells with them.
+/// Labels whose values users choose, and labels that only have meaning next to those.
 const OF_USERS: [&str; 5] = ["namespace", "taskqueue", "partition", "workflowType", "destination"];
 
-/// What stands for them once a metric has [`KINDS_MAX`].
+/// Replaces their values once a metric has [`KINDS_MAX`] series.
 const OMITTED: &str = "__omitted__";
 
-/// Combinations of labels that one metric tells apart. What comes after them is counted together.
+/// Series per metric. Further label combinations are aggregated.
 const KINDS_MAX: usize = 2000;
 
-/// Records in another recorder, and no more than that many kinds of each metric.
+/// Wraps a recorder and limits the number of series of each metric.
 pub(super) struct Bounded<R> {
     inner: R,
-    /// By the metric's name: hashes of its kinds.
+    /// Hashes of the known series, by metric name.
     kinds: Mutex<BTreeMap<String, HashSet<u64>>>,
 }
 
@@ -29,7 +29,7 @@ impl<R> Bounded<R> {
         Self { inner, kinds: Mutex::default() }
     }
 
-    /// The key itself, or the one that stands for all that have no room. Asked when a handle is made, not when it counts.
+    /// Registers the key, or the overflow key if the metric is at its limit. Runs per handle, not per update.
     fn within<T>(&self, key: &Key, register: impl FnOnce(&R, &Key) -> T) -> T {
         let of_users = |label: &Label| OF_USERS.contains(&label.key());
         if !key.labels().any(of_users) || self.has_room(key) {

@@ -17,7 +17,7 @@ use crate::{StartError, listen::listen};
 use bound::Bounded;
 use names::{Names, Unit};
 
-/// Latencies, in seconds: those of Temporal's dashboards.
+/// Latency buckets in seconds, as Temporal's dashboards expect.
 const SECONDS: [f64; 19] = [
     0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1000.0,
 ];
@@ -36,22 +36,22 @@ const BYTES: [f64; 15] = {
     bounds
 };
 
-/// How metrics are shown. The default is what Temporal's stock configuration gives.
+/// How metrics are exported. The default matches Temporal's stock configuration.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MetricsOptions {
-    /// What every name begins with, before a `_`.
+    /// Prefix of every name, joined with `_`.
     prefix: String,
     /// Labels of every metric.
     tags: Vec<(String, String)>,
-    /// By label the values that are kept; others become one.
+    /// The allowed values of each listed label. Other values are replaced by one placeholder.
     excluded: BTreeMap<String, BTreeSet<String>>,
-    /// Bounds of buckets in place of the usual ones: dimensionless, milliseconds, bytes.
+    /// Custom histogram buckets by unit: dimensionless, milliseconds, bytes.
     bounds: BTreeMap<String, Vec<f64>>,
-    /// Names and units as Temporal's OpenTelemetry framework has them.
+    /// Set to use the names and units of Temporal's OpenTelemetry framework.
     open_telemetry: Option<OpenTelemetry>,
 }
 
-/// What can be chosen of names and units with that framework.
+/// Naming and unit options of the OpenTelemetry framework.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct OpenTelemetry {
     unit_suffix: bool,
@@ -67,7 +67,7 @@ impl From<&Metrics> for MetricsOptions {
         let mut bounds: BTreeMap<_, _> =
             metrics.per_unit_histogram_boundaries.iter().map(|(unit, bounds)| (unit.clone(), values(bounds))).collect();
         if let Some(prometheus) = &metrics.prometheus {
-            // Two older ways to give those of times, in seconds.
+            // Two legacy keys for latency buckets, in seconds.
             let buckets = prometheus.default_histogram_buckets.iter().map(|bucket| *bucket.upper);
             let older = values(&prometheus.default_histogram_boundaries).into_iter().chain(buckets);
             let mut older: Vec<f64> = older.map(|seconds| seconds * 1000.0).collect();
@@ -93,15 +93,15 @@ impl From<&Metrics> for MetricsOptions {
     }
 }
 
-/// Serves `/metrics` at `address` from the current tokio runtime, and makes this the process's recorder.
-/// Port 0 takes a free one. Returns the address in use. May be called once in a process.
+/// Serves `/metrics` at `address` on the current tokio runtime and installs the global recorder. Port 0 picks a free
+/// one. Returns the bound address. Call once per process.
 pub fn serve(address: SocketAddr) -> Result<SocketAddr, StartError> {
     serve_with(address, "--metrics-port", &MetricsOptions::default())
 }
 
-/// The same with names and buckets of one's own. `flag` words the error when the address is taken.
+/// Like [`serve`], with custom names and buckets. `flag` is used in the error if the address is in use.
 pub fn serve_with(address: SocketAddr, flag: &'static str, options: &MetricsOptions) -> Result<SocketAddr, StartError> {
-    // The exporter opens its own listener and would not say which port it got.
+    // The exporter binds its own listener and does not report which port it got.
     let address =
         listen("metrics", flag, address).and_then(|listener: TcpListener| listener.local_addr().map_err(failed))?;
     let builder = builder(options).map_err(failed)?.with_http_listener(address);
@@ -149,7 +149,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    /// What is served after a metric of each kind was recorded.
+    /// The scrape output after one metric of each kind was recorded.
     fn page(options: &MetricsOptions) -> String {
         let recorder = builder(options).unwrap().build_recorder();
         let handle = recorder.handle();
@@ -181,8 +181,8 @@ mod tests {
                 "history_size_bucket{le=\"4096\"} 1",
                 "workflow_task_attempt_bucket{le=\"5\"} 1",
                 "service_requests{operation=\"a\",namespace=\"b\"} 2",
-                "# HELP service_requests Requests of clients (`service_name` frontend), and tasks that history and \
-                 matching hand each other.",
+                "# HELP service_requests Client requests (`service_name` frontend), and tasks passed between history and \
+                 matching.",
                 "# HELP actor_count Actors that are running, by kind.",
             ],
         );
@@ -250,10 +250,10 @@ global:
                 "history_size_bytes_bucket{le=\"4096\"} 1",
                 "workflow_task_attempt_ratio_bucket{le=\"5\"} 1",
                 "service_requests_total{operation=\"a\",namespace=\"b\"} 2",
-                "# HELP service_requests_total Requests of clients (`service_name` frontend), and tasks that history and \
-                 matching hand each other.",
-                "# HELP service_latency_milliseconds Time that a request of a client took, by namespace and operation. \
-                 Long polls wait.",
+                "# HELP service_requests_total Client requests (`service_name` frontend), and tasks passed between history and \
+                 matching.",
+                "# HELP service_latency_milliseconds Latency of client requests, by namespace and operation. \
+                 Includes long polls.",
                 "actor_count 4",
             ],
         );

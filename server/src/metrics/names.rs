@@ -1,4 +1,4 @@
-//! Metrics under other names, labels and units than those that they are recorded with.
+//! Rewrites the names, labels and units of metrics for export.
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -6,7 +6,7 @@ use metrics::{Counter, Gauge, Histogram, HistogramFn, Key, KeyName, Label, Metad
 
 use super::MetricsOptions;
 
-/// What stands in for a label's value that is not kept.
+/// Replaces a label value that `excludeTags` does not allow.
 const EXCLUDED: &str = "_tag_excluded_";
 
 /// Labels whose values users choose, and Temporal's default framework reduces to letters, digits and `_`.
@@ -20,7 +20,7 @@ pub(super) enum Unit {
     Bytes,
 }
 
-/// Endings of the names of histograms that hold no times.
+/// Name suffixes of the histograms that are not durations.
 pub(super) const UNITS: &[(&str, Unit)] = &[
     ("_size", Unit::Bytes),
     ("_count", Unit::Count),
@@ -29,7 +29,7 @@ pub(super) const UNITS: &[(&str, Unit)] = &[
     ("commit_executions", Unit::Count),
 ];
 
-/// Records in another recorder, under the names that the options say.
+/// Wraps a recorder and renames metrics according to the options.
 pub(super) struct Names<R> {
     inner: R,
     options: MetricsOptions,
@@ -47,7 +47,7 @@ impl<R> Names<R> {
         }
     }
 
-    /// The key itself where nothing changes, as is usual: some keys are looked up for every request.
+    /// Borrows the key if nothing changes. That is the common case, and some keys are looked up on every request.
     fn key<'k>(&self, key: &'k Key, name: &str) -> Cow<'k, Key> {
         if self.options.prefix.is_empty() && name == key.name() && key.labels().all(|it| self.value(it).is_none()) {
             return Cow::Borrowed(key);
@@ -57,7 +57,7 @@ impl<R> Names<R> {
         Cow::Owned(Key::from_parts(self.prefixed(name), key.labels().map(label).collect::<Vec<_>>()))
     }
 
-    /// The value that a label is shown with, if not its own.
+    /// The label's exported value, if it differs from the recorded one.
     fn value(&self, label: &Label) -> Option<String> {
         let value = label.value();
         if self.options.excluded.get(label.key()).is_some_and(|kept| !kept.contains(value)) {
@@ -67,7 +67,7 @@ impl<R> Names<R> {
             let is_replaced = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
             return value.contains(is_replaced).then(|| value.replace(is_replaced, "_"));
         }
-        // The exporter takes two backslashes for one that is escaped already.
+        // The exporter treats two backslashes as one that is already escaped.
         value.contains('\\').then(|| value.replace('\\', r"\\"))
     }
 }
@@ -76,7 +76,7 @@ fn unit(name: &str) -> Unit {
     UNITS.iter().find(|(ending, _)| name.ends_with(ending)).map_or(Unit::Seconds, |(_, unit)| *unit)
 }
 
-/// The name of a histogram, or the ending of one.
+/// The exported form of a histogram's name or name suffix.
 pub(super) fn histogram<'a>(name: &'a str, options: &MetricsOptions) -> Cow<'a, str> {
     let Some(chosen) = options.open_telemetry.filter(|it| it.unit_suffix) else { return Cow::Borrowed(name) };
     let suffix = match unit(name) {
@@ -95,7 +95,7 @@ fn counter<'a>(name: &'a str, options: &MetricsOptions) -> Cow<'a, str> {
     Cow::Borrowed(name)
 }
 
-/// Takes seconds and gives milliseconds.
+/// Converts recorded seconds to milliseconds.
 struct Milliseconds(Histogram);
 
 impl HistogramFn for Milliseconds {

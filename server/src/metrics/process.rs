@@ -1,4 +1,4 @@
-//! What the process takes of its machine, under the names that Prometheus has for it.
+//! Prometheus's standard process metrics.
 
 use std::{
     fs,
@@ -7,7 +7,7 @@ use std::{
 
 use crate::limits;
 
-/// How often it is looked at.
+/// The sampling interval.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Keeps the gauges up to date for as long as it is polled.
@@ -26,7 +26,7 @@ pub(super) async fn watch() {
     }
 }
 
-/// Memory that this process holds, from `/proc`; 0 where there is none.
+/// Resident memory from `/proc`; 0 without `/proc`.
 pub(crate) fn resident_bytes() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -34,7 +34,7 @@ pub(crate) fn resident_bytes() -> u64 {
     kib.unwrap_or_default() * 1024
 }
 
-/// Files that this process has open, connections among them; 0 where there is no `/proc`.
+/// Open file descriptors, including sockets; 0 without `/proc`.
 fn open_files() -> usize {
     fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)
 }

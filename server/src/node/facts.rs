@@ -1,4 +1,4 @@
-//! What a node knows of itself and of its cluster.
+//! Collects node and cluster state for `perdure describe`.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::{VERSION, dynamic::Rejection, metrics::process::resident_bytes};
 /// show that list as it is, so they report the rejection too.
 const CONFIG_REJECTED: &str = "dynamic_config_is_valid";
 
-/// What a node tells the others of itself.
+/// The state that this node reports to its peers.
 pub(super) fn for_peers(system: &ActorSystem, matching: &Matching, rejection: &Rejection) -> peer::NodeFacts {
     let mut facts = told(system, matching);
     facts.breaches.extend(rejection.reason().map(|found| peer::Breach {
@@ -49,7 +49,7 @@ fn violation(Violation { count, last, at }: Violation) -> peer::Breach {
     }
 }
 
-/// Tells what only the node knows, as it is when it is asked.
+/// Returns a function that reads this node's current state.
 pub(super) fn source(system: &ActorSystem, matching: Matching) -> NodeSource {
     let (system, started) = (system.clone(), system.clock().now());
     Arc::new(move || NodeFacts {
@@ -60,7 +60,7 @@ pub(super) fn source(system: &ActorSystem, matching: Matching) -> NodeSource {
     })
 }
 
-/// Asks every node of the cluster.
+/// Returns a function that collects the state of every node.
 pub(super) fn cluster(links: Option<Arc<Links>>, rejection: Rejection) -> ClusterSource {
     Arc::new(move || {
         let (links, own) = (links.clone(), rejection.reason());
@@ -70,7 +70,7 @@ pub(super) fn cluster(links: Option<Arc<Links>>, rejection: Rejection) -> Cluste
             let view = links.views().current();
             let mut nodes = join_all(view.members().iter().map(|member| describe(&links, &view, member))).await;
             let mut problems: Vec<_> = links.problems().iter().map(ToString::to_string).collect();
-            // A node that is cut off is not among the members.
+            // A partitioned node is not in its own view's members.
             if view.member(view.me()).is_none() {
                 problems.extend(own("this node"));
             }

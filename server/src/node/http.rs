@@ -1,4 +1,4 @@
-//! The HTTP API of a node, on ports of its own.
+//! A node's HTTP API listeners.
 
 use std::net::TcpListener;
 
@@ -8,8 +8,8 @@ use super::{Node, failed};
 use crate::StartError;
 
 impl Node {
-    /// Serves Temporal's HTTP API on `listener`, a listening socket, under the TLS of the gRPC service and for as long. A
-    /// node without a frontend has no such API.
+    /// Serves Temporal's HTTP API on a listening socket, with the TLS settings and the lifetime of the gRPC service.
+    /// Does nothing on a node without a frontend.
     ///
     /// # Errors
     ///
@@ -18,8 +18,8 @@ impl Node {
         self.serve_http_to(listener, false, &[])
     }
 
-    /// Serves it to clients, or to the cluster's own, who may do everything. Services also see the headers that
-    /// `forwarded` names.
+    /// Like [`Node::serve_http`]. A `trusted` listener is internal and skips authorization. Headers in `forwarded` are
+    /// passed on to the gRPC services.
     pub(crate) fn serve_http_to(
         &self,
         listener: TcpListener,

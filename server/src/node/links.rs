@@ -1,4 +1,4 @@
-//! What links a node with the others of its cluster: who is there, and the way to them.
+//! A node's connection to its cluster: membership and the peer transport.
 
 use std::{net::TcpListener, sync::Arc, time::Duration};
 
@@ -18,33 +18,33 @@ use tokio::time::timeout;
 use super::{failed, tls_probe};
 use crate::{StartError, cluster::Cluster};
 
-/// Stage of what carries calls to other nodes in the order of stopping: after all services, which call them.
+/// Shutdown stage of the peer client: after all services, which use it.
 const PEER_CLIENT_STAGE: u32 = 1;
 
-/// Stage of the membership: last, since the others are told by it who owns what.
+/// Shutdown stage of membership: last, because everything else gets ownership from it.
 const MEMBERSHIP_STAGE: u32 = 0;
 
 /// How other nodes reach this one.
 pub(crate) struct PeerParts {
-    /// What is between them.
+    /// The transport between nodes.
     pub(crate) network: Between,
-    /// The address that they are told, `host:port`.
+    /// The `host:port` advertised to peers.
     pub(crate) address: String,
-    /// Where clients connect, as they are told.
+    /// The address advertised for clients.
     pub(crate) public: String,
-    /// What this node runs.
+    /// The services of this node.
     pub(crate) services: Services,
 }
 
-/// What is between nodes.
+/// The transport between nodes.
 pub(crate) enum Between {
-    /// TCP. They connect to this listening socket.
+    /// TCP, with the listener that peers connect to.
     Tcp(TcpListener),
     /// The network of a simulation.
     Simulated(Arc<dyn Transport>),
 }
 
-/// A node's links with others.
+/// A node's membership and peer connections.
 pub(super) struct Links {
     pub(super) peer_client: PeerClient,
     peers: Peers,
@@ -52,7 +52,7 @@ pub(super) struct Links {
 }
 
 impl Links {
-    /// Listens to other nodes. None of them counts on this one before [`Links::join`].
+    /// Starts listening for peers. They route nothing to this node before [`Links::join`].
     pub(super) fn new(
         system: &ActorSystem,
         cluster: &Cluster,
@@ -87,30 +87,30 @@ impl Links {
         Ok(Self { peer_client, peers, membership })
     }
 
-    /// Who is there, and who owns what.
+    /// The membership views: live nodes and what they own.
     pub(super) fn views(&self) -> Views {
         self.membership.views()
     }
 
-    /// Takes calls of other nodes, and joins them.
+    /// Starts accepting calls from peers, and joins the cluster.
     pub(super) async fn join(&self, owners: Owners) -> Result<(), StartError> {
         self.peers.set_owners(owners);
         self.membership.join().await.map_err(|error| failed("this node cannot join others", &error))
     }
 
-    /// What is not as it should be in the cluster.
+    /// The problems that membership has detected.
     pub(super) fn problems(&self) -> Vec<Problem> {
         self.membership.problems()
     }
 
-    /// Gives up what this node owns, and waits for its shards to go. It can still be reached, and reaches others.
+    /// Leaves the cluster and waits up to `limit` for the shards to unload. Peer connections stay open.
     pub(super) async fn hand_over(&self, history: &History, limit: Duration) {
         let gone = async {
             self.membership.leave().await;
             history.emptied().await;
         };
         if timeout(limit, gone).await.is_err() {
-            tracing::warn!("not everything was handed over to other nodes: they take it when this one has stopped");
+            tracing::warn!("the handover timed out; other nodes take over the rest when this one has stopped");
         }
     }
 }

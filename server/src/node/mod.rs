@@ -1,11 +1,10 @@
-//! A node: every service of the cluster in one process.
+//! A node: the services that run in one process.
 //!
-//! This is the embedding API: [`Node::start`] runs a server inside any program, [`Node::stop`] ends it
-//! without losing anything that was acknowledged.
+//! This is the embedding API. [`Node::start`] runs a server inside any program, and [`Node::stop`] shuts it down
+//! without losing acknowledged writes.
 //!
-//! Whoever starts a node says what it is made of ([`Parts`]): options, flags or a static configuration. From
-//! there on all nodes come up the same way: the ground that services share, the services one by one
-//! (`services`), and the connections at last.
+//! Options, flags and static configurations are all converted to [`Parts`]. From there every node starts the same way:
+//! first the shared context, then each service (`services`), then the listeners.
 
 mod census;
 mod facts;
@@ -55,17 +54,18 @@ use node_context::NodeContext;
 pub(crate) use parts::{ClusterParts, Entry, Machine, Parts, Stores};
 pub(crate) use security::{Security, Sources};
 
-/// What a node is made of.
+/// Options of an embedded node.
 pub struct NodeOptions {
-    /// Where state lives.
+    /// The main store.
     pub store: SharedStore,
-    /// Where lists are kept, if not in `store`: rows follow the commits then, with a delay. The node does not close it.
+    /// A separate visibility store, written asynchronously after commits. The node does not close it. With `None`,
+    /// visibility records are in `store`.
     pub visibility: Option<Arc<dyn SeparateVisibility>>,
-    /// Where clients connect: a listening socket that does not block.
+    /// The non-blocking listener for clients.
     pub listener: TcpListener,
-    /// Dynamic configuration, followed live.
+    /// Dynamic configuration. Changes apply at run time.
     pub config: DynamicConfig,
-    /// Namespaces that exist once the node is up.
+    /// Namespaces to create at startup if they are missing.
     pub namespaces: Vec<String>,
     /// Search attributes registered in each of them.
     pub search_attributes: Vec<(String, IndexedValueType)>,
@@ -73,7 +73,7 @@ pub struct NodeOptions {
     pub shards: u32,
     /// Threads that actors and connections are spread over.
     pub threads: usize,
-    /// Kinds of durable actors beside the server's own.
+    /// Archetypes (kinds of durable actors) in addition to the built-in ones.
     pub archetypes: Registry,
     /// Seed of ids and jitter. Differs between processes.
     pub seed: u64,
@@ -87,12 +87,12 @@ pub struct Node {
     address: SocketAddr,
     history: Arc<History>,
     namespaces: Arc<Namespaces>,
-    /// The way to other nodes; `None` where there can be none.
+    /// Membership and peer connections; `None` for a standalone node.
     links: Option<Arc<Links>>,
-    /// Services that answer health checks on ports of their own, with the TLS that there is between nodes.
+    /// Services that answer health checks on their own ports, with internode TLS.
     probed: Vec<Answering>,
     node_tls: Option<Arc<ServerSide>>,
-    /// The TLS of clients, browsers among them.
+    /// TLS for clients, including browsers.
     client_tls: Option<Arc<ServerSide>>,
     config: DynamicConfig,
     rejection: Rejection,
@@ -109,13 +109,13 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// The store fails, or the operating system refuses threads or the socket.
+    /// The store fails, threads cannot be spawned, or the socket is unusable.
     pub async fn start(options: NodeOptions) -> Result<Self, StartError> {
         Self::assemble(options.into()).await
     }
 
-    /// Starts a test server: a node that skips the time in which nothing happens. Its store must be one that ends with it:
-    /// what is stored would lie in the future at the next start.
+    /// Starts a time-skipping test server. Its store must not outlive it: stored timestamps would be in the future at
+    /// the next start.
     ///
     /// # Errors
     ///
@@ -124,8 +124,8 @@ impl Node {
         Self::assemble(Parts { time_skipping: Some(time), ..options.into() }).await
     }
 
-    /// Starts a node of these parts. Behind a pointer, so that its code is compiled here, and not in every program and
-    /// test that starts a node.
+    /// Starts a node. The future is boxed so that its code is compiled once here, not in every program and test that
+    /// starts a node.
     pub(crate) fn assemble(parts: Parts) -> Pin<Box<dyn Future<Output = Result<Self, StartError>> + Send>> {
         Box::pin(Self::assembled(parts))
     }
@@ -184,12 +184,12 @@ impl Node {
         })
     }
 
-    /// The public services, for connections that are made within the process.
+    /// The frontend, for in-process connections.
     pub(crate) fn frontend(&self) -> Option<&Frontend> {
         self.frontend.as_ref()
     }
 
-    /// Keeps the dynamic configuration in step with its file for as long as the node runs.
+    /// Reloads the dynamic configuration from its file while the node runs.
     pub(crate) fn follow(&self, follower: Follower, interval: Duration) {
         let (follower, stopping) = (follower.reporting_to(self.rejection.clone()), self.system.stopping());
         self.system.spawn_task(Placement::Thread(0), "dynamic config", move || async move {
@@ -214,8 +214,8 @@ impl Node {
         }
     }
 
-    /// Serves the console on a listening socket, for as long as the node runs: web pages that show what the cluster does.
-    /// Whoever looks at them sees and does there what he may do as a client. Returns the address.
+    /// Serves the web console on a listening socket while the node runs, and returns its address. A console user has
+    /// the same permissions as a client with the same credentials.
     ///
     /// # Errors
     ///
@@ -246,12 +246,12 @@ impl Node {
         Ok(address)
     }
 
-    /// Where clients connect. A node without a frontend gives the address at which other nodes reach it.
+    /// The address for clients. A node without a frontend returns its peer address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Reaches the executions of an archetype in a namespace. It must be among [`NodeOptions::archetypes`].
+    /// Returns a client for an archetype's executions in a namespace. It must be in [`NodeOptions::archetypes`].
     ///
     /// # Errors
     ///
@@ -264,9 +264,10 @@ impl Node {
         Ok(Actors::new(self.history.client(), self.namespaces.clone(), namespace.id.clone()))
     }
 
-    /// Stops in order: what the node owns goes to others where there are any, clients are sent away with their answers,
-    /// actors drained, database closed. What has not ended by `deadline` is cut off; nothing acknowledged is lost by
-    /// that. `frontend.shutdownFailHealthCheckDuration` and `frontend.shutdownDrainDuration` extend the deadline.
+    /// Shuts down gracefully: hands ownership to other nodes if there are any, finishes requests in flight and
+    /// disconnects clients, drains the actors, and closes the database. Work that remains at `deadline` is aborted,
+    /// which loses no acknowledged write. `frontend.shutdownFailHealthCheckDuration` and
+    /// `frontend.shutdownDrainDuration` extend the deadline.
     pub async fn stop(self, deadline: Duration) -> ShutdownReport {
         let settings: ClusterFrontendSettings = self.config.settings().read(At::Server);
         if let Some(frontend) = &self.frontend {
@@ -287,7 +288,7 @@ impl Node {
             }
         };
         match &self.links {
-            // What clients still ask goes to the new owners.
+            // Requests that arrive during the drain are routed to the new owners.
             Some(links) => drop(tokio::join!(clients, links.hand_over(&self.history, deadline / 2))),
             None => drop(clients.await),
         }

@@ -1,4 +1,4 @@
-//! What all services of a node stand on: threads, stores, the cluster, namespaces.
+//! The state that all services of a node share: threads, stores, cluster metadata and namespaces.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -26,37 +26,37 @@ use crate::{
     cluster::{self, Cluster},
 };
 
-/// How long a first namespace keeps closed workflows.
+/// Default retention of the namespaces that are created at startup.
 const FIRST_RETENTION: Duration = Duration::from_secs(24 * 3600);
 
-/// The same where time is skipped: a test wants to see how a workflow ended that closed years ago by the server's clock.
+/// Their retention with time skipping: tests read the results of workflows that closed years ago by the server's clock.
 pub(super) const TEST_RETENTION: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
-/// Stage of the namespaces in the order of stopping: last, since everything reads them.
+/// Shutdown stage of the namespace registry: last, because everything reads it.
 const NAMESPACE_STAGE: u32 = 0;
 
-/// What all services of a node stand on.
+/// The state that all services of a node share.
 pub(super) struct NodeContext {
-    /// Where actors live.
+    /// The actor runtime.
     pub(super) system: ActorSystem,
     pub(super) clock: Arc<dyn Clock>,
-    /// The same, where it skips time.
+    /// The same clock, if it skips time.
     pub(super) time: Option<TimeSkipper>,
-    /// Whether a namespace is there as soon as somebody names it.
+    /// True if namespaces are created on first use.
     pub(super) any_namespace: bool,
-    /// Behind the operator's rate limits.
+    /// The stores, behind the configured rate limits.
     pub(super) stores: Stores,
     /// The main store behind the rate limit of background jobs.
     pub(super) jobs_store: SharedStore,
     pub(super) census: Arc<Census>,
     pub(super) archives: Arc<Archives>,
-    /// What the store says of the cluster.
+    /// The stored cluster metadata.
     pub(super) cluster: Cluster,
-    /// What this node was told of it.
+    /// The configured cluster metadata.
     pub(super) told: ClusterParts,
     pub(super) config: DynamicConfig,
     pub(super) namespaces: Arc<Namespaces>,
-    /// The way to other nodes; `None` where there can be none.
+    /// Membership and peer connections; `None` for a standalone node.
     pub(super) links: Option<Arc<Links>>,
     pub(super) archetypes: Arc<Registry>,
     /// Where clients connect to this node.
@@ -65,7 +65,7 @@ pub(super) struct NodeContext {
 }
 
 impl NodeContext {
-    /// Starts threads, reads the cluster or founds it, and makes the first namespaces.
+    /// Starts the threads, loads or creates the cluster metadata, and creates the initial namespaces.
     pub(super) async fn lay(address: SocketAddr, peers: Option<PeerParts>, parts: &Parts) -> Result<Self, StartError> {
         let mut time = None;
         let system = match &parts.machine {
@@ -181,6 +181,6 @@ async fn namespaces(
 fn refused(name: &str, error: &ServiceError) -> StartError {
     match error.kind {
         ErrorKind::InvalidArgument => StartError::Usage(format!("namespace {name}: {error}")),
-        _ => failed(&format!("namespace {name} cannot be made"), error),
+        _ => failed(&format!("namespace {name} cannot be created"), error),
     }
 }

@@ -1,4 +1,4 @@
-//! What a node is made of, whoever says so.
+//! The inputs that a node is built from, however it was configured.
 
 use std::{
     io,
@@ -19,40 +19,40 @@ use perdure_runtime::ActorSystem;
 use super::{NodeOptions, Security, links::PeerParts};
 use crate::{TimeSkipping, cluster::DEFAULT_NAME};
 
-/// What a node is made of.
+/// The inputs that a node is built from.
 pub(crate) struct Parts {
-    /// Where state lives.
+    /// The main store and the visibility store.
     pub(crate) stores: Stores,
     /// Where clients connect.
     pub(crate) entry: Entry,
-    /// Where the cluster's own connect, who may do everything: a listening socket.
+    /// The internal frontend's listener, which skips authorization.
     pub(crate) internal: Option<TcpListener>,
-    /// Who is let in.
+    /// TLS and authorization.
     pub(crate) security: Security,
     /// How other nodes reach this one; `None`: there are no others.
     pub(crate) peers: Option<PeerParts>,
-    /// Where closed workflows go.
+    /// Archives for closed workflows.
     pub(crate) archives: Arc<Archives>,
-    /// What the cluster is.
+    /// The configured cluster metadata.
     pub(crate) cluster: ClusterParts,
-    /// Dynamic configuration, followed live.
+    /// Dynamic configuration. Changes apply at run time.
     pub(crate) config: DynamicConfig,
-    /// Namespaces that exist once the node is up, with their retention if it is not the usual one.
+    /// Namespaces to create at startup, each with an optional retention.
     pub(crate) namespaces: Vec<(String, Option<std::time::Duration>)>,
     /// Search attributes registered in each of them.
     pub(crate) search_attributes: Vec<(String, IndexedValueType)>,
-    /// Where actors and connections live.
+    /// The threads that run actors and connections.
     pub(crate) machine: Machine,
-    /// Kinds of durable actors beside the server's own.
+    /// Archetypes in addition to the built-in ones.
     pub(crate) archetypes: Registry,
-    /// Whether time is skipped in which nothing happens, and how. Not in a simulation, whose time is its own.
+    /// Time-skipping options. Not used in simulations, which have their own clock.
     pub(crate) time_skipping: Option<TimeSkipping>,
     /// Seed of ids and jitter.
     pub(crate) seed: u64,
 }
 
 impl Parts {
-    /// Where the node is reached: by clients, else by other nodes.
+    /// The node's address for clients, or else its peer address.
     pub(super) fn address(&self) -> io::Result<SocketAddr> {
         if let (Entry::InProcess, Some(internal)) = (&self.entry, &self.internal) {
             return internal.local_addr();
@@ -73,44 +73,44 @@ pub(crate) enum Entry {
     None,
     /// A listening socket.
     Socket(TcpListener),
-    /// Their connections are made within the process, and handed to the frontend.
+    /// No public socket: in-process connections are handed to the frontend.
     InProcess,
 }
 
 /// What a node runs on.
 pub(crate) enum Machine {
-    /// So many threads of its own.
+    /// This many dedicated threads.
     Threads(usize),
     /// The thread of a simulation.
     Simulated(ActorSystem),
 }
 
-/// Where state lives.
+/// A node's stores.
 #[derive(Clone)]
 pub(crate) struct Stores {
-    /// Everything, lists too unless they have a store of their own.
+    /// All state, including visibility unless that has a separate store.
     pub(crate) main: SharedStore,
-    /// Where lists are kept, if not in `main`.
+    /// The separate visibility store, if any.
     pub(crate) lists: Option<Arc<dyn SeparateVisibility>>,
 }
 
-/// What a cluster is told to be. What its store says of name and shards holds.
+/// Configured cluster metadata. A stored name and shard count take precedence.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterParts {
-    /// Its name.
+    /// The cluster's name.
     pub(crate) name: String,
     /// History shards of a new cluster.
     pub(crate) shards: u32,
-    /// Where clients reach the cluster, as it tells them; without it the address of this node.
+    /// The cluster address advertised to clients; defaults to this node's address.
     pub(crate) address: Option<String>,
-    /// First version of its failovers.
+    /// The initial failover version.
     pub(crate) failover_version: i64,
-    /// How far versions of failovers are apart.
+    /// The failover version increment.
     pub(crate) failover_increment: i64,
 }
 
 impl ClusterParts {
-    /// A cluster that is alone in the world.
+    /// Defaults for a cluster without replication.
     pub(crate) fn alone(shards: u32) -> Self {
         Self { name: DEFAULT_NAME.to_owned(), shards, address: None, failover_version: 1, failover_increment: 10 }
     }
@@ -126,7 +126,7 @@ impl Stores {
         }
     }
 
-    /// Answers lists and counts.
+    /// The store that serves visibility queries.
     pub(super) fn listing(&self) -> Arc<dyn VisibilityStore> {
         match &self.lists {
             Some(separate) => Arc::clone(separate) as _,
@@ -134,7 +134,7 @@ impl Stores {
         }
     }
 
-    /// What kind of store answers them.
+    /// The backend name of the store that serves visibility queries.
     pub(super) fn listing_backend(&self) -> &'static str {
         self.lists.as_ref().map_or_else(|| self.main.backend(), |separate| separate.visibility_backend())
     }

@@ -1,16 +1,16 @@
-//! Something that a node does again and again.
+//! Periodic background work.
 
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use perdure_runtime::{Actor, ActorSystem, Ctx, Placement, Supervision};
 
-/// Stage in the order of stopping: nobody waits for such work.
+/// Shutdown stage: first, because nothing depends on this work.
 const STAGE: u32 = 30;
 
 type Work = Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// Does `work` now and whenever `interval` has passed since it was done, until the system stops.
+/// Runs `work` now, and again `interval` after each completion, until the system stops.
 pub(super) fn repeat(
     system: &ActorSystem,
     name: &str,

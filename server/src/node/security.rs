@@ -1,4 +1,4 @@
-//! Who is let in, and what that rests on: certificates, keys and rules, which are read again while a node runs.
+//! A node's TLS and authorization. Certificates, token keys and access rules are reloaded at run time.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -20,35 +20,35 @@ use tracing::{error, info, warn};
 use super::repeated::repeat;
 use crate::StartError;
 
-/// How often certificates are read again where the configuration does not say it.
+/// Default interval for reloading certificates.
 const CERTIFICATES_READ: Duration = Duration::from_secs(60);
 
-/// How often the file of rules is read again.
+/// Interval for reloading the access rules.
 const RULES_READ: Duration = Duration::from_secs(5);
 
-/// Keys are read at the start in any case; after so long they are read again even where nobody asks for it.
+/// Interval for reloading token keys if refresh is off. Keys are always loaded at startup.
 const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// How often expiring certificates are logged where the configuration does not say it.
+/// Default interval for logging expiring certificates.
 const EXPIRY_LOGGED: Duration = Duration::from_secs(3600);
 
-/// Who is let in. Without anything everybody is.
+/// TLS and authorization. The default allows every caller.
 #[derive(Default)]
 pub(crate) struct Security {
-    /// TLS of clients' connections.
+    /// TLS for client connections.
     pub(crate) clients: Option<Arc<ServerSide>>,
     /// TLS between nodes.
     pub(crate) nodes: NodeTls,
-    /// Says who may make which call.
+    /// Authenticates and authorizes calls.
     pub(crate) guard: Option<Arc<Guard>>,
-    /// How often certificates are read again; zero is never.
+    /// Interval for reloading certificates; zero disables it.
     certificates_read: Duration,
     expiry_logged: Duration,
     expiry_windows: ExpiryWindows,
 }
 
 impl Security {
-    /// As a configuration says it, with the parts that a program brings.
+    /// Builds it from the configuration and the embedding program's claim mapper and authorizer.
     ///
     /// # Errors
     ///
@@ -62,7 +62,7 @@ impl Security {
         // Not fatal: a node without peers works, and so does one whose peers trust other CAs than it does.
         for problem in perdure_tls::check_node(nodes, *config.global.membership.broadcast_address, clock.time_of_day())
         {
-            error!(problem = %problem.cause, "the certificate of this node is not fit for a cluster");
+            error!(problem = %problem.cause, "this node's certificate cannot be used between nodes");
         }
         let check_interval = *tls.expiration_checks.check_interval;
         Ok(Self {
@@ -79,7 +79,7 @@ impl Security {
         })
     }
 
-    /// Reads again whatever may change, for as long as the system runs.
+    /// Starts the periodic reloads and expiry checks. They run until the system stops.
     pub(crate) fn follow(&self, system: &ActorSystem) {
         let (sides, windows) = (Arc::new(self.sides()), self.expiry_windows);
         if !sides.is_empty() && !self.certificates_read.is_zero() {
@@ -88,10 +88,11 @@ impl Security {
                 let (sides, clock) = (Arc::clone(&sides), Arc::clone(&clock));
                 let renew = move || {
                     sides.iter().for_each(Side::renew);
-                    // The alert ends with the renewal, and begins in time for a certificate that lasts an hour.
+                    // Updating the gauges here clears the alert on renewal, and raises it in time for a certificate
+                    // that lasts an hour.
                     measure_expiry(&sides, windows, clock.time_of_day());
                 };
-                // A network file system may take its time.
+                // Reads can block on a network file system.
                 tokio::task::spawn_blocking(renew).map(drop).boxed()
             });
         }
@@ -113,7 +114,7 @@ impl Security {
                 let (keys, clock) = (Arc::clone(&keys), Arc::clone(&clock));
                 async move {
                     for failure in keys.refresh(clock.time_of_day()).await {
-                        warn!(failure, "keys of tokens cannot be read; those known before hold");
+                        warn!(failure, "token keys cannot be read; the previous ones stay in effect");
                     }
                 }
                 .boxed()
@@ -127,12 +128,12 @@ impl Security {
                 match rules.renew() {
                     Ok(changed) => {
                         if changed {
-                            info!("new access rules are in force");
+                            info!("access rules reloaded");
                         }
                         said.clear();
                     }
                     Err(problem) if *said != problem => {
-                        error!(problem, "the access rules have errors; those known before hold");
+                        error!(problem, "the access rules have errors; the previous ones stay in effect");
                         *said = problem;
                     }
                     Err(_said_already) => {}
@@ -151,12 +152,12 @@ impl Security {
     }
 }
 
-/// Where a configuration says nothing, `otherwise` holds.
+/// The configured value, or `otherwise` if the key is absent.
 fn given(item: &Item<Duration>, otherwise: Duration) -> Duration {
     if item.at.is_some() { **item } else { otherwise }
 }
 
-/// One side of connections.
+/// A server or client TLS configuration, with its name for logs.
 enum Side {
     Server(&'static str, Arc<ServerSide>),
     Client(&'static str, Arc<ClientSide>),
@@ -170,9 +171,9 @@ impl Side {
         };
         match renewed {
             Ok(Renewed::Unchanged) => {}
-            Ok(Renewed::Changed) => info!(of, "new certificates are in force"),
+            Ok(Renewed::Changed) => info!(of, "certificates reloaded"),
             Err(problem) => {
-                error!(of, problem = %problem.cause, "certificates cannot be read; those known before hold")
+                error!(of, problem = %problem.cause, "certificates cannot be read; the previous ones stay in effect")
             }
         }
     }

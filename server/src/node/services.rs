@@ -1,4 +1,4 @@
-//! The services, each from the ground and from clients of those that it calls.
+//! Builds each service from the node context and the clients of the services that it calls.
 
 use std::sync::Arc;
 
@@ -21,19 +21,19 @@ use super::{
 };
 use crate::dynamic::Rejection;
 
-/// Requests in flight at once, long polls included; more are refused with `RESOURCE_EXHAUSTED`.
+/// Limit on requests in flight, including long polls. Further ones are rejected with `RESOURCE_EXHAUSTED`.
 const REQUESTS_MAX: usize = 50_000;
 
 /// Task queue partitions in memory at once.
 const QUEUES_MAX: usize = 200_000;
 
-/// Stage of task queues in the order of stopping: before the history shards (10), which they call.
+/// Shutdown stage of task queues: before the history shards (10), which they call.
 const MATCHING_STAGE: u32 = 20;
 
-/// Stage of the server's own jobs in the order of stopping: first of all, since they call all others.
+/// Shutdown stage of background jobs: first, because they call all other services.
 const JOBS_STAGE: u32 = 30;
 
-/// Shards and task queues: the two call each other.
+/// Builds history and matching together, because they call each other.
 pub(super) fn history_and_matching(node_context: &NodeContext) -> (Arc<History>, Matching) {
     let peer_client = node_context.links.as_ref().map(|links| links.peer_client.clone());
     let history = History::new(node_context.cluster.shard_map.clone());
@@ -77,7 +77,7 @@ fn cache_bytes(settings: &Settings) -> usize {
     settings.read::<MemorySettings>(At::Server).execution_cache_bytes
 }
 
-/// Whom calls of other nodes are handed to.
+/// The handlers of calls from other nodes.
 pub(super) fn owners(
     node_context: &NodeContext,
     history: &Arc<History>,
@@ -95,7 +95,7 @@ pub(super) fn owners(
     }
 }
 
-/// The server's own jobs.
+/// Starts the background jobs.
 pub(super) fn jobs(node_context: &NodeContext, history: HistoryClient) -> Arc<dyn JobService> {
     Arc::new(Jobs::start(
         &node_context.system,
@@ -113,7 +113,7 @@ pub(super) fn jobs(node_context: &NodeContext, history: HistoryClient) -> Arc<dy
     ))
 }
 
-/// The public services. WorkflowService is reported as not serving yet.
+/// Builds the frontend. Its health check reports WorkflowService as not serving yet.
 pub(super) async fn frontend(
     node_context: &NodeContext,
     history: HistoryClient,
@@ -156,8 +156,8 @@ pub(super) async fn frontend(
     .await
 }
 
-/// Tells load balancers when this node is of no use: one that the larger part of its cluster does not hear owns nothing,
-/// and reaches nobody who does.
+/// Fails the health check while this node is partitioned from the majority. Such a node owns nothing and cannot reach
+/// any owner, so load balancers should avoid it.
 pub(super) fn show_health(system: &ActorSystem, frontend: Frontend, mut views: Views) {
     let stopping = system.stopping();
     system.spawn_task(Placement::Thread(0), "health", move || async move {

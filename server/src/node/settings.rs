@@ -1,4 +1,4 @@
-//! What services go by, taken from the dynamic configuration as it is now.
+//! Adapters that give services their current settings from the dynamic configuration.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use perdure_task_queue::workers::RegistrySettings;
 
 use super::census::Census;
 
-/// Settings that hold for the whole server, as they are whenever somebody asks.
+/// Returns a function that reads the current value of server-wide settings.
 pub(super) fn source<G: Group>(config: &DynamicConfig) -> Arc<dyn Fn() -> G + Send + Sync> {
     let config = config.clone();
     Arc::new(move || config.settings().read(At::Server))

@@ -1,4 +1,4 @@
-//! Tells a peer that TLS keeps this node from, from one that is down or behind a firewall.
+//! Distinguishes a peer with mismatched TLS settings from one that is down or behind a firewall.
 //!
 //! A failed connection does not say which it is: a node without TLS sees only a broken HTTP/2 stream, and under TLS 1.3 a
 //! client learns after the handshake that its certificate was rejected. So the probe connects again and reads the first bytes.
@@ -34,7 +34,7 @@ pub(super) fn new(tls: NodeTls) -> TlsProbe {
     })
 }
 
-/// A connection that merely ends is no evidence: the peer may be stopping.
+/// Describes the mismatch, if any. A closed connection is not evidence of one: the peer may be stopping.
 async fn mismatch(address: &str, tls: &NodeTls) -> Option<String> {
     let Some(client) = tls.client.as_deref() else {
         let expects_tls = matches!(first_bytes(address, None).await, Ok([ALERT, TLS_MAJOR_VERSION, ..]));

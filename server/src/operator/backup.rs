@@ -1,4 +1,4 @@
-//! `perdure db backup`: a copy of a database file that a server may be using.
+//! `perdure db backup`: an online backup of a SQLite file.
 
 use std::{
     ffi::OsString,
@@ -44,19 +44,19 @@ pub(super) async fn backup(options: &BackupOptions) -> Result<(), StartError> {
         copied = SqliteStore::copy(SqliteOptions::file(source), copy.name()?) => {
             copied.map_err(|error| stores::refused(source, &error))?;
         }
-        _ = stop => return Err(StartError::Failed("stopped before the copy was whole; there is none".to_owned())),
+        _ = stop => return Err(StartError::Failed("interrupted before the backup was complete; no file was written".to_owned())),
     }
     let bytes = copy.finish(target).map_err(|error| unwritable(target, &error))?;
     print(&format!("{} is a copy of {database}, {}", target.display(), Fact::Bytes(bytes).text()));
     Ok(())
 }
 
-/// What has means of its own to be copied.
+/// The error for a database that has its own backup tools.
 fn copies(database: &Database, product: &str, how: &str) -> Result<(), StartError> {
-    Err(StartError::Usage(format!("{database} is a database of {product}, which copies them itself: {how}")))
+    Err(StartError::Usage(format!("{database} is on {product}; back it up with {how}")))
 }
 
-/// A copy that has another name until it is whole and on the disk. It goes when it does not come to that.
+/// A backup under a temporary name. It is renamed once complete and synced, and deleted otherwise.
 struct Unfinished {
     path: PathBuf,
     file: File,
@@ -65,20 +65,23 @@ struct Unfinished {
 impl Unfinished {
     fn make(source: &Path, target: &Path) -> Result<Self, StartError> {
         if target.exists() {
-            return Err(refuse(target, "it is there already; name a new file"));
+            return Err(refuse(target, "it already exists; name a new file"));
         }
         let mut name = OsString::from(target);
         name.push(".partial");
-        // Absolute, since SQLite takes some relative names for addresses.
+        // Absolute, because SQLite parses some relative names as URIs.
         let path = std::path::absolute(PathBuf::from(name)).map_err(|error| unwritable(target, &error))?;
         let file = match OpenOptions::new().write(true).create_new(true).open(&path) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                return Err(refuse(&path, "another backup is writing it, or was cut off; remove it if none is"));
+                return Err(refuse(
+                    &path,
+                    "another backup is writing it, or was interrupted; remove it if none is running",
+                ));
             }
             file => file.map_err(|error| unwritable(target, &error))?,
         };
         let copy = Self { path, file };
-        // Whoever may not read the database may not read its copy.
+        // The backup must not be more widely readable than the database.
         let permissions = fs::metadata(source).and_then(|source| copy.file.set_permissions(source.permissions()));
         permissions.map_err(|error| unwritable(target, &error))?;
         Ok(copy)
@@ -88,7 +91,7 @@ impl Unfinished {
         self.path.to_str().ok_or_else(|| refuse(&self.path, "its name must be UTF-8; name another file"))
     }
 
-    /// Gives it its name once it is on the disk. Returns its size.
+    /// Syncs the file, renames it to `target` and returns its size.
     fn finish(self, target: &Path) -> io::Result<u64> {
         self.file.sync_all()?;
         fs::rename(&self.path, target)?;
@@ -101,7 +104,7 @@ impl Unfinished {
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        // A finished one has another name.
+        // A finished backup has been renamed, so this does nothing.
         let _ = fs::remove_file(&self.path);
     }
 }

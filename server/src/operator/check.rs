@@ -1,4 +1,4 @@
-//! `perdure db check`: whether what a database holds agrees with itself.
+//! `perdure db check`: checks a database for consistency.
 
 use std::{sync::Arc, time::Instant};
 
@@ -33,19 +33,19 @@ pub(super) async fn check(options: CheckOptions) -> Result<(), StartError> {
     };
     let facts = Facts::default()
         .with("Runs", summary.runs)
-        .with("Rows of lists", summary.rows)
-        .with("Changing meanwhile", summary.unsettled)
+        .with("Visibility records", summary.rows)
+        .with("Skipped (changing)", summary.unsettled)
         .with("Findings", summary.findings)
         .with("Repaired", summary.repaired)
         .with("Took", summary.took);
     print(&if json { facts.json().to_string() } else { facts.text() });
     match summary.findings - summary.repaired {
         0 => Ok(()),
-        left => Err(StartError::Failed(format!("{left} findings are left"))),
+        left => Err(StartError::Failed(format!("{left} findings are not repaired"))),
     }
 }
 
-/// Checks a database from here, and the lists that are kept beside it.
+/// Checks a database and its separate visibility stores from this process.
 async fn check_here(source: &DatabaseSource, options: &CheckOptions) -> Result<admin::CheckSummary, StartError> {
     let mut databases = Database::all_named_by(source, None)?;
     for database in &databases {
@@ -98,7 +98,7 @@ fn unused(database: &Database) -> StartError {
     database.refuse_schema("no server was ever started on it; there is nothing to check")
 }
 
-/// A check reads what this release has written, and changes nothing.
+/// Requires this release's schema, because a check never migrates.
 fn check_schema(database: &Database, schema: Schema) -> Result<(), StartError> {
     let old = match schema {
         Schema::Tables { found: 0, .. } | Schema::Documents { lacking: None } => return Err(unused(database)),
@@ -113,7 +113,7 @@ fn check_schema(database: &Database, schema: Schema) -> Result<(), StartError> {
     Err(database.refuse_schema(&format!("{old}; run perdure db migrate first")))
 }
 
-/// Has a server check what it has.
+/// Asks a running server to check its database.
 async fn check_there(
     Server { address, credentials }: &Server,
     request: admin::CheckDatabaseRequest,
@@ -129,7 +129,7 @@ async fn check_there(
             None => {}
         }
     }
-    Err(StartError::Server { address: address.clone(), problem: "it stopped before the check had ended".to_owned() })
+    Err(StartError::Server { address: address.clone(), problem: "it stopped before the check finished".to_owned() })
 }
 
 /// Prints findings as they come.
@@ -144,7 +144,7 @@ impl FindingSink for Printer {
     }
 }
 
-/// A finding on a line.
+/// Formats a finding as one line.
 fn shown(finding: &admin::Finding, json: bool) -> String {
     if json {
         return Facts::default()

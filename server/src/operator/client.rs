@@ -1,4 +1,4 @@
-//! The way to a running server.
+//! The admin client of the operator commands.
 
 use std::{error::Error, sync::Arc, time::Duration};
 
@@ -14,13 +14,13 @@ use tonic::{
 use super::credentials::Credentials;
 use crate::StartError;
 
-/// How long a connection may take.
+/// Timeout for connecting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A client that shows its token with every call.
+/// A client that sends its token with every call.
 pub(super) type Client = AdminServiceClient<InterceptedService<Channel, Bearer>>;
 
-/// The header of a token, if there is one.
+/// The `authorization` header, if there is a token.
 #[derive(Clone)]
 pub(super) struct Bearer(Option<MetadataValue<Ascii>>);
 
@@ -33,7 +33,7 @@ impl Interceptor for Bearer {
     }
 }
 
-/// A client of the server at `address`.
+/// Connects to the server at `address`.
 pub(super) async fn connect(address: &str, credentials: &Credentials) -> Result<Client, StartError> {
     let unusable = |error: &dyn std::fmt::Display| {
         StartError::Usage(format!("invalid --address {address:?}: it takes HOST:PORT ({error})"))
@@ -47,7 +47,7 @@ pub(super) async fn connect(address: &str, credentials: &Credentials) -> Result<
     }
     let failed = |problem: String| StartError::Server { address: address.to_owned(), problem };
     let tls = credentials.tls()?.map(Arc::new);
-    // Told apart here: behind tonic's errors nobody would see why.
+    // Dial here, because tonic's errors hide the cause of a failed connection.
     let io = tokio::time::timeout(CONNECT_TIMEOUT, dial(address, tls.as_deref())).await;
     let io = io.map_err(|_elapsed| failed(format!("no answer within {} s", CONNECT_TIMEOUT.as_secs())))?;
     let io = io.map_err(|error| match &tls {
@@ -63,7 +63,7 @@ pub(super) async fn connect(address: &str, credentials: &Credentials) -> Result<
     Ok(AdminServiceClient::with_interceptor(channel, Bearer(bearer)))
 }
 
-/// What a refusal of the server means here.
+/// Converts a gRPC error to a command error with a remedy.
 pub(super) fn refused(address: &str, status: &Status) -> StartError {
     let problem = status.message().to_owned();
     let address = address.to_owned();
@@ -74,13 +74,13 @@ pub(super) fn refused(address: &str, status: &Status) -> StartError {
         },
         Code::PermissionDenied => StartError::Server {
             address,
-            problem: "it takes administrators of the cluster alone; show who you are with --api-key or --tls-cert-path"
+            problem: "this command needs a cluster administrator; authenticate with --api-key or --tls-cert-path"
                 .to_owned(),
         },
-        // What is left of the cause when a connection breaks before its first answer.
+        // A connection that breaks before the first response leaves only this.
         Code::Unknown | Code::Unavailable if status.source().is_some() => StartError::Server {
             address,
-            problem: "it hangs up; it may ask for TLS (--tls-ca-path), or for a certificate (--tls-cert-path, \
+            problem: "it closed the connection; it may require TLS (--tls-ca-path) or a client certificate (--tls-cert-path, \
                       --tls-key-path)"
                 .to_owned(),
         },

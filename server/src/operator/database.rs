@@ -1,4 +1,4 @@
-//! The databases that a command works on by itself, without a server.
+//! Databases that a command opens directly, without a server.
 
 use std::{fmt, path::PathBuf, sync::Arc};
 
@@ -18,24 +18,24 @@ use crate::{
     },
 };
 
-/// A database, named and not yet opened. Those of servers have their names in a few words.
+/// A database that is not open yet. `name` is a short description for messages.
 #[derive(Clone, Debug)]
 pub(crate) enum Database {
-    /// A file of SQLite.
+    /// A SQLite file.
     File(PathBuf),
-    /// One of an SQL server's.
+    /// A PostgreSQL or MySQL database.
     Server { product: Product, name: String, options: Box<ServerOptions> },
     /// A keyspace of Cassandra or ScyllaDB.
     Keyspace { name: String, options: Box<CassandraOptions> },
-    /// An index of Elasticsearch or OpenSearch: lists alone.
+    /// An Elasticsearch or OpenSearch index, for visibility only.
     Index { name: String, options: Box<ElasticOptions> },
 }
 
-/// Which schema a database has, beside that of this release.
+/// A database's schema, compared with this release's.
 pub(super) enum Schema {
-    /// Tables, by their version; 0 without any.
+    /// The stored and the expected schema version. `found` is 0 if there are no tables.
     Tables { found: u32, known: u32 },
-    /// Documents: which fields and settings their index lacks; `None` without an index.
+    /// The fields and settings that the index lacks; `None` if there is no index.
     Documents { lacking: Option<Vec<String>> },
 }
 
@@ -49,12 +49,12 @@ impl fmt::Display for Database {
 }
 
 impl Database {
-    /// The main database that the command line names. A file must be there; the one of a configuration may still be made.
+    /// The main database of the command line. A file given by flag must exist; a configured one need not.
     pub(super) fn named_by(source: &DatabaseSource) -> Result<Self, StartError> {
         Ok(Self::all_named_by(source, None)?.swap_remove(0))
     }
 
-    /// The main database, and those that keep its lists; or that of one datastore. There is at least one.
+    /// The main database followed by its visibility stores, or only that of `datastore`. Never empty.
     pub(super) fn all_named_by(source: &DatabaseSource, datastore: Option<&str>) -> Result<Vec<Self>, StartError> {
         match source {
             DatabaseSource::File(path) if path.is_file() => Ok(vec![Self::File(path.clone())]),
@@ -69,7 +69,7 @@ impl Database {
         }
     }
 
-    /// The role that servers have there, if it knows any.
+    /// The role that servers connect as; `None` if the database has no roles.
     pub(super) fn user(&self) -> Option<&str> {
         match self {
             Self::File(_) | Self::Index { .. } => None,
@@ -78,7 +78,7 @@ impl Database {
         }
     }
 
-    /// The same for another role, whose password is that of the environment.
+    /// The same database with another role, whose password comes from the environment.
     pub(super) fn with_user(self, user: &str) -> Self {
         match self {
             Self::File(_) | Self::Index { .. } => self,
@@ -100,7 +100,7 @@ impl Database {
         }
     }
 
-    /// Changes nothing.
+    /// Reads the schema version without changing anything.
     pub(super) async fn schema(&self) -> Result<Schema, StartError> {
         Ok(match self {
             Self::File(path) if !path.exists() => Schema::Tables { found: 0, known: perdure_schema::SQLITE.current() },
@@ -126,12 +126,12 @@ impl Database {
         })
     }
 
-    /// Makes it, or brings it up to date. A keyspace must be there.
+    /// Creates or upgrades the schema. A Cassandra keyspace must already exist.
     pub(super) async fn migrate(&self) -> Result<(), StartError> {
         match self {
             Self::File(path) => {
                 check_database(path)?;
-                // Servers are kept off the file meanwhile.
+                // Opening locks servers out of the file during the migration.
                 let store = SqliteStore::open(SqliteOptions::file(path)).await;
                 store.map_err(|error| stores::refused(path, &error))?.close().await;
                 Ok(())
@@ -148,7 +148,7 @@ impl Database {
         }
     }
 
-    /// The replicas that a keyspace would get which is not there yet; `None` for what needs none made.
+    /// The replication factors that a missing keyspace would get; `None` if no keyspace needs to be created.
     pub(super) async fn replicas(&self, wanted: &Replicas) -> Result<Option<Replicas>, StartError> {
         match self {
             Self::File(_) | Self::Server { .. } | Self::Index { .. } => Ok(None),
@@ -159,7 +159,7 @@ impl Database {
         }
     }
 
-    /// Makes an empty keyspace.
+    /// Creates an empty keyspace.
     pub(super) async fn make_keyspace(&self, replicas: Replicas) -> Result<(), StartError> {
         match self {
             Self::File(_) | Self::Server { .. } | Self::Index { .. } => Ok(()),
@@ -170,7 +170,7 @@ impl Database {
         }
     }
 
-    /// Lets a role do what a server must.
+    /// Grants a role the privileges that a server needs.
     pub(super) async fn admit(&self, role: &str) -> Result<(), StartError> {
         match self {
             Self::File(_) | Self::Index { .. } => Ok(()),
@@ -185,7 +185,7 @@ impl Database {
         }
     }
 
-    /// A store of this release's schema. Servers may go on using it.
+    /// Opens the store with this release's schema. Servers can keep using it.
     pub(crate) async fn open(&self) -> Result<SharedStore, StartError> {
         match self {
             Self::File(path) => {
@@ -200,11 +200,13 @@ impl Database {
                 let store = CassandraStore::open((**options).clone()).await;
                 Ok(Arc::new(store.map_err(|error| cassandra::refused(name, &error))?))
             }
-            Self::Index { .. } => Err(self.refuse_schema("an index keeps lists alone; name another defaultStore")),
+            Self::Index { .. } => {
+                Err(self.refuse_schema("an index stores only visibility records; name another defaultStore"))
+            }
         }
     }
 
-    /// The lists in it, and the store to close behind them if there is one.
+    /// Opens the database as a visibility store. Also returns the store to close afterwards, if any.
     pub(super) async fn open_visibility(&self) -> Result<(Arc<dyn MaintenanceStore>, Option<SharedStore>), StartError> {
         if let Self::Index { name, options } = self {
             let store = ElasticStore::open((**options).clone(), Arc::new(SystemClock::new())).await;
@@ -214,12 +216,12 @@ impl Database {
         Ok((Arc::clone(&store) as _, Some(store)))
     }
 
-    /// It cannot be used now.
+    /// The error for a database that is unavailable.
     pub(super) fn refuse(&self, problem: &str) -> StartError {
         StartError::Database { path: self.to_string().into(), problem: problem.to_owned() }
     }
 
-    /// It holds something else than is needed.
+    /// The error for a database with the wrong contents.
     pub(super) fn refuse_schema(&self, problem: &str) -> StartError {
         StartError::Schema { path: self.to_string().into(), problem: problem.to_owned() }
     }

@@ -64,17 +64,17 @@ fn shard(shard: admin::DescribeShardResponse) -> Facts {
         .with("Share of ids", Fact::Share(shard.share))
         .with("Owner", shard.owner)
         .with("Range id", lease)
-        .with("Started anew", shard.renewals)
+        .with("Restarts", shard.renewals)
         .with("Executions in memory", shard.executions)
         .with("Cache", Fact::Bytes(shard.cache_bytes))
-        .with("Cache at most", Fact::Bytes(shard.cache_bytes_max))
+        .with("Cache limit", Fact::Bytes(shard.cache_bytes_max))
         .with("Immediate tasks", shard.tasks)
         .with("Timers in memory", shard.timers)
         .with("Next timer", shard.next_timer)
         .with("Timers in memory until", shard.timer_horizon)
         .with("Long polls", shard.long_polls)
         .with("Requests waiting", shard.waiting)
-        .with("Commit under way for", shard.commit_age)
+        .with("Commit in flight for", shard.commit_age)
         .with("Token ranges", shard.ranges.into_iter().map(range).collect::<Vec<_>>())
 }
 
@@ -123,7 +123,7 @@ fn namespace(namespace: admin::DescribeNamespaceResponse) -> Facts {
         None => facts,
         Some(deletion) => facts
             .with("Name before deletion", deletion.former_name)
-            .with("Deletion asked for", deletion.requested_at)
+            .with("Deletion requested", deletion.requested_at)
             .with("Removed not before", deletion.remove_at)
             .with("Deletion", deletion.stage)
             .with("Executions removed", deletion.removed)
@@ -133,12 +133,12 @@ fn namespace(namespace: admin::DescribeNamespaceResponse) -> Facts {
     facts.with("Workflows", namespace.workflows.into_iter().map(count).collect::<Vec<_>>())
 }
 
-/// What one node sees of all, and what each says of itself; and how many problems there are.
+/// Combines one node's view of the cluster with each node's own report. Also returns the number of problems.
 async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credentials) -> (Facts, usize) {
     let mut nodes = Vec::new();
     let mut problems = cluster.problems;
     for member in cluster.nodes {
-        // Only a frontend can be asked by others than nodes.
+        // Only frontends accept calls from outside the cluster.
         let public = Some(member.public_address).filter(|address| !address.is_empty());
         let answer = match &public {
             Some(address) => ask_node(address, credentials).await,
@@ -147,7 +147,7 @@ async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credenti
         if let (Some(address), None) = (&public, &answer) {
             problems.push(format!("the node at {address} does not answer from here"));
         }
-        // A node that can have no neighbours, or that the others do not reach, answers for itself.
+        // For a standalone node, or one that its peers cannot reach, use its direct response.
         let told = member.told.or_else(|| answer.map(of_itself));
         let address = public.as_ref().unwrap_or(&member.internal_address);
         let breaches = told.iter().flat_map(|told| &told.breaches);
@@ -181,12 +181,12 @@ fn of_itself(node: admin::DescribeNodeResponse) -> NodeFacts {
     NodeFacts { version, task_queues, resident_bytes, breaches }
 }
 
-/// What must never be, and is.
+/// Formats an invariant violation.
 fn report_violation(address: &str, breach: &Breach) -> String {
     let Breach { invariant, count, about, found, at } = breach;
     let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
     let at = at.map(|at| format!(" at {at}")).unwrap_or_default();
-    format!("the node at {address} found {invariant} broken {times}, last{at} about {about}: {found}")
+    format!("the node at {address} found {invariant} violated {times}, last{at} in {about}: {found}")
 }
 
 async fn ask_node(address: &str, credentials: &Credentials) -> Option<admin::DescribeNodeResponse> {
@@ -208,7 +208,7 @@ fn node(node: admin::DescribeNodeResponse) -> Facts {
         .with("Actors", node.actors)
         .with("Task queue partitions", node.task_queues)
         .with("Requests in flight", node.requests)
-        .with("Requests at most", node.requests_max)
+        .with("Request limit", node.requests_max)
         .with("Memory", Fact::Bytes(node.resident_bytes))
         .with("Last check", check.as_ref().and_then(|check| check.ended))
         .with("Runs checked", check.as_ref().map(|check| check.runs))
@@ -223,7 +223,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_nodes_found_broken_is_among_the_problems() {
+    async fn invariant_violations_are_among_the_problems() {
         let breach = Breach {
             invariant: "one_open_run".to_owned(),
             count: 2,
@@ -242,9 +242,9 @@ mod tests {
             let answer = admin::DescribeClusterResponse { nodes, ..Default::default() };
             cluster(answer, &Credentials::default()).await.0.text()
         };
-        assert!(!shown(vec![well.clone()]).await.contains("broken"));
+        assert!(!shown(vec![well.clone()]).await.contains("violated"));
         let text = shown(vec![well, node("10.0.0.2:6933", vec![breach])]).await;
-        let expected = "the node at 10.0.0.2:6933 found one_open_run broken 2 times, last at 2026-01-01T00:00:00Z about \
+        let expected = "the node at 10.0.0.2:6933 found one_open_run violated 2 times, last at 2026-01-01T00:00:00Z in \
                         order-7: two runs are open";
         assert!(text.contains(expected), "{text}");
     }

@@ -1,4 +1,4 @@
-//! `perdure auth explain`: what would be decided about a call, and why.
+//! `perdure auth explain`: shows the authorization decision for a call, and its reason.
 
 use std::{net::IpAddr, path::PathBuf, sync::Arc};
 
@@ -22,14 +22,14 @@ Examples:
           --method PollWorkflowTaskQueue --namespace billing
 
 Exit codes:
-  0  the call would be let through
-  1  it would be refused
+  0  the call would be allowed
+  1  it would be denied
   2  bad flag or configuration";
 
-/// Commands about who may do what.
+/// Subcommands of `perdure auth`.
 #[derive(Subcommand)]
 pub(crate) enum AuthCommand {
-    /// Tell what would be decided about a call, and why.
+    /// Show whether a call would be authorized, and why.
     #[command(args_override_self = true, after_help = EXAMPLES)]
     Explain(ExplainFlags),
 }
@@ -44,13 +44,13 @@ pub(crate) struct ExplainFlags {
     /// File with the caller's certificate.
     #[arg(long, value_name = "FILE")]
     certificate_file: Option<PathBuf>,
-    /// The call, such as StartWorkflowExecution.
+    /// The API method, such as StartWorkflowExecution.
     #[arg(long, value_name = "NAME")]
     method: String,
-    /// The namespace that the call is about.
+    /// The namespace of the call.
     #[arg(long, short, value_name = "NAME", default_value = "")]
     namespace: String,
-    /// A header of the call, for an external authorizer; may be given again.
+    /// A request header, for an external authorizer; repeatable.
     #[arg(long, value_name = "NAME=VALUE", value_parser = header)]
     header: Vec<(String, String)>,
     /// The caller's IP address, for an external authorizer.
@@ -63,7 +63,7 @@ fn header(text: &str) -> Result<(String, String), &'static str> {
     Ok((name.to_lowercase(), value.to_owned()))
 }
 
-/// What `auth explain` is told.
+/// Options of `auth explain`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExplainOptions {
     source: ConfigSource,
@@ -105,7 +105,7 @@ pub(super) async fn explain(options: &ExplainOptions) -> Result<(), StartError> 
     let guard = Guard::new(&loaded.config.global.authorization, Own::default(), Arc::new(Sources::new()), &clock);
     let guard = guard.map_err(|problem| loaded.refused(vec![problem]))?;
     let Some(guard) = guard else {
-        print("allowed: global.authorization names no authorizer, so everybody may do everything");
+        print("allowed: global.authorization names no authorizer, so every call is allowed");
         return Ok(());
     };
     if let Some((keys, _)) = guard.keys() {
@@ -115,7 +115,7 @@ pub(super) async fn explain(options: &ExplainOptions) -> Result<(), StartError> 
         files::read(path).map_err(|error| StartError::Usage(format!("{} cannot be read: {error}", path.display())))
     };
     let token = options.token_file.as_ref().map(read).transpose()?;
-    // As it stands in a header, or alone.
+    // The file holds either a whole header value or a bare token.
     let token = token.map(|text| text.trim().to_owned()).map(|text| match text.split_once(' ') {
         Some(_) => text,
         None => format!("Bearer {text}"),
@@ -129,5 +129,5 @@ pub(super) async fn explain(options: &ExplainOptions) -> Result<(), StartError> 
     let context = (options.peer_address, options.headers.as_slice());
     let explanation = explained(&guard, &visitor, token.as_deref(), context, &target, clock.now()).await;
     print(&explanation.text);
-    if explanation.allowed { Ok(()) } else { Err(StartError::Failed("the call would be refused".to_owned())) }
+    if explanation.allowed { Ok(()) } else { Err(StartError::Failed("the call would be denied".to_owned())) }
 }

@@ -1,31 +1,43 @@
-//! What a command has found out, printed for people or as JSON.
+//! The output of operator commands, as text or JSON.
 
 use std::fmt::Write;
 
+use perdure_config::format_duration;
 use perdure_proto::{Duration, Timestamp};
 use serde_json::{Map, Value};
 
 use crate::terminal::printable;
 
-/// Labels with what stands beside them, in order.
+/// Labels that were reworded after their JSON keys were released, with those keys.
+const RELEASED_KEYS: [(&str, &str); 7] = [
+    ("Cache limit", "cache_at_most"),
+    ("Commit in flight for", "commit_under_way_for"),
+    ("Deletion requested", "deletion_asked_for"),
+    ("Request limit", "requests_at_most"),
+    ("Restarts", "started_anew"),
+    ("Skipped (changing)", "changing_meanwhile"),
+    ("Visibility records", "rows_of_lists"),
+];
+
+/// An ordered list of labelled values.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Facts(Vec<(&'static str, Fact)>);
 
-/// One thing.
+/// One value.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Fact {
-    /// Nothing to tell: left out for people, null in JSON.
+    /// No value: omitted in text, null in JSON.
     Nothing,
     Text(String),
     Count(u64),
     /// Per second.
     Rate(f64),
-    /// A part of a whole, 0 to 1.
+    /// A fraction from 0 to 1.
     Share(f64),
     Bytes(u64),
     Time(Timestamp),
     Span(Duration),
-    /// Of one kind each: a table.
+    /// A table. All rows have the same labels.
     Rows(Vec<Facts>),
 }
 
@@ -35,7 +47,7 @@ impl Facts {
         self
     }
 
-    /// For people: a line each, tables last.
+    /// Renders text: one line per value, then the tables.
     pub(super) fn text(&self) -> String {
         let width = self.0.iter().map(|(label, _)| label.len()).max().unwrap_or_default();
         let mut text = String::new();
@@ -56,9 +68,12 @@ impl Facts {
         text.trim_end().to_owned()
     }
 
-    /// For programs: labels in lower case with underscores.
+    /// Renders JSON. A key is its label in snake case, unless [`RELEASED_KEYS`] has it.
     pub(super) fn json(&self) -> Value {
-        let key = |label: &str| label.to_lowercase().replace(' ', "_");
+        let key = |label: &str| match RELEASED_KEYS.iter().find(|(reworded, _)| *reworded == label) {
+            Some((_, key)) => (*key).to_owned(),
+            None => label.to_lowercase().replace(' ', "_"),
+        };
         Value::Object(self.0.iter().map(|(label, fact)| (key(label), fact.json())).collect::<Map<_, _>>())
     }
 }
@@ -73,7 +88,7 @@ impl Fact {
             Self::Share(share) => format!("{:.1} %", share * 100.0),
             Self::Bytes(bytes) => format!("{:.1} MiB", *bytes as f64 / f64::from(1 << 20)),
             Self::Time(at) => at.to_string(),
-            Self::Span(span) => span.to_string(),
+            Self::Span(span) => rounded(*span),
             Self::Rows(rows) => format!("{} of them", rows.len()),
         }
     }
@@ -84,13 +99,28 @@ impl Fact {
             Self::Text(text) => text.as_str().into(),
             Self::Count(count) | Self::Bytes(count) => (*count).into(),
             Self::Rate(number) | Self::Share(number) => (*number).into(),
-            Self::Time(_) | Self::Span(_) => self.text().into(),
+            Self::Time(at) => at.to_string().into(),
+            Self::Span(span) => span.to_string().into(),
             Self::Rows(rows) => rows.iter().map(Facts::json).collect(),
         }
     }
 }
 
-/// A line with the labels, then one for each row. Columns are as wide as they need.
+/// Rounds to milliseconds below a second, to tenths of a second below a minute, and to seconds above.
+fn rounded(span: Duration) -> String {
+    let Ok(exact) = std::time::Duration::try_from(span) else { return span.to_string() };
+    match (exact.as_micros() + 500) / 1000 {
+        0 if exact.is_zero() => "0s".to_owned(),
+        0 => "<1ms".to_owned(),
+        millis @ ..1000 => format!("{millis}ms"),
+        millis @ ..59_950 => format!("{}s", ((millis + 50) / 100) as f64 / 10.0),
+        millis => {
+            format_duration(std::time::Duration::from_secs(u64::try_from((millis + 500) / 1000).unwrap_or(u64::MAX)))
+        }
+    }
+}
+
+/// Renders a header line and one line per row, with aligned columns.
 fn table(rows: &[Facts]) -> String {
     let Some(first) = rows.first() else { return "  none\n".to_owned() };
     let labels = first.0.iter().map(|(label, _)| (*label).to_owned()).collect();
@@ -170,6 +200,30 @@ Others
         let facts = Facts::default().with("Id", "a\x1b[2J\nStatus  Completed");
         assert_eq!(facts.text(), r"Id  a\u001b[2J\u000aStatus  Completed");
         assert_eq!(facts.json()["id"], "a\x1b[2J\nStatus  Completed");
+    }
+
+    #[test]
+    fn durations_are_rounded_in_text_only() {
+        for (seconds, nanos, text) in [
+            (0, 0, "0s"),
+            (0, 400_000, "<1ms"),
+            (0, 12_500_001, "13ms"),
+            (0, 999_600_000, "1s"),
+            (1, 263_456_789, "1.3s"),
+            (59, 960_000_000, "1m"),
+            (3_723, 600_000_000, "1h2m4s"),
+            (259_200, 0, "3d"),
+            (-2, 0, "-2s"),
+        ] {
+            assert_eq!(Fact::Span(Duration { seconds, nanos }).text(), text);
+        }
+        assert_eq!(Fact::Span(Duration { seconds: 1, nanos: 263_456_789 }).json(), "1.263456789s");
+    }
+
+    #[test]
+    fn a_reworded_label_keeps_its_json_key() {
+        let facts = Facts::default().with("Visibility records", 2_u32);
+        assert_eq!(facts.json(), serde_json::json!({ "rows_of_lists": 2 }));
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub enum Operate {
     Explain(ExplainOptions),
 }
 
-/// What `db check` is told.
+/// Options of `db check`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckOptions {
     pub(crate) of: Checked,
@@ -39,37 +39,37 @@ pub struct CheckOptions {
     pub(crate) json: bool,
 }
 
-/// Who checks a database.
+/// Where a check runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Checked {
-    /// This process, whether or not servers use it.
+    /// In this process, whether or not servers use the database.
     Here(DatabaseSource),
-    /// A server, its own.
+    /// In a running server, on its own database.
     There { server: Server, namespace: String, repair: bool },
 }
 
-/// What `db create` and `db migrate` are told.
+/// Options of `db create` and `db migrate`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MigrateOptions {
     pub(crate) database: DatabaseSource,
-    /// The one datastore of a configuration that is meant.
+    /// Restricts the command to this datastore.
     pub(crate) datastore: Option<String>,
-    /// Whether a keyspace that is missing is made, and with which replicas; none for the usual ones.
+    /// `Some` creates a missing keyspace with these replication factors, or with the defaults if empty.
     pub(crate) create: Option<Replicas>,
-    /// The role that makes the schema, if not the configuration's.
+    /// The role that changes the schema, instead of the configured one.
     pub(crate) user: Option<String>,
     pub(crate) dry_run: bool,
 }
 
-/// What `db backup` is told.
+/// Options of `db backup`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupOptions {
     pub(crate) database: DatabaseSource,
-    /// The copy's file.
+    /// The backup file.
     pub(crate) target: PathBuf,
 }
 
-/// What names a database.
+/// How a database is specified.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum DatabaseSource {
     /// The path of its file.
@@ -78,7 +78,7 @@ pub(crate) enum DatabaseSource {
     Config(ConfigSource),
 }
 
-/// What `describe` is told.
+/// Options of `describe`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeOptions {
     pub(crate) subject: Subject,
@@ -89,9 +89,9 @@ pub struct DescribeOptions {
 /// What is described.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum Subject {
-    /// A history shard: its lease, what it has in memory, what it waits for.
+    /// Show a history shard: its lease, its cache and its pending work.
     Shard {
-        /// Its number.
+        /// Shard number.
         #[arg(required_unless_present = "workflow_id", conflicts_with = "workflow_id")]
         number: Option<u32>,
         /// The shard that holds this workflow id.
@@ -101,22 +101,22 @@ pub(crate) enum Subject {
         #[arg(long, short, value_name = "NAME", default_value = "default")]
         namespace: String,
     },
-    /// A task queue, partition by partition.
+    /// Show a task queue's partitions and pollers.
     Queue {
-        /// Its name.
+        /// Task queue name.
         name: String,
-        /// Its namespace.
+        /// Namespace of the task queue.
         #[arg(long, short, value_name = "NAME", default_value = "default")]
         namespace: String,
     },
-    /// A namespace: what is in it, and how far its deletion has come.
+    /// Show a namespace: its contents and the progress of its deletion.
     Namespace {
-        /// Its name or id.
+        /// Namespace name or id.
         name: String,
     },
-    /// The server's process.
+    /// Show the process of the server at --address.
     Node,
-    /// The nodes of its cluster, and what is wrong.
+    /// Show the cluster's nodes and problems.
     Cluster {
         /// Exit with 1 if there is a problem.
         #[arg(long)]
@@ -124,67 +124,81 @@ pub(crate) enum Subject {
     },
 }
 
-/// The address of the server to ask.
+/// The server that a command calls.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct Server {
-    /// Address of the server.
-    #[arg(long, global = true, value_name = "HOST:PORT", env = "TEMPORAL_ADDRESS", default_value = "localhost:7233")]
+    /// Address of the server: HOST:PORT, http://HOST:PORT, or https://HOST:PORT for TLS.
+    #[arg(
+        long,
+        global = true,
+        value_name = "HOST:PORT",
+        env = "TEMPORAL_ADDRESS",
+        hide_env_values = true,
+        default_value = "localhost:7233"
+    )]
     pub(crate) address: String,
     #[command(flatten)]
     pub(crate) credentials: Credentials,
 }
 
+impl Server {
+    /// `address` may have a scheme.
+    fn new(address: String, mut credentials: Credentials) -> Result<Self, StartError> {
+        Ok(Self { address: credentials.apply_scheme(address)?, credentials })
+    }
+}
+
 #[derive(Subcommand)]
 pub(crate) enum DbCommand {
-    /// Check whether what a database holds agrees with itself: executions, histories, lists, timers.
+    /// Check the consistency of executions, histories, visibility records and timers.
     #[command(args_override_self = true, after_help = CHECK_HELP)]
     Check(CheckFlags),
-    /// Make the databases of a configuration, with this release's schema. What is there already stays.
+    /// Create the configured databases with this release's schema. Existing data is kept.
     #[command(args_override_self = true, after_help = CREATE_HELP)]
     Create(CreateFlags),
-    /// Bring databases up to this release's schema. Starting a server does the same.
+    /// Migrate databases to this release's schema. A server also does this at startup.
     #[command(args_override_self = true, after_help = MIGRATE_HELP)]
     Migrate(MigrateFlags),
-    /// Copy a database file, as it is at one moment. Servers go on using it.
+    /// Write a consistent backup of a SQLite file, also while a server uses it.
     #[command(args_override_self = true, after_help = BACKUP_HELP)]
     Backup(BackupFlags),
 }
 
-/// The database that a command opens by itself.
+/// The database that a command opens directly.
 #[derive(Args)]
 pub(crate) struct DatabaseFlags {
-    /// Database file.
+    /// SQLite database file.
     #[arg(long, short = 'f', value_name = "FILE", conflicts_with_all = CONFIG_FLAGS)]
     db_filename: Option<PathBuf>,
     #[command(flatten)]
     config: ConfigFlags,
 }
 
-/// Those of [`ConfigFlags`] that name something. `--env` may be one of Temporal's command line.
+/// The [`ConfigFlags`] that select a configuration. `--env` is omitted: it may be the `temporal` CLI's flag.
 const CONFIG_FLAGS: [&str; 4] = ["config_file", "root", "config", "zone"];
 
-/// What names a database that is opened here.
+/// The flags that select a database to open directly.
 const OF_HERE: [&str; 5] = ["db_filename", "config_file", "root", "config", "zone"];
 
 #[derive(Args)]
 pub(crate) struct CheckFlags {
     #[command(flatten)]
     database: DatabaseFlags,
-    /// Server that checks its own database, while it goes on serving.
+    /// Have this running server check its own database. Also takes http://HOST:PORT and https://HOST:PORT.
     #[arg(long, value_name = "HOST:PORT", conflicts_with_all = OF_HERE)]
     address: Option<String>,
     #[command(flatten)]
     credentials: Credentials,
-    /// Check one namespace, by its name. Only with --address.
+    /// Check only this namespace. Requires --address.
     #[arg(long, short, value_name = "NAME", requires = "address", conflicts_with_all = OF_HERE)]
     namespace: Option<String>,
-    /// Set right what can be. Only with --address: only a server's shards change what they hold.
+    /// Repair what can be repaired. Requires --address, because only the owning shard may write.
     #[arg(long, requires = "address", conflicts_with_all = OF_HERE)]
     repair: bool,
-    /// Leave histories out: most of the work.
-    #[arg(long)]
+    /// Skip histories, which are most of the work.
+    #[arg(long = "skip-histories", visible_alias = "without-histories")]
     without_histories: bool,
-    /// Executions looked at each second, at most; 0 for as many as there can be.
+    /// Maximum executions checked per second. [default: 0, unlimited]
     #[arg(long, value_name = "COUNT", default_value_t = 0, hide_default_value = true)]
     rate: u32,
 }
@@ -193,14 +207,14 @@ pub(crate) struct CheckFlags {
 pub(crate) struct MigrateFlags {
     #[command(flatten)]
     database: DatabaseFlags,
-    /// Only this datastore of the configuration. Otherwise the main one, and those that keep its lists.
+    /// Only this datastore of the configuration. [default: the main store and its visibility stores]
     #[arg(long, value_name = "NAME", conflicts_with = "db_filename")]
     datastore: Option<String>,
-    /// Role of the database server that makes the schema, with the password of PGPASSWORD, MYSQL_PWD or
-    /// CASSANDRA_PASSWORD. The configuration's role, with which the servers start, gets the right to read and write.
+    /// Database role that changes the schema, with its password in PGPASSWORD, MYSQL_PWD or CASSANDRA_PASSWORD. The
+    /// configured role, which servers use, is granted read and write access.
     #[arg(long, value_name = "ROLE", conflicts_with = "db_filename")]
     user: Option<String>,
-    /// Only say what would be done.
+    /// Only print what would be done.
     #[arg(long)]
     dry_run: bool,
 }
@@ -209,10 +223,11 @@ pub(crate) struct MigrateFlags {
 pub(crate) struct CreateFlags {
     #[command(flatten)]
     migrate: MigrateFlags,
-    /// Replicas of a new keyspace of Cassandra in each data centre. Unless given: three in that of the configuration, or as
-    /// many as it has hosts.
+    /// Replication factor of a new Cassandra keyspace, per data centre. [default: 3 in the configured data centre, or
+    /// its number of hosts if fewer]
     #[arg(
-        long,
+        long = "replication-factor",
+        visible_alias = "replicas",
         value_name = "DATACENTER=COUNT",
         value_delimiter = ',',
         value_parser = replicas,
@@ -221,7 +236,7 @@ pub(crate) struct CreateFlags {
     replicas: Vec<(String, usize)>,
 }
 
-/// `dc1=3`.
+/// Parses `dc1=3`.
 fn replicas(text: &str) -> Result<(String, usize), String> {
     let pair = text.split_once('=').filter(|(datacenter, _)| !datacenter.is_empty());
     let pair = pair.and_then(|(datacenter, count)| Some((datacenter.to_owned(), count.parse().ok()?)));
@@ -232,7 +247,7 @@ fn replicas(text: &str) -> Result<(String, usize), String> {
 pub(crate) struct BackupFlags {
     #[command(flatten)]
     database: DatabaseFlags,
-    /// File that the copy is written to. It must not be there yet.
+    /// Backup file to write. It must not exist.
     #[arg(value_name = "COPY")]
     target: PathBuf,
 }
@@ -243,41 +258,41 @@ Examples:
       perdure db backup --db-filename perdure.db perdure-$(date +%F).db
   The database of a server's configuration:
       perdure db backup --config-file production.yaml perdure-$(date +%F).db
-  Whether a copy is whole:
+  Verify a backup:
       perdure db check --db-filename perdure-2026-01-31.db
 
-A copy is a database: a server starts on it. PostgreSQL and MySQL copy their databases themselves, with pg_dump and
-mysqldump for example.
+A backup is a database that a server can start on. For PostgreSQL and MySQL, use their own tools, such as pg_dump and
+mysqldump.
 
 Exit codes:
-  0  the copy is whole and on the disk
-  1  stopped before it was; there is no copy
+  0  the backup is complete and synced to disk
+  1  interrupted; there is no backup
   2  bad flag or configuration, or a database of PostgreSQL or MySQL
-  4  the database cannot be read or the copy cannot be written; there is none
+  4  the database cannot be read or the backup cannot be written; there is no backup
   5  the database is of a newer release or of another program";
 
 const CREATE_HELP: &str = "\
 Examples:
-  What a server's configuration names: a keyspace of Cassandra, and the database or index of its lists
-      perdure db create --config-file production.yaml --replicas dc1=3
-  Only say what would be made:
+  A configuration's Cassandra keyspace and its visibility store:
+      perdure db create --config-file production.yaml --replication-factor dc1=3
+  Only print what would be created:
       perdure db create --config-file production.yaml --dry-run
-  By a role that may make keyspaces, for servers whose own role may not:
+  As an administrator, if the servers' role may not create keyspaces:
       CASSANDRA_PASSWORD=... perdure db create --config-file production.yaml --datastore main --user cassandra
   A database file:
       perdure db create --db-filename perdure.db
 
 Exit codes:
-  0  all is there with this release's schema, or would be made (--dry-run)
+  0  everything exists with this release's schema, or would be created (--dry-run)
   2  bad flag or configuration
-  4  a database cannot be reached or made
+  4  a database cannot be reached or created
   5  a database is of a newer release or of another program";
 
 const MIGRATE_HELP: &str = "\
 Examples:
-  The databases of a server's configuration, that of its lists too:
+  The databases of a server's configuration, including its visibility store:
       perdure db migrate --config-file production.yaml
-  The same by a role that may make tables, for servers whose own role may not:
+  As an administrator, if the servers' role may not create tables:
       PGPASSWORD=... perdure db migrate --config-file production.yaml --user postgres
   Variables of Temporal's container image, without a file:
       DB=postgres12 POSTGRES_SEEDS=db.example.com POSTGRES_USER=perdure POSTGRES_PWD=... perdure db migrate
@@ -296,13 +311,13 @@ Examples:
       perdure db check --db-filename perdure.db
   The database of a server's configuration:
       perdure db check --config-file production.yaml
-  A running server's database, whatever it is, setting right what can be:
+  Check and repair a running server's database:
       perdure db check --address localhost:7233 --repair
-  Findings as JSON, one on a line, and the sum on the last:
+  Findings as JSON, one per line, followed by a summary:
       perdure db check --db-filename perdure.db -o json
 
 Exit codes:
-  0  nothing is wrong, or all of it was set right
+  0  nothing is wrong, or everything was repaired
   1  something is wrong
   2  bad flag
   4  the database or the server cannot be reached
@@ -317,8 +332,9 @@ pub(crate) struct DescribeFlags {
 }
 
 impl DescribeFlags {
-    pub(crate) fn into_command(self, json: bool) -> Operate {
-        Operate::Describe(DescribeOptions { subject: self.subject, server: self.server, json })
+    pub(crate) fn into_command(self, json: bool) -> Result<Operate, StartError> {
+        let server = Server::new(self.server.address, self.server.credentials)?;
+        Ok(Operate::Describe(DescribeOptions { subject: self.subject, server, json }))
     }
 }
 
@@ -328,7 +344,7 @@ impl DbCommand {
             Self::Check(CheckFlags { database, address, credentials, namespace, repair, without_histories, rate }) => {
                 let of = match address {
                     Some(address) => {
-                        let server = Server { address, credentials };
+                        let server = Server::new(address, credentials)?;
                         Checked::There { server, namespace: namespace.unwrap_or_default(), repair }
                     }
                     None => Checked::Here(database.source(environment, ", --address HOST:PORT for that of a server")?),
@@ -355,7 +371,7 @@ impl MigrateFlags {
 }
 
 impl DatabaseFlags {
-    /// What names the database; `others` are more flags that could.
+    /// Resolves the database. `others` lists further flags for the error message.
     fn source(self, environment: Environment<'_>, others: &str) -> Result<DatabaseSource, StartError> {
         if let Some(path) = self.db_filename {
             return Ok(DatabaseSource::File(path));

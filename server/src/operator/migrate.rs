@@ -1,4 +1,4 @@
-//! `perdure db create` and `perdure db migrate`: databases that are not there are made, and all get this release's schema.
+//! `perdure db create` and `perdure db migrate`: create missing databases and migrate them to this release's schema.
 
 use perdure_persistence_cassandra::Replicas;
 
@@ -11,7 +11,7 @@ use crate::StartError;
 
 pub(super) async fn migrate(options: &MigrateOptions) -> Result<(), StartError> {
     let databases = match (&options.database, &options.create) {
-        // Only a file that is to be made need not be there.
+        // Only `db create` accepts a missing file.
         (DatabaseSource::File(path), Some(_)) => vec![Database::File(path.clone())],
         (source, _) => Database::all_named_by(source, options.datastore.as_deref())?,
     };
@@ -19,7 +19,7 @@ pub(super) async fn migrate(options: &MigrateOptions) -> Result<(), StartError> 
         check_user(user, &databases)?;
     }
     for database in databases {
-        // Whoever starts the servers is let in by whoever makes the schema.
+        // The role that changes the schema grants access to the role that servers use.
         let (database, servers) = match (&options.user, database.user().map(str::to_owned)) {
             (Some(user), Some(before)) => (database.with_user(user), Some(before)),
             (Some(_) | None, _) => (database, None),
@@ -41,32 +41,32 @@ pub(super) async fn migrate(options: &MigrateOptions) -> Result<(), StartError> 
     Ok(())
 }
 
-/// A role is one server's, and so is its password.
+/// Requires exactly one database server, because a role and its password belong to one.
 fn check_user(user: &str, databases: &[Database]) -> Result<(), StartError> {
     match databases.iter().filter(|database| database.user().is_some()).count() {
-        0 => Err(StartError::Usage("--user goes with a database server; a file has no roles".to_owned())),
+        0 => Err(StartError::Usage("--user needs a database server; a file has no roles".to_owned())),
         1 => Ok(()),
         _ => Err(StartError::Usage(format!(
-            "--user {user} goes with one database server, and the configuration has several; name one with --datastore"
+            "--user {user} applies to one database server, and the configuration has several; name one with --datastore"
         ))),
     }
 }
 
-/// Makes the keyspace if there is none, and tells whether there was none.
+/// Creates the keyspace if it is missing. Returns true if it was missing.
 async fn make_keyspace(database: &Database, wanted: &Replicas, dry_run: bool) -> Result<bool, StartError> {
     let Some(replicas) = database.replicas(wanted).await? else { return Ok(false) };
     let each: Vec<String> = replicas.iter().map(|(datacenter, count)| format!("{count} in {datacenter}")).collect();
     let replicas_text = each.join(", ");
     if dry_run {
-        print(&format!("{database} is not there: it would be made, with replicas: {replicas_text}"));
+        print(&format!("{database} does not exist: it would be created, with replicas: {replicas_text}"));
         return Ok(true);
     }
     database.make_keyspace(replicas).await?;
-    print(&format!("{database} was made, with replicas: {replicas_text}"));
+    print(&format!("{database} was created, with replicas: {replicas_text}"));
     Ok(true)
 }
 
-/// Gives a database this release's schema, and says what that took.
+/// Migrates a database to this release's schema, and returns a line that describes the change.
 async fn bring_up_to_date(database: &Database, dry_run: bool) -> Result<String, StartError> {
     let (would, was) = match database.schema().await? {
         Schema::Tables { found, known } if found == known => {
@@ -79,11 +79,11 @@ async fn bring_up_to_date(database: &Database, dry_run: bool) -> Result<String, 
             (format!("has no schema: it would get version {known}"), format!("was given schema version {known}"))
         }
         Schema::Tables { found, known } => (
-            format!("has schema version {found}: it would be brought to version {known}"),
-            format!("was brought from schema version {found} to {known}"),
+            format!("has schema version {found}: it would be migrated to version {known}"),
+            format!("was migrated from schema version {found} to {known}"),
         ),
         Schema::Documents { lacking: None } => {
-            ("is not there: it would be made with Temporal's template".to_owned(), "was made".to_owned())
+            ("does not exist: it would be created with Temporal's template".to_owned(), "was created".to_owned())
         }
         Schema::Documents { lacking: Some(lacking) } if lacking.is_empty() => {
             return Ok(format!("{database} has all that this release needs: nothing to do"));

@@ -1,4 +1,4 @@
-//! Commands for operators, where Temporal's own command line has none: `perdure db`, `visibility`, `describe`, `tls` and `auth`.
+//! Operator commands that the `temporal` CLI does not have: `perdure db`, `visibility`, `describe`, `tls` and `auth`.
 
 mod backup;
 mod check;
@@ -18,11 +18,11 @@ pub use flags::Operate;
 
 use crate::StartError;
 
-/// Does what the command line asks for.
+/// Runs an operator command.
 ///
 /// # Errors
 ///
-/// It cannot be done, or a check has found something: the error says what.
+/// The command fails, or a check finds a problem.
 pub fn operate(command: Operate) -> Result<(), StartError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -42,7 +42,7 @@ pub fn operate(command: Operate) -> Result<(), StartError> {
     })
 }
 
-/// Writes a line to stdout. A reader that has gone (`perdure describe node | head -1`) is no failure.
+/// Writes a line to stdout. A closed pipe (`perdure describe node | head -1`) is not an error.
 fn print(text: &str) {
     use std::io::Write;
     let _ = writeln!(std::io::stdout(), "{}", crate::terminal::printable(text, &['\n']));

@@ -1,4 +1,4 @@
-//! `perdure visibility rebuild`: lists made anew from what the main database holds.
+//! `perdure visibility rebuild`: rebuilds a separate visibility store from the main database.
 
 use std::{
     io::Write,
@@ -17,26 +17,26 @@ const EXAMPLES: &str = "\
 Examples:
   Fill an index of Elasticsearch or OpenSearch that persistence.visibilityStore names:
       perdure visibility rebuild --config-file production.yaml
-  The one that persistence.secondaryVisibilityStore names, before lists are read from it:
+  The one that persistence.secondaryVisibilityStore names, before reads are switched to it:
       perdure visibility rebuild --config-file production.yaml --secondary
 
-The cluster may run meanwhile, with this configuration or the one before it. The command can be run again at any
+The cluster can keep running, with this configuration or the previous one. The command can be run again at any
 time. After a restore of the main database it replaces the rows that are newer than their runs, in a second pass.
 
 Exit codes:
-  0  lists show what the database holds
+  0  the visibility store matches the database
   1  some runs cannot be read
   2  bad flag or configuration
-  4  the database or the lists cannot be reached
+  4  the database or the visibility store cannot be reached
   5  the database or the index is another program's";
 
-/// How often progress is told.
+/// Interval of progress reports.
 const PROGRESS: Duration = Duration::from_secs(5);
 
-/// Commands about lists.
+/// Subcommands of `perdure visibility`.
 #[derive(Subcommand)]
 pub(crate) enum VisibilityCommand {
-    /// Fill the lists that are kept beside the main database from what that holds.
+    /// Rebuild a separate visibility store from the main database.
     #[command(args_override_self = true, after_help = EXAMPLES)]
     Rebuild(RebuildFlags),
 }
@@ -45,15 +45,15 @@ pub(crate) enum VisibilityCommand {
 pub(crate) struct RebuildFlags {
     #[command(flatten)]
     config: ConfigFlags,
-    /// Fill the second store of lists.
+    /// Rebuild the secondary visibility store.
     #[arg(long)]
     secondary: bool,
-    /// Executions read each second, at most; 0 for as many as there can be.
+    /// Maximum executions read per second. [default: 0, unlimited]
     #[arg(long, value_name = "COUNT", default_value_t = 0, hide_default_value = true)]
     rate: u32,
 }
 
-/// What `visibility rebuild` is told.
+/// Options of `visibility rebuild`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RebuildOptions {
     source: ConfigSource,
@@ -88,8 +88,10 @@ pub(super) async fn rebuild(options: &RebuildOptions) -> Result<(), StartError> 
     };
     let rebuilt = rebuild.run(progress).await;
     store.close().await;
-    let rebuilt = rebuilt
-        .map_err(|error| StartError::Database { path: "of lists".into(), problem: format!("{error}; run it again") })?;
+    let rebuilt = rebuilt.map_err(|error| StartError::Database {
+        path: "for visibility".into(),
+        problem: format!("{error}; run it again"),
+    })?;
     let took = perdure_kernel::time::span_to_proto(began.elapsed());
     let facts = Facts::default()
         .with("Runs", rebuilt.runs)

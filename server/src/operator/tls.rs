@@ -1,4 +1,4 @@
-//! `perdure tls`: certificates for a cluster and its clients, and what is wrong with those that there are.
+//! `perdure tls`: creates and checks certificates for a cluster and its clients.
 
 use std::{
     fs::{self, OpenOptions},
@@ -20,10 +20,10 @@ use perdure_tls::{Authority, Issued, Purpose, ServerSide};
 use super::{credentials::Credentials, print};
 use crate::{ConfigSource, StartError, config_flags::ConfigFlags};
 
-/// Name that all nodes' certificates share: nodes know each other by address, which changes.
+/// A name in every node's certificate. Peers verify it instead of the address, which can change.
 const NODE: &str = "perdure-node";
 
-/// How long certificates hold.
+/// The unit of certificate lifetimes.
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const AUTHORITY_DAYS: u32 = 3650;
 
@@ -31,7 +31,7 @@ const INIT_HELP: &str = "\
 Examples:
   Certificates for two nodes and their clients:
       perdure tls init --dir certs --host a.example --host b.example
-  One more, signed by the same authority:
+  One more, signed by the same CA:
       perdure tls init --dir certs --host c.example
 
 Files, in the folder:
@@ -39,7 +39,7 @@ Files, in the folder:
   clients-ca.pem, .key        signs clients, so that none of them can pass for a node
   HOST.pem, HOST.key          for each node
   client.pem, client.key      for workers, `temporal` and the Web UI
-Keep the keys of both authorities away from servers: they are needed for new certificates alone.";
+Keep both CA keys off the servers: they are needed only to issue certificates.";
 
 const CHECK_HELP: &str = "\
 Examples:
@@ -48,7 +48,7 @@ Examples:
   Whether the frontend would accept a client's certificate, and why not:
       perdure tls check --config-file production.yaml --tls-cert-path client.pem
   Whether a server can be reached as its clients do it:
-      perdure tls check --config-file production.yaml --connect perdure.example:7233 \\
+      perdure tls check --config-file production.yaml --address perdure.example:7233 \\
           --tls-cert-path client.pem --tls-key-path client.key
 
 Exit codes:
@@ -56,27 +56,27 @@ Exit codes:
   1  something is wrong
   2  bad flag or configuration";
 
-/// Commands about certificates.
+/// Subcommands of `perdure tls`.
 #[derive(Subcommand)]
 pub(crate) enum TlsCommand {
-    /// Make certificates for a cluster and its clients, and print the configuration for them.
+    /// Create certificates for a cluster and its clients, and print the matching configuration.
     #[command(after_help = INIT_HELP)]
     Init(InitOptions),
-    /// Tell what is wrong with the certificates of a configuration.
+    /// Report the problems with a configuration's certificates.
     #[command(args_override_self = true, after_help = CHECK_HELP)]
     Check(Box<CheckFlags>),
 }
 
-/// What `tls init` is told.
+/// Options of `tls init`.
 #[derive(Args, Clone, Debug, PartialEq, Eq)]
 pub struct InitOptions {
-    /// Folder of the files; made if it does not exist.
-    #[arg(long, value_name = "FOLDER")]
+    /// Output directory, created if missing.
+    #[arg(long, value_name = "DIR")]
     dir: PathBuf,
-    /// Name or address of a node, as clients call it; may be given again.
+    /// Host name or IP address at which clients reach a node; repeatable.
     #[arg(long, value_name = "HOST", required = true)]
     host: Vec<String>,
-    /// Days that certificates hold.
+    /// Validity of the certificates, in days.
     #[arg(long, value_name = "COUNT", default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=AUTHORITY_DAYS as i64))]
     days: u32,
 }
@@ -85,14 +85,14 @@ pub struct InitOptions {
 pub(crate) struct CheckFlags {
     #[command(flatten)]
     config: ConfigFlags,
-    /// Server to make a handshake with, as the configuration's clients do.
-    #[arg(long, value_name = "HOST:PORT")]
+    /// Server to test a TLS handshake with, using the configuration's client settings.
+    #[arg(long = "address", visible_alias = "connect", value_name = "HOST:PORT")]
     connect: Option<String>,
     #[command(flatten)]
     credentials: Credentials,
 }
 
-/// What `tls check` is told.
+/// Options of `tls check`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckOptions {
     source: ConfigSource,
@@ -103,6 +103,8 @@ pub struct CheckOptions {
 impl CheckFlags {
     pub(crate) fn into_options(self, environment: Environment<'_>) -> Result<CheckOptions, StartError> {
         let Self { config, connect, credentials } = self;
+        // The scheme is only stripped: without TLS flags, the handshake uses the configuration's client settings.
+        let connect = connect.map(|address| credentials.clone().apply_scheme(address)).transpose()?;
         Ok(CheckOptions { source: config.source(environment)?, connect, credentials })
     }
 }
@@ -131,7 +133,7 @@ pub(super) fn init(options: &InitOptions) -> Result<(), StartError> {
     Ok(())
 }
 
-/// The authority whose files are there, else a new one.
+/// Loads the CA from its files, or creates it.
 fn authority(dir: &Path, file: &str, name: &str, now: Timestamp) -> Result<Authority, StartError> {
     let (certificate, key) = (dir.join(format!("{file}.pem")), dir.join(format!("{file}.key")));
     let failed = |why: &dyn std::fmt::Display| StartError::Failed(format!("{}: {why}", certificate.display()));
@@ -149,14 +151,14 @@ fn authority(dir: &Path, file: &str, name: &str, now: Timestamp) -> Result<Autho
     Ok(authority)
 }
 
-/// Writes a certificate and its key, which only its owner may read. What is there stays.
+/// Writes a certificate and its key, the key readable only by its owner. Never overwrites a file.
 fn write(dir: &Path, name: &str, issued: &Issued) -> Result<(), StartError> {
     for (ending, text, mode) in [("key", &issued.key, 0o600), ("pem", &issued.certificate, 0o644)] {
         let path = dir.join(format!("{name}.{ending}"));
         let file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&path);
         file.and_then(|mut file| file.write_all(text.as_bytes())).map_err(|error| {
             let hint =
-                if error.kind() == std::io::ErrorKind::AlreadyExists { "; remove it to make it anew" } else { "" };
+                if error.kind() == std::io::ErrorKind::AlreadyExists { "; remove it to create a new one" } else { "" };
             StartError::Failed(format!("{} cannot be written: {error}{hint}", path.display()))
         })?;
     }
@@ -169,7 +171,7 @@ fn configuration(dir: &Path, hosts: &[String]) -> String {
     let others = if hosts.len() > 1 { "; on the other nodes their own" } else { "" };
     format!(
         "\
-# For {host}{others}. Certificates that change are taken over while the server runs.
+# For {host}{others}. Changed certificates are reloaded without a restart.
 global:
   tls:
     internode:
@@ -204,12 +206,12 @@ pub(super) async fn check(options: &CheckOptions) -> Result<(), StartError> {
             Ok(Some(side)) => {
                 for certificate in side.certificates() {
                     let days = certificate.until.since(now).as_secs() / 86_400;
-                    let kind = if certificate.is_authority { "authority" } else { "certificate" };
+                    let kind = if certificate.is_authority { "CA" } else { "certificate" };
                     print(&format!("{name}: {kind} {certificate}, {days} days left"));
                 }
             }
             Ok(None) => print(&format!("{name}: no TLS")),
-            // Told below.
+            // Reported below.
             Err(_) => {}
         }
     }
@@ -234,7 +236,7 @@ pub(super) async fn check(options: &CheckOptions) -> Result<(), StartError> {
             client = tls.frontend.client.clone();
         }
         if !client.is_on() {
-            // Its own authorities are the best guess.
+            // The internode CAs are the best guess.
             client.root_ca_files.clone_from(&tls.internode.client.root_ca_files);
         }
         if !shown.is_on() {
@@ -266,8 +268,8 @@ pub(super) async fn check(options: &CheckOptions) -> Result<(), StartError> {
     }
     match wrong {
         0 => Ok(()),
-        1 => Err(StartError::Failed("1 thing is wrong".to_owned())),
-        _ => Err(StartError::Failed(format!("{wrong} things are wrong"))),
+        1 => Err(StartError::Failed("1 problem found".to_owned())),
+        _ => Err(StartError::Failed(format!("{wrong} problems found"))),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Cassandra and ScyllaDB, as a static configuration describes them.
+//! Opens Cassandra and ScyllaDB from a static configuration.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -12,13 +12,13 @@ use tracing::warn;
 use super::servers::{WAIT, decoded};
 use crate::StartError;
 
-/// The driver's port, and that of Temporal's.
+/// The default port, as in Temporal.
 const PORT: u16 = 9042;
 
-/// The option of the one address translator.
+/// The option of the only supported address translator.
 const ADVERTISED_HOSTNAME: &str = "advertised-hostname";
 
-/// Opens the keyspace, whose tables are made and brought up to date if need be. A cluster that is away is waited for.
+/// Opens the keyspace, creating or migrating its tables if needed. Retries while the cluster is unavailable.
 pub(super) async fn open(cassandra: &Cassandra) -> Result<(SharedStore, String), StartError> {
     let name = name(cassandra);
     let options = options(cassandra)?;
@@ -40,7 +40,7 @@ pub(super) async fn open(cassandra: &Cassandra) -> Result<(SharedStore, String),
     }
 }
 
-/// What a refusal of the keyspace means for who opens it.
+/// Converts a failure to open the keyspace to a [`StartError`].
 pub(crate) fn refused(name: &str, error: &CassandraOpenError) -> StartError {
     let (path, problem) = (PathBuf::from(name), error.to_string());
     match error {
@@ -58,7 +58,7 @@ pub(crate) fn refused(name: &str, error: &CassandraOpenError) -> StartError {
     }
 }
 
-/// The keyspace in a few words.
+/// A short description of the keyspace, for messages.
 pub(super) fn name(cassandra: &Cassandra) -> String {
     format!("keyspace {} at {}", *cassandra.keyspace, *cassandra.hosts)
 }
@@ -94,7 +94,7 @@ pub(super) fn options(cassandra: &Cassandra) -> Result<CassandraOptions, StartEr
     })
 }
 
-/// An IPv6 address has colons of its own, and stands in brackets before its port.
+/// Appends `port` if `host` has none. An IPv6 address is put in brackets first.
 fn with_port(host: &str, port: u16) -> String {
     match host.rsplit_once(':') {
         Some((name, _)) if !name.contains(':') || name.ends_with(']') => host.to_owned(),
@@ -103,7 +103,7 @@ fn with_port(host: &str, port: u16) -> String {
     }
 }
 
-/// Fewer than half of the replicas could miss what was acknowledged.
+/// Rejects levels below a quorum, whose reads could miss acknowledged writes.
 fn consistency(levels: &static_config::ConsistencyLevels) -> Result<Consistency, StartError> {
     match *levels.consistency {
         Some(ConsistencyLevel::LocalQuorum) | None => Ok(Consistency::LocalQuorum),
@@ -117,13 +117,13 @@ fn consistency(levels: &static_config::ConsistencyLevels) -> Result<Consistency,
             | ConsistencyLevel::Three
             | ConsistencyLevel::LocalOne,
         ) => Err(StartError::Usage(format!(
-            "{} takes LOCAL_QUORUM, QUORUM, EACH_QUORUM or ALL: fewer replicas could miss what was acknowledged",
+            "{} takes LOCAL_QUORUM, QUORUM, EACH_QUORUM or ALL: weaker levels could miss acknowledged writes",
             levels.origin.key("consistency")
         ))),
     }
 }
 
-/// Temporal's server brings one translator, which leads to one host; others are compiled into it.
+/// Supports Temporal's only built-in translator, which maps every node to one host. Others need a custom build there.
 fn advertised_host(cassandra: &Cassandra) -> Result<Option<String>, StartError> {
     let Some(given) = cassandra.address_translator.as_ref().filter(|given| !given.translator.is_empty()) else {
         return Ok(None);
@@ -133,12 +133,12 @@ fn advertised_host(cassandra: &Cassandra) -> Result<Option<String>, StartError> 
         return Ok(host);
     }
     Err(StartError::Usage(format!(
-        "{} takes translator: fixed-address-translator with options: {{{ADVERTISED_HOSTNAME}: HOST}}; others are not served",
+        "{} takes translator: fixed-address-translator with options: {{{ADVERTISED_HOSTNAME}: HOST}}; others are not supported",
         given.origin.path
     )))
 }
 
-/// TLS of a store that is spoken to by addresses.
+/// TLS options for Cassandra and Elasticsearch, with the PEM files read into memory.
 pub(super) fn tls(tls: &StoreTls) -> Result<DatabaseTls, StartError> {
     let pem = |file: &Item<String>, data: &Item<String>, key: &str| -> Result<Option<Vec<u8>>, StartError> {
         if file.value.is_empty() {
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_served_is_named() {
+    fn unsupported_values_are_rejected() {
         let weak = read("hosts: h, consistency: {default: {consistency: one}}").unwrap_err();
         assert!(weak.contains("consistency.default.consistency takes LOCAL_QUORUM, QUORUM"), "{weak}");
         let own = read("hosts: h, addressTranslator: {translator: mine}").unwrap_err();

@@ -1,4 +1,4 @@
-//! Two stores of lists at once, so that people can move from one to the other.
+//! Dual visibility: two stores at once, for migrating from one to the other.
 
 use std::sync::Arc;
 
@@ -14,12 +14,12 @@ use perdure_persistence::{
 };
 use perdure_visibility::{GroupBy, OrderBy, Query};
 
-/// Writes to one of two stores or to both, and reads from one: as the dynamic configuration says now.
+/// Writes to one or both stores and reads from one, according to the current dynamic configuration.
 pub(super) struct DualVisibility {
     pub(super) first: Arc<dyn SeparateVisibility>,
     pub(super) second: Arc<dyn SeparateVisibility>,
     pub(super) config: DynamicConfig,
-    /// Knows the names of namespaces, by which they are configured.
+    /// Resolves namespace ids to names, which the dynamic configuration is keyed by.
     pub(super) namespaces: SharedStore,
 }
 
@@ -40,7 +40,7 @@ impl VisibilityWriter for DualVisibility {
             VisibilityWriteMode::First => self.first.write_visibility(changes).await,
             VisibilityWriteMode::Second => self.second.write_visibility(changes).await,
             VisibilityWriteMode::Both => {
-                // What fails is made again in both. One that is away does not keep the other from what is new.
+                // A failure is retried on both stores. An outage of one does not block writes to the other.
                 let first = self.first.write_visibility(changes.clone()).await;
                 self.second.write_visibility(changes).await.and(first)
             }
@@ -117,9 +117,9 @@ mod tests {
         VisibilityChange::Put { record: Box::new(record), version: 1 }
     }
 
-    /// The way from one store to the other, step by step.
+    /// Walks through each step of a migration.
     #[tokio::test]
-    async fn lists_move_from_one_store_to_the_other() {
+    async fn visibility_moves_from_one_store_to_the_other() {
         let (first, second) = (Arc::new(MemoryStore::new()), Arc::new(MemoryStore::new()));
         let (namespaces, namespace) = (Arc::new(MemoryStore::new()), NamespaceId::from("id"));
         namespaces.create_namespace(&namespace, "orders", Bytes::new()).await.unwrap();

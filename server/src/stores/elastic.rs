@@ -1,4 +1,4 @@
-//! Elasticsearch and OpenSearch, as a static configuration describes them.
+//! Opens Elasticsearch and OpenSearch from a static configuration.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -15,10 +15,10 @@ use tracing::warn;
 use super::{cassandra::tls, servers::WAIT};
 use crate::StartError;
 
-/// Less time than this counts as it, as Temporal has it.
+/// The minimum idle timeout. Shorter values are raised to it, as in Temporal.
 const IDLE_LEAST: Duration = Duration::from_secs(15);
 
-/// Opens one of the indices of a datastore, which is made if it is missing. Servers that are away are waited for.
+/// Opens one index of a datastore, creating it if it is missing. Retries while the servers are unavailable.
 pub(super) async fn open(
     elasticsearch: &Elasticsearch,
     index: &str,
@@ -35,14 +35,14 @@ pub(super) async fn open(
         }
         let reason = error.to_string();
         if told != reason {
-            warn!("waiting for lists: {reason}");
+            warn!("waiting for the visibility store: {reason}");
             told = reason;
         }
         tokio::time::sleep(WAIT).await;
     }
 }
 
-/// What a refusal of the index means for who opens it.
+/// Converts a failure to open the index to a [`StartError`].
 pub(crate) fn refused(name: &str, error: &ElasticOpenError) -> StartError {
     let (path, problem) = (PathBuf::from(name), error.to_string());
     match error {
@@ -56,7 +56,7 @@ pub(crate) fn refused(name: &str, error: &ElasticOpenError) -> StartError {
     }
 }
 
-/// An index in a few words.
+/// A short description of an index, for messages.
 pub(super) fn name(elasticsearch: &Elasticsearch, index: &str) -> String {
     let index = elasticsearch.indices.get(index).map_or("", |index| index.value.as_str());
     let hosts: Vec<&str> = urls(elasticsearch).iter().map(|url| url.host.as_str()).collect();
@@ -129,7 +129,7 @@ fn signing(
         },
         Some(CredentialProvider::AwsSdkDefault) | None => {
             let key = signing.origin.key("credentialProvider");
-            return Err(StartError::Usage(format!("{key} takes static or environment; others are not served")));
+            return Err(StartError::Usage(format!("{key} takes static or environment; others are not supported")));
         }
     };
     let region = if signing.region.is_empty() { needed("AWS_REGION")? } else { signing.region.value.clone() };

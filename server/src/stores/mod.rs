@@ -1,4 +1,4 @@
-//! Opening stores: what flags, and what a static configuration, say of them.
+//! Opens the stores that flags or a static configuration specify.
 
 pub(crate) mod cassandra;
 mod dual_visibility;
@@ -24,24 +24,23 @@ use perdure_runtime::SystemClock;
 use self::{dual_visibility::DualVisibility, servers::Product};
 use crate::{StartError, database::check_database, node::Stores, operator::Database};
 
-/// Connections that read a database file. Each is a thread with memory of its own; the cache leaves them little to
-/// do.
+/// Read connections to a SQLite file. Each costs a thread and memory, and the cache absorbs most reads.
 const READERS: u32 = 2;
 
-/// The most of them that a configuration can ask for.
+/// The upper limit on configured read connections.
 const READERS_MAX: u32 = 64;
 
-/// Stores that a program brings, by the name that `customDatastore.name` gives them.
+/// Custom stores of the embedding program, by `customDatastore.name`.
 #[derive(Default)]
 pub(crate) struct OwnStores {
     pub(crate) main: BTreeMap<String, SharedStore>,
     pub(crate) lists: BTreeMap<String, Arc<dyn SeparateVisibility>>,
 }
 
-/// Stores that were opened, and what their operator should know.
+/// Open stores, and warnings for the operator.
 pub(crate) struct Opened {
     pub(crate) stores: Stores,
-    /// The main store in a few words.
+    /// A short description of the main store.
     pub(crate) name: String,
     pub(crate) remarks: Vec<String>,
 }
@@ -51,7 +50,7 @@ pub(crate) fn memory() -> SharedStore {
     Arc::new(MetricsStore::new(Arc::new(MemoryStore::new())))
 }
 
-/// A store in a file, made if it is missing.
+/// Opens a SQLite file, creating it if it is missing.
 pub(crate) async fn file(path: &Path, pragmas: &[(String, String)], readers: u32) -> Result<SharedStore, StartError> {
     check_database(path)?;
     let options =
@@ -87,20 +86,20 @@ pub(crate) async fn open(
                 };
             }
             None => remarks.push(format!(
-                "lists live in the main database ({name}): persistence.secondaryVisibilityStore is not used"
+                "visibility is stored in the main database ({name}): persistence.secondaryVisibilityStore is not used"
             )),
         }
     }
     if separate.is_none() && !same_place(main, lists) {
         remarks.push(format!(
-            "lists live in the main database ({name}): {} of persistence.visibilityStore is not used",
+            "visibility is stored in the main database ({name}): {} of persistence.visibilityStore is not used",
             place(lists)
         ));
     }
     Ok(Opened { stores: Stores { main: store, lists: separate }, name, remarks })
 }
 
-/// Opens a store of lists beside the main one; `None` where lists live in that. An index is named by its use.
+/// Opens a separate visibility store; `None` if visibility is in the main store. `index` is a key of `indices`.
 async fn open_visibility(
     persistence: &Persistence,
     (lists, index): (&DataStore, &str),
@@ -116,7 +115,7 @@ async fn open_visibility(
     if datastore(persistence, &persistence.default_store)?.kind() != Some(StoreKind::Cassandra) {
         return Ok(None);
     }
-    // Cassandra keeps none.
+    // Cassandra stores no visibility records.
     let (beside, _) = open_main(lists, own).await?;
     let (shards, clock) = (*persistence.num_history_shards, Arc::new(SystemClock::new()));
     let separate = ListsBeside::new(Arc::clone(&beside), shards, "lists", clock);
@@ -124,15 +123,14 @@ async fn open_visibility(
     Ok(Some(Arc::new(separate)))
 }
 
-/// The main store and the lists beside it, for whoever fills these. Servers may go on using both.
+/// Opens the main store and a separate visibility store for a rebuild. Servers can keep using both.
 pub(crate) async fn open_to_rebuild(
     persistence: &Persistence,
     secondary: bool,
 ) -> Result<(SharedStore, Arc<dyn SeparateVisibility>), StartError> {
     let first = (datastore(persistence, &persistence.visibility_store)?, VISIBILITY_INDEX);
     let lists = if secondary { secondary_visibility(persistence, first.0)? } else { Some(first) };
-    let missing =
-        |key| StartError::Usage(format!("persistence.{key} names no store of lists beside the main database"));
+    let missing = |key| StartError::Usage(format!("persistence.{key} names no separate visibility store"));
     let lists = lists.ok_or_else(|| missing("secondaryVisibilityStore"))?;
     let main = datastore(persistence, &persistence.default_store)?;
     let own = OwnStores::default();
@@ -146,7 +144,7 @@ pub(crate) async fn open_to_rebuild(
     Ok((store, lists.ok_or_else(|| missing("visibilityStore"))?))
 }
 
-/// The second store of lists: a datastore of its own, or another index of the first.
+/// The secondary visibility store: its own datastore, or another index of the primary one.
 fn secondary_visibility<'a>(
     persistence: &'a Persistence,
     first: &'a DataStore,
@@ -158,13 +156,13 @@ fn secondary_visibility<'a>(
     Ok(index.filter(|index| !index.is_empty()).map(|_| (first, SECONDARY_INDEX)))
 }
 
-/// The databases that servers of this configuration use, for commands that open them themselves: the main one first, then
-/// those that keep its lists; or that of one datastore. A store that a program brings is not theirs.
+/// The configured databases, for commands that open them directly: the main one and then its visibility stores, or only
+/// that of the datastore `only`. Custom stores are not supported.
 pub(crate) fn databases(persistence: &Persistence, only: Option<&str>) -> Result<Vec<Database>, StartError> {
     let main = datastore(persistence, &persistence.default_store)?;
     let first = datastore(persistence, &persistence.visibility_store)?;
     let beside = [Some((first, VISIBILITY_INDEX)), secondary_visibility(persistence, first)?].into_iter().flatten();
-    // What SQL databases keep in the main one, Cassandra leaves to them.
+    // A separate SQL visibility store is used only with Cassandra. SQL main stores hold visibility themselves.
     let is_used = |lists: &DataStore| lists.elasticsearch.is_some() || main.kind() == Some(StoreKind::Cassandra);
     let beside = if is_used(first) { beside.filter(|(lists, _)| is_used(lists)).collect() } else { Vec::new() };
     let used = [(main, VISIBILITY_INDEX)].into_iter().chain(beside);
@@ -177,7 +175,7 @@ pub(crate) fn databases(persistence: &Persistence, only: Option<&str>) -> Result
     };
     if named.is_empty() {
         let name = only.unwrap_or_default();
-        return Err(StartError::Usage(format!("no server keeps anything in datastore {name:?}: lists live elsewhere")));
+        return Err(StartError::Usage(format!("datastore {name:?} is not used: visibility is stored elsewhere")));
     }
     named.into_iter().map(|(store, index)| database(store, index)).collect()
 }
@@ -193,10 +191,9 @@ fn database(store: &DataStore, index: &str) -> Result<Database, StartError> {
     }
     let sql = store.sql.as_ref().ok_or_else(|| not_served(store))?;
     match *sql.plugin_name {
-        Some(SqlPlugin::Sqlite) if sql.is_in_memory() => Err(StartError::Usage(format!(
-            "{} is in memory, and gone with its server: there is nothing to look after",
-            store.origin.path
-        ))),
+        Some(SqlPlugin::Sqlite) if sql.is_in_memory() => {
+            Err(StartError::Usage(format!("{} is in memory, so only its own server can open it", store.origin.path)))
+        }
         Some(SqlPlugin::Sqlite) => Ok(Database::File(sql.database_name.as_str().into())),
         Some(SqlPlugin::Postgres12 | SqlPlugin::Postgres12Pgx) => served_by(Product::Postgres, sql),
         Some(SqlPlugin::Mysql8) => served_by(Product::Mysql, sql),
@@ -209,7 +206,7 @@ fn served_by(product: Product, sql: &Sql) -> Result<Database, StartError> {
 }
 
 fn not_served(store: &DataStore) -> StartError {
-    StartError::Usage(format!("{} is not served; write an SQL or Cassandra datastore", store.origin.path))
+    StartError::Usage(format!("{} is not supported; write an SQL or Cassandra datastore", store.origin.path))
 }
 
 fn datastore<'a>(persistence: &'a Persistence, name: &str) -> Result<&'a DataStore, StartError> {
@@ -232,7 +229,7 @@ async fn open_main(main: &DataStore, own: &OwnStores) -> Result<(SharedStore, St
         (Some(StoreKind::Custom), _, Some(custom)) => {
             let store = own.main.get(custom.name.as_str()).cloned().ok_or_else(|| {
                 StartError::Usage(format!(
-                    "{} names {:?}, which the program does not bring",
+                    "{} names {:?}, which the program has not registered",
                     custom.origin.key("name"),
                     custom.name.value
                 ))
@@ -277,7 +274,7 @@ fn same_place(one: &DataStore, other: &DataStore) -> bool {
     one.origin.path == other.origin.path || place(one) == place(other)
 }
 
-/// Where a datastore is, in a few words.
+/// A short description of a datastore's location.
 fn place(store: &DataStore) -> String {
     if let Some(keyspace) = &store.cassandra {
         return cassandra::name(keyspace);
@@ -293,7 +290,7 @@ fn place(store: &DataStore) -> String {
     }
 }
 
-/// The store's errors begin with the file's name, and so does the line that is shown.
+/// Converts a failure to open a file. Strips the file name from the cause, because [`StartError`] prints it too.
 pub(crate) fn refused(path: &Path, error: &SqliteOpenError) -> StartError {
     let text = error.to_string();
     let problem = text.strip_prefix(&*path.to_string_lossy()).map_or(&*text, str::trim_start);

@@ -1,4 +1,4 @@
-//! Database servers, as a static configuration describes them.
+//! Opens PostgreSQL and MySQL from a static configuration.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -16,10 +16,10 @@ use tracing::warn;
 
 use crate::StartError;
 
-/// How often a database that is away is looked for.
+/// Interval between attempts to reach an unavailable database.
 pub(super) const WAIT: Duration = Duration::from_secs(2);
 
-/// Which server it is.
+/// The database product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Product {
     Postgres,
@@ -28,7 +28,7 @@ pub(crate) enum Product {
 }
 
 impl Product {
-    /// The port of an address that names none.
+    /// The default port.
     fn port(self) -> u16 {
         match self {
             Self::Postgres => 5432,
@@ -43,7 +43,7 @@ impl Product {
         })
     }
 
-    /// Makes the database and its schema, or brings that up to date, and tells what was there before.
+    /// Creates or migrates the database, and returns its previous schema version.
     pub(crate) async fn migrate(self, options: ServerOptions) -> Result<ServerSchema, ServerOpenError> {
         match self {
             Self::Postgres => PostgresStore::migrate(options).await,
@@ -51,7 +51,7 @@ impl Product {
         }
     }
 
-    /// Changes nothing.
+    /// Reads the schema version without changing anything.
     pub(crate) async fn schema(self, options: ServerOptions) -> Result<ServerSchema, ServerOpenError> {
         match self {
             Self::Postgres => PostgresStore::schema(options).await,
@@ -59,7 +59,7 @@ impl Product {
         }
     }
 
-    /// Lets a role do in the database what a server must.
+    /// Grants a role the privileges that a server needs.
     pub(crate) async fn admit(self, options: ServerOptions, role: &str) -> Result<(), ServerOpenError> {
         match self {
             Self::Postgres => PostgresStore::admit(options, role).await,
@@ -68,7 +68,7 @@ impl Product {
     }
 }
 
-/// Opens the database that `sql` names, made and brought up to date if need be. One that is away is waited for.
+/// Opens the database, creating or migrating it if needed. Retries while it is unavailable.
 pub(super) async fn open(product: Product, sql: &Sql) -> Result<(SharedStore, String), StartError> {
     let name = name(sql);
     let options = options(product, sql)?;
@@ -120,12 +120,12 @@ fn check_datastore(sql: &Sql) -> Vec<Problem> {
     rejected.collect()
 }
 
-/// The database in a few words.
+/// A short description of the database, for messages.
 pub(crate) fn name(sql: &Sql) -> String {
     format!("{} at {}", *sql.database_name, *sql.connect_addr)
 }
 
-/// What a refusal of the database means for who starts a server.
+/// Converts a failure to open the database to a [`StartError`].
 pub(crate) fn refused(name: &str, error: &ServerOpenError) -> StartError {
     let (path, problem) = (PathBuf::from(name), error.to_string());
     match error {
@@ -148,7 +148,7 @@ pub(crate) fn refused(name: &str, error: &ServerOpenError) -> StartError {
 /// The options that a static configuration gives.
 pub(crate) fn options(product: Product, sql: &Sql) -> Result<ServerOptions, StartError> {
     let usual = ServerOptions::new(address(product, sql)?, sql.database_name.value.clone(), sql.user.value.clone());
-    // 0 is "as many as it takes", which no database has.
+    // Temporal treats 0 as unlimited, which no database supports, so the default applies.
     let max_connections = if *sql.max_conns == 0 { usual.max_connections } else { *sql.max_conns };
     Ok(ServerOptions {
         password: match &sql.password_command {
@@ -201,7 +201,7 @@ fn tls(tls: &StoreTls) -> Result<ServerTls, StartError> {
     })
 }
 
-/// PEM text that stands in the configuration itself, if any does.
+/// Decodes base64 PEM data that is inline in the configuration, if there is any.
 pub(super) fn decoded(tls: &StoreTls, data: &Item<String>, key: &str) -> Result<Option<Vec<u8>>, StartError> {
     if data.value.is_empty() {
         return Ok(None);

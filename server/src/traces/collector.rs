@@ -1,4 +1,4 @@
-//! The way of spans to their collector.
+//! Queues, batches and retries the spans that are sent to the collector.
 
 use std::{
     sync::{
@@ -24,22 +24,22 @@ use super::{
 };
 use crate::StartError;
 
-/// Shortest wait between two tries, whatever a configuration says.
+/// The minimum backoff, regardless of the configuration.
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 
-/// How often it is said at most that spans are lost.
+/// The minimum interval between warnings about dropped spans.
 const SAY_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Spans that wait for the collector. More are lost.
+/// Capacity of the span queue. Further spans are dropped.
 pub(super) const SPANS_WAITING_MAX: usize = 16_384;
 
-/// Spans in one message.
+/// Maximum spans per batch.
 const BATCH_MAX: usize = 512;
 
-/// How long the first span of a message waits for others.
+/// How long the first span of a batch waits for more.
 const BATCH_WAIT: Duration = Duration::from_secs(1);
 
-/// Where spans go when they end. Never waits.
+/// Queues finished spans. Never blocks.
 #[derive(Clone, Debug)]
 pub(super) struct Inlet {
     spans: mpsc::Sender<Note>,
@@ -49,7 +49,7 @@ pub(super) struct Inlet {
 #[derive(Debug)]
 enum Note {
     Span(Box<Span>),
-    /// Nothing comes any more: say when all is sent.
+    /// Ends the stream. Acknowledged once all earlier spans are sent.
     Finish(oneshot::Sender<()>),
 }
 
@@ -62,20 +62,20 @@ impl SpanSink for Inlet {
 }
 
 impl Inlet {
-    /// Spans that found no room since the last batch.
+    /// Spans dropped since the last batch because the queue was full.
     #[cfg(test)]
     pub(super) fn lost(&self) -> u64 {
         self.lost.load(Ordering::Relaxed)
     }
 
-    /// Has what waits sent without further tries, and `done` told.
+    /// Flushes the queue, without retrying the last batch, and then signals `done`.
     pub(super) fn finish(&self, done: oneshot::Sender<()>) {
-        // Without room the collector is away, and nobody need wait for it.
+        // A full queue means that the collector is unavailable, so there is no point in waiting.
         let _ = self.spans.try_send(Note::Finish(done));
     }
 }
 
-/// Sends what comes in.
+/// Exports the queued spans.
 pub(super) struct Outlet {
     notes: mpsc::Receiver<Note>,
     lost: Arc<AtomicU64>,
@@ -83,9 +83,9 @@ pub(super) struct Outlet {
     settings: Settings,
     process: Process,
     counters: (Counter, Counter),
-    /// When it was last said that spans are lost.
+    /// When dropped spans were last logged.
     said: Option<Instant>,
-    /// They are, and it was said.
+    /// A failure has been logged, and the recovery has not.
     troubled: bool,
 }
 
@@ -126,7 +126,7 @@ impl Outlet {
         }
     }
 
-    /// Sends a batch, again and again if need be, unless it is the last.
+    /// Sends a batch. Retries with exponential backoff unless it is the `last` one.
     async fn deliver(&mut self, batch: Vec<Span>, last: bool) {
         let count = batch.len() as u64;
         let request = self.process.request(batch);
@@ -140,7 +140,7 @@ impl Outlet {
                     if last || late || !again || !*retry.enabled {
                         break Some(reason);
                     }
-                    // Whoever looks for traces is told at the first failure, not at the end of all tries.
+                    // Log at the first failure instead of after the last retry.
                     self.tell(&reason);
                 }
             }
@@ -155,10 +155,10 @@ impl Outlet {
         let lost = unheard + if failure.is_some() { count } else { 0 };
         self.counters.1.increment(lost);
         if lost > 0 {
-            self.tell("more spans than it takes");
+            self.tell("the span queue is full");
         } else if self.troubled {
             self.troubled = false;
-            info!(collector = self.settings.endpoint, "the collector of traces takes spans again");
+            info!(collector = self.settings.endpoint, "the trace collector accepts spans again");
         }
     }
 
@@ -173,7 +173,7 @@ impl Outlet {
         if !self.troubled && self.said.is_none_or(|at| at.elapsed() >= SAY_INTERVAL) {
             (self.troubled, self.said) = (true, Some(Instant::now()));
             let collector = &self.settings.endpoint;
-            warn!(collector, reason, "the collector of traces does not take spans; what finds no room is dropped");
+            warn!(collector, reason, "spans cannot be exported to the trace collector; overflow is dropped");
         }
     }
 

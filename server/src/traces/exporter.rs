@@ -88,7 +88,7 @@ async fn call(
     }
     let answer = client.export(request).await;
     answer.map(|_| ()).map_err(|status| {
-        // Those that the protocol says may pass.
+        // The codes that OTLP says to retry.
         let again = match status.code() {
             Code::Cancelled
             | Code::DeadlineExceeded
@@ -97,7 +97,7 @@ async fn call(
             | Code::Unavailable
             | Code::DataLoss
             | Code::ResourceExhausted => true,
-            // What a connection that cannot be made looks like.
+            // tonic reports a failed connection this way.
             Code::Unknown => std::error::Error::source(&status).is_some(),
             _for_good => false,
         };
@@ -105,7 +105,7 @@ async fn call(
     })
 }
 
-/// What the collector says, or why it is not reached: that stands at the end of a chain.
+/// The root cause of a transport error, or else the collector's message.
 fn reason(status: &Status) -> String {
     let mut cause = std::error::Error::source(status);
     while let Some(deeper) = cause.and_then(std::error::Error::source) {
@@ -117,7 +117,7 @@ fn reason(status: &Status) -> String {
 fn client(settings: &Settings) -> Result<TraceServiceClient<Channel>, StartError> {
     let name = settings.authority.as_deref().unwrap_or(&settings.endpoint);
     let unusable = |error: tonic::transport::Error| StartError::Usage(format!("the collector {name:?}: {error}"));
-    // TLS is the connector's business.
+    // The scheme is always http, because the connector handles TLS.
     let endpoint = Endpoint::from_shared(format!("http://{name}"))
         .and_then(|endpoint| endpoint.user_agent(settings.user_agent.as_str()))
         .map_err(unusable)?
@@ -126,7 +126,7 @@ fn client(settings: &Settings) -> Result<TraceServiceClient<Channel>, StartError
     let connect = tower::service_fn(move |_uri: Uri| {
         let (address, tls) = (address.clone(), tls.clone());
         async move {
-            // A file that cannot be used leaves those in force that were read before.
+            // If the reload fails, the previous certificates stay in effect.
             let _ = tls.as_deref().map(perdure_tls::ClientSide::renew);
             let dialled = timeout(within, perdure_tls::dial(&address, tls.as_deref())).await;
             let failed = |kind, reason: String| io::Error::new(kind, reason);

@@ -1,4 +1,4 @@
-//! Spans as OTLP has them.
+//! Encodes spans as OTLP messages.
 
 use std::{collections::BTreeMap, fs};
 
@@ -13,7 +13,7 @@ use perdure_rpc::trace::{Part, Role, Span};
 use super::settings::Settings;
 use crate::VERSION;
 
-/// What all spans of this process say of it.
+/// The resource attributes that all spans of this process share.
 pub(super) struct Process {
     service_name: String,
     attributes: Vec<KeyValue>,
@@ -28,13 +28,13 @@ impl Process {
             ("service.version", text(VERSION)),
         ];
         let given = settings.attributes.iter().map(|(name, value)| (name.as_str(), text(value)));
-        // What is given goes before what is found.
+        // Configured attributes override detected ones.
         let all: BTreeMap<&str, Value> = own.into_iter().chain(given).collect();
         let attributes = all.into_iter().map(|(name, value)| attribute(name, value)).collect();
         Self { service_name: settings.service_name.clone(), attributes }
     }
 
-    /// A message with these spans, by service.
+    /// Builds an export request, with the spans grouped by service.
     pub(super) fn request(&self, spans: Vec<Span>) -> ExportTraceServiceRequest {
         let mut parts: BTreeMap<Part, Vec<Form>> = BTreeMap::new();
         for span in spans {
@@ -87,7 +87,7 @@ fn form(span: Span) -> Form {
         trace_id: span.trace_id.to_be_bytes().to_vec(),
         span_id: span.id.to_be_bytes().to_vec(),
         parent_span_id: span.parent.map(|parent| parent.to_be_bytes().to_vec()).unwrap_or_default(),
-        // Recorded, as the only ones that are sent.
+        // The sampled flag: only sampled spans are exported.
         flags: 1,
         name: span.name.to_owned(),
         kind: kind.into(),

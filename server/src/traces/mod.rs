@@ -21,38 +21,38 @@ use crate::StartError;
 use collector::{Inlet, Outlet};
 use settings::Settings;
 
-/// How long a process that stops waits for its last spans to be taken.
+/// How long shutdown waits for the last spans to be exported.
 const LAST_SPANS_WAIT: Duration = Duration::from_secs(2);
 
-/// Records calls and sends what it has recorded. Once in a process.
+/// A handle to the process's trace exporter.
 #[derive(Debug)]
 pub struct Traces(Option<Inlet>);
 
-/// Records and sends calls from now on, as a configuration and the variables of OpenTelemetry say, from the current tokio
-/// runtime. Does nothing where neither names a collector.
+/// Starts recording and exporting spans on the current tokio runtime, according to the configuration and the `OTEL_*`
+/// environment variables. Does nothing if neither names a collector. Call once per process.
 ///
 /// # Errors
 ///
-/// The configuration names one that cannot be asked. What is wrong with the variables is a warning.
+/// The configured collector is invalid. Invalid environment variables only cause a warning.
 pub fn start(otel: &Otel, variable: &dyn Fn(&str) -> Option<String>) -> Result<Traces, StartError> {
     let Some(settings) = Settings::read(otel, variable)? else { return Ok(Traces(None)) };
     let (collector, sampling) = (settings.endpoint.clone(), settings.sampling);
     let (inlet, outlet) = Outlet::new(settings)?;
     if !trace::record(sampling, Arc::new(SystemClock::new()), rand::random(), inlet.clone()) {
-        return Err(StartError::Failed("traces are recorded already".to_owned()));
+        return Err(StartError::Failed("tracing is already enabled".to_owned()));
     }
     tokio::spawn(outlet.run());
-    info!(collector, "calls are recorded for traces");
+    info!(collector, "tracing is enabled");
     Ok(Traces(Some(inlet)))
 }
 
 impl Traces {
-    /// Sends what is left, within a moment.
+    /// Flushes the remaining spans, waiting briefly.
     pub async fn finish(self) {
         let Some(inlet) = self.0 else { return };
         let (done, sent) = oneshot::channel();
         inlet.finish(done);
-        // Whoever stops does not wait for a collector that is away.
+        // An unavailable collector must not delay shutdown.
         let _ = timeout(LAST_SPANS_WAIT, sent).await;
     }
 }

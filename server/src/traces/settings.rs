@@ -1,4 +1,4 @@
-//! Whom spans go to, and which calls are recorded: from `otel` and the variables of OpenTelemetry.
+//! Trace export and sampling settings, from the `otel` section and the `OTEL_*` environment variables.
 
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
@@ -13,28 +13,28 @@ use tracing::warn;
 
 use crate::StartError;
 
-/// Where collectors listen, if nobody says otherwise.
+/// The default collector endpoint for gRPC.
 const ENDPOINT: &str = "http://localhost:4317";
 
-/// The same with `http/protobuf`.
+/// The default collector endpoint for `http/protobuf`.
 const HTTP_ENDPOINT: &str = "http://localhost:4318";
 
-/// What spans call this program's services, before a dot and their names.
+/// The default prefix of `service.name`, as in `io.temporal.frontend`.
 const SERVICE_NAME: &str = "io.temporal";
 
-/// What goes with every message.
+/// Headers sent with every export.
 type Headers = Vec<(MetadataKey<Ascii>, MetadataValue<Ascii>)>;
 
 type Variable<'v> = &'v dyn Fn(&str) -> Option<String>;
 
-/// All that is to be known of traces.
+/// Trace export and sampling settings.
 pub(super) struct Settings {
     /// `host:port` of the collector.
     pub(super) endpoint: String,
     /// Where spans are posted with `http/protobuf`; `None` with gRPC.
     pub(super) url: Option<Uri>,
     pub(super) tls: Option<Arc<ClientSide>>,
-    /// What the collector is called, in place of its address.
+    /// Overrides the `:authority` header, which defaults to the endpoint.
     pub(super) authority: Option<String>,
     pub(super) user_agent: String,
     pub(super) headers: Headers,
@@ -44,12 +44,12 @@ pub(super) struct Settings {
     pub(super) retry: Retry,
     pub(super) sampling: Sampling,
     pub(super) service_name: String,
-    /// What all spans say of this process.
+    /// Resource attributes of all spans.
     pub(super) attributes: Vec<(String, String)>,
 }
 
 impl Settings {
-    /// `None`: nothing is recorded. As with Temporal, variables that name an exporter go before the file.
+    /// Returns `None` if tracing is off. As in Temporal, an exporter in the environment overrides the file.
     pub(super) fn read(otel: &Otel, variable: Variable<'_>) -> Result<Option<Self>, StartError> {
         let variable = &|name: &str| variable(name).filter(|value| !value.is_empty());
         if variable("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
@@ -66,8 +66,8 @@ impl Settings {
                         other => ignore(&usage(format!("OTEL_TRACES_EXPORTER takes otlp or none, not {other:?}"))),
                     }
                 }
-                // Spans go to the collector that is meant, with its credentials, or nowhere.
-                let unusable = |error: &StartError| warn!(%error, "calls are not recorded for traces");
+                // Disable tracing rather than send spans to the wrong collector or without credentials.
+                let unusable = |error: &StartError| warn!(%error, "tracing is disabled");
                 otlp.then(|| Self::of_variables(variable).inspect_err(unusable).ok()).flatten()
             }
         };
@@ -95,7 +95,7 @@ impl Settings {
         }
     }
 
-    /// The last exporter of traces in a file, as Temporal takes it.
+    /// Uses the file's last trace exporter, as Temporal does.
     fn of_file(otel: &Otel, variable: Variable<'_>) -> Result<Option<Self>, StartError> {
         let traces = |signal: Option<Signal>| matches!(signal, Some(Signal::Trace | Signal::Traces));
         let Some(exporter) = otel.exporters.iter().rfind(|exporter| traces(*exporter.kind.signal)) else {
@@ -134,7 +134,7 @@ impl Settings {
         Ok(Self { tls: tls(secure, &of)?, ..Self::usual(address, variable) })
     }
 
-    /// The endpoint of traces is a whole URL; that of all signals gets the path of traces appended.
+    /// The traces endpoint is a full URL. The general endpoint gets `/v1/traces` appended.
     fn over_http(variable: Variable<'_>) -> Result<Self, StartError> {
         let text = variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT").unwrap_or_else(|| {
             let base = variable("OTEL_EXPORTER_OTLP_ENDPOINT").unwrap_or_else(|| HTTP_ENDPOINT.to_owned());
@@ -187,17 +187,17 @@ fn usage(text: String) -> StartError {
     StartError::Usage(text)
 }
 
-/// These variables are often set for all programs of a host, and the specification says to warn and go on.
+/// Logs an invalid variable. These are often set for a whole host, and the specification says to warn and continue.
 fn ignore(error: &StartError) {
-    warn!(%error, "a variable of OpenTelemetry is ignored");
+    warn!(%error, "an OpenTelemetry variable is ignored");
 }
 
-/// A variable of the exporter: what is said of traces goes before what is said of everything.
+/// Reads an exporter variable. The trace-specific one overrides the general one.
 fn of_traces(variable: Variable<'_>, name: &str) -> Option<String> {
     variable(&format!("OTEL_EXPORTER_OTLP_TRACES_{name}")).or_else(|| variable(&format!("OTEL_EXPORTER_OTLP_{name}")))
 }
 
-/// TLS with the certificates that variables name; `None` where it is off.
+/// TLS with the certificates that the environment names; `None` if TLS is off.
 fn tls(secure: bool, of: Variable<'_>) -> Result<Option<Arc<ClientSide>>, StartError> {
     let file = |name: &str| of(name).unwrap_or_default();
     let client = ClientTls {
@@ -232,7 +232,7 @@ fn address(endpoint: &str) -> Result<(String, Option<&str>), String> {
     Ok((format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(usual)), scheme))
 }
 
-/// `name=value,...` with escapes.
+/// Parses `name=value,...` with percent-encoded values.
 fn pairs(variable: &str, text: &str) -> Result<Vec<(String, String)>, StartError> {
     let pair = |pair: &str| {
         let (name, value) = pair.split_once('=')?;
@@ -267,7 +267,7 @@ fn headers<'h>(key: &str, given: impl Iterator<Item = (&'h str, &'h str)>) -> Re
     let header = |(name, value): (&str, &str)| {
         let name = MetadataKey::from_bytes(name.to_ascii_lowercase().as_bytes()).ok();
         let mut value: Option<MetadataValue<Ascii>> = value.parse().ok();
-        // Tokens, mostly.
+        // These headers are usually tokens.
         value.iter_mut().for_each(|value| value.set_sensitive(true));
         name.zip(value)
     };
@@ -287,7 +287,7 @@ fn sampling(variable: Variable<'_>) -> Result<Sampling, StartError> {
             match variable("OTEL_TRACES_SAMPLER_ARG") {
                 None => 1.0,
                 Some(share) => share.parse().ok().filter(|share| (0.0..=1.0).contains(share)).ok_or_else(|| {
-                    usage(format!("OTEL_TRACES_SAMPLER_ARG takes a share from 0 to 1, not {share:?}"))
+                    usage(format!("OTEL_TRACES_SAMPLER_ARG takes a ratio from 0 to 1, not {share:?}"))
                 })?,
             }
         }

@@ -96,9 +96,9 @@ pub(super) fn span(id: u64) -> Span {
     }
 }
 
-/// Whoever records does not wait, and what finds no room is counted.
+/// Recording never blocks, and spans that overflow the queue are counted.
 #[tokio::test(start_paused = true)]
-async fn a_collector_that_is_away_loses_spans_and_nothing_else() {
+async fn an_unavailable_collector_loses_spans_and_nothing_else() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let nobody = listener.local_addr().unwrap();
     drop(listener);

@@ -1,4 +1,4 @@
-//! Spans on their way to a collector that is reached by TLS, and to one that hangs.
+//! Span export to a collector with TLS, and to one that hangs.
 #![allow(clippy::unwrap_used)]
 
 use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
@@ -23,10 +23,10 @@ use tonic::{Request, Response, Status};
 use super::{collector::Outlet, tests::span};
 use crate::traces::settings::Settings;
 
-/// Far beyond what any of this takes.
+/// A timeout far above the expected duration.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Tells how many spans come.
+/// Reports the number of spans in each export.
 struct Collector(mpsc::UnboundedSender<usize>);
 
 #[tonic::async_trait]
@@ -58,7 +58,7 @@ async fn collector(tls: ServerSide) -> (SocketAddr, mpsc::UnboundedReceiver<usiz
             tokio::spawn(async move {
                 let Ok(mut secured) = tls.accept(io).await else { return };
                 let mut collector = TcpStream::connect(behind).await.unwrap();
-                // Whichever side hangs up.
+                // Ends when either side closes.
                 let _ = copy_bidirectional(&mut secured.io, &mut collector).await;
             });
         }
@@ -89,7 +89,7 @@ impl Certificates {
         write(".key", &issued.key).unwrap();
     }
 
-    /// An authority with a certificate for a collector on this machine and one for a client.
+    /// Creates a CA, a certificate for a local collector and one for a client.
     fn authority(&self, name: &str) {
         let day = Duration::from_secs(86_400);
         let authority = Authority::new(name, self.now, day).unwrap();
@@ -100,7 +100,7 @@ impl Certificates {
         self.keep(&format!("{name}-client"), &sign("client", Purpose::Client));
     }
 
-    /// TLS of a collector, which asks for certificates of the same authority if it is `strict`.
+    /// A collector's TLS. If `strict`, it requires client certificates from the same CA.
     fn of_collector(&self, authority: &str, strict: bool) -> ServerSide {
         let mut server = ServerTls {
             cert_file: self.path(&format!("{authority}-collector.pem")).into(),
@@ -115,7 +115,7 @@ impl Certificates {
     }
 }
 
-/// The way to a collector that variables name.
+/// An exporter that is configured by environment variables.
 fn outlet(collector: SocketAddr, variables: &[(&str, String)]) -> (super::collector::Inlet, Outlet) {
     let variable = |name: &str| match name {
         "OTEL_TRACES_EXPORTER" => Some("otlp".to_owned()),
@@ -163,7 +163,7 @@ async fn spans_go_to_a_collector_with_certificates() {
     assert!(taken.try_recv().is_err());
 }
 
-/// One that takes connections and says nothing: neither a handshake nor a call waits for ever.
+/// The collector accepts connections and never responds. The export must time out.
 #[tokio::test(start_paused = true)]
 async fn a_collector_that_hangs_is_given_up() {
     let certificates = Certificates::new();

@@ -1,4 +1,4 @@
-//! Closed workflows outlive their retention in an archive.
+//! Archived workflows stay readable after their retention.
 
 use std::{fs, time::Duration};
 

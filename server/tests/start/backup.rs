@@ -1,4 +1,4 @@
-//! A backup that is made while the server runs, and a server that starts on it.
+//! An online backup, and a server that starts from it.
 
 use std::{fs, path::Path, process::Output};
 
@@ -16,7 +16,7 @@ use crate::{
     Server, command_of, complete_workflow, configuration, free_port, on_postgresql, start_workflow, status_of,
 };
 
-/// Copies the database of the configuration in `folder`.
+/// Backs up the database of the configuration in `folder`.
 fn backup(folder: &Path, copy: &Path) -> Output {
     command_of(folder, &["db", "backup", copy.to_str().unwrap()]).output().unwrap()
 }
@@ -52,7 +52,7 @@ async fn a_server_goes_on_from_the_moment_of_its_backup() {
     complete_workflow(&mut client).await;
     let again = backup(first.path(), &copy);
     assert_eq!(again.status.code(), Some(4));
-    assert!(String::from_utf8(again.stderr).unwrap().contains("it is there already"));
+    assert!(String::from_utf8(again.stderr).unwrap().contains("it already exists"));
     server.stop();
     assert_eq!(fs::read_dir(second.path()).unwrap().count(), 3, "nothing but the backup was written");
 
@@ -66,7 +66,7 @@ async fn a_server_goes_on_from_the_moment_of_its_backup() {
 }
 
 #[test]
-fn a_database_of_postgresql_is_left_to_its_own_means() {
+fn a_postgresql_backup_points_to_pg_dump() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("cluster.yaml"), on_postgresql(folder.path(), "5432", "orders")).unwrap();
     let refused = backup(folder.path(), &folder.path().join("copy"));

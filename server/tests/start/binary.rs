@@ -1,4 +1,4 @@
-//! The binary's words and exit codes.
+//! The binary's output and exit codes.
 
 use std::{net::TcpListener, process::Command};
 
@@ -29,7 +29,7 @@ fn help_and_version_go_to_stdout() {
 }
 
 #[test]
-fn every_refusal_is_one_line_and_its_exit_code() {
+fn every_error_is_one_line_and_its_exit_code() {
     let directory = tempfile::tempdir().unwrap();
     let foreign = directory.path().join("foreign.db");
     std::fs::write(&foreign, "something else").unwrap();
@@ -51,7 +51,7 @@ fn every_refusal_is_one_line_and_its_exit_code() {
         (&["--db-filename", "/no/such/a.db"], 4, "there is no directory /no/such"),
         (&["--db-filename", foreign], 5, "it is not a SQLite database"),
     ] {
-        // Whoever has a server on the usual port may test all the same; a flag given again replaces the former.
+        // Port 0 avoids a server on the default port. A repeated flag overrides the earlier one.
         let arguments: Vec<&str> = ["server", "start-dev", "--port", "0"].iter().chain(flags).copied().collect();
         let (actual, stdout, stderr) = perdure(&arguments);
         assert_eq!((actual, stdout.as_str()), (code, ""), "{flags:?}: {stderr}");

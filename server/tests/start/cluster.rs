@@ -1,4 +1,4 @@
-//! Several processes on one PostgreSQL: a cluster, of which clients notice nothing. They call without trying again.
+//! A cluster of several processes on one PostgreSQL. Clients never retry, so they would see any failed call.
 
 mod diagnostics;
 
@@ -24,7 +24,7 @@ use crate::{
 
 type Client = WorkflowServiceClient<Channel>;
 
-/// Workflows of each act: enough to be spread over all nodes.
+/// Workflows per phase: enough to be spread over all nodes.
 const WORKFLOWS: usize = 12;
 
 fn node(port: &str, database: &str) -> (Server, TempDir) {
@@ -43,7 +43,7 @@ fn write(folder: &Path, text: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_node_leaves_behind_goes_on_elsewhere() {
+async fn work_fails_over_when_a_node_stops_or_is_killed() {
     let (port, _users) = postgres();
     let database = format!("perdure_cluster_{}", std::process::id());
     let mut nodes = Vec::new();
@@ -55,7 +55,7 @@ async fn what_a_node_leaves_behind_goes_on_elsewhere() {
         clients.push(server.client().await);
     }
 
-    what_one_is_told_of_a_namespace_all_know(&mut clients).await;
+    namespace_changes_reach_all_nodes(&mut clients).await;
     all_name_the_same_owners(&mut clients).await;
     for number in 0..WORKFLOWS {
         let id = format!("spread-{number}");
@@ -64,7 +64,7 @@ async fn what_a_node_leaves_behind_goes_on_elsewhere() {
         assert_eq!(status_of(&mut clients[(number + 2) % 3], &id).await, Completed, "{id}");
     }
 
-    // The first is stopped, then the second is killed: each has started what the others finish.
+    // Stop the first node, then kill the second. The remaining nodes finish the workflows that each started.
     for act in ["stopped", "killed"] {
         let ids: Vec<String> = (0..WORKFLOWS).map(|number| format!("{act}-{number}")).collect();
         for id in &ids {
@@ -90,7 +90,7 @@ async fn what_a_node_leaves_behind_goes_on_elsewhere() {
     nodes.into_iter().for_each(|(server, _)| server.stop());
 }
 
-/// Of the partitions of a task queue, which are spread over the nodes.
+/// All nodes report the same owners for a task queue's partitions, which are spread over the nodes.
 async fn all_name_the_same_owners(clients: &mut [Client]) {
     let mut told = Vec::new();
     for client in clients {
@@ -105,8 +105,8 @@ async fn all_name_the_same_owners(clients: &mut [Client]) {
     assert_eq!(owners.len(), 3, "{told:?}");
 }
 
-/// At once, without a look at the database.
-async fn what_one_is_told_of_a_namespace_all_know(clients: &mut [Client]) {
+/// A namespace change reaches every node's cache at once, without a database read.
+async fn namespace_changes_reach_all_nodes(clients: &mut [Client]) {
     for teller in 0..clients.len() {
         let name = format!("told-{teller}");
         let register = ws::RegisterNamespaceRequest {
@@ -130,9 +130,9 @@ async fn what_one_is_told_of_a_namespace_all_know(clients: &mut [Client]) {
     }
 }
 
-/// A cluster as Temporal's charts have it: no process does everything.
+/// The layout of Temporal's Helm chart: no process runs all services.
 #[tokio::test(flavor = "multi_thread")]
-async fn each_process_runs_the_services_that_it_is_told() {
+async fn each_process_runs_its_configured_services() {
     let (port, _users) = postgres();
     let database = format!("perdure_services_{}", std::process::id());
     let parts = ["history", "matching,worker", "frontend"];
@@ -142,7 +142,7 @@ async fn each_process_runs_the_services_that_it_is_told() {
     run_workflow(&mut client).await;
     assert_eq!(status(&mut client).await, Completed);
 
-    // Each is shown as what it is, and each port that is listened on answers for its service.
+    // Each node is listed with its services, and each open port answers health checks for its service.
     let describe = ["describe", "cluster", "-o", "json", "--address", &frontend.address];
     let output = Command::new(env!("CARGO_BIN_EXE_perdure")).args(describe).output().unwrap();
     let cluster: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -169,7 +169,7 @@ async fn each_process_runs_the_services_that_it_is_told() {
     nodes.into_iter().rev().for_each(|(server, _)| server.stop());
 }
 
-/// Nobody can help whoever is alone on a database file.
+/// No other process could run the remaining services on a SQLite file.
 #[test]
 fn a_part_of_the_services_needs_a_database_that_can_be_shared() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! `perdure config check` as it is run.
+//! End-to-end tests of `perdure config check`.
 
 use std::{
     fs,
@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// A static configuration without a fault.
+/// A valid static configuration.
 const STATIC: &str = "\
 persistence:
   defaultStore: main
@@ -48,7 +48,7 @@ fn config_check(files: &[(&str, &str)], arguments: &[&str]) -> (i32, String, Str
 }
 
 #[test]
-fn files_without_errors_end_well() {
+fn valid_files_exit_with_zero() {
     let files = [("dynamic.yaml", "frontend.rps: [{value: 5}]\n"), ("static.yaml", STATIC)];
     let (code, stdout, stderr) = config_check(&files, &["static.yaml", "dynamic.yaml", "-"]);
     assert_eq!((code, stderr.as_str()), (0, ""), "{stdout}");
@@ -59,7 +59,7 @@ fn files_without_errors_end_well() {
 }
 
 #[test]
-fn warnings_and_notes_are_told_and_end_well() {
+fn warnings_and_notes_are_reported_and_exit_with_zero() {
     let sqlite = "sql: {pluginName: sqlite, databaseName: a.db, connectAddr: localhost, connectProtocol: tcp}";
     let text =
         STATIC.replace(sqlite, "customDatastore: {name: own}") + "    # end\nlog: {stdout: true, outputFile: a.log}\n";
@@ -77,7 +77,7 @@ fn warnings_and_notes_are_told_and_end_well() {
 }
 
 #[test]
-fn all_errors_of_all_files_are_told() {
+fn all_errors_of_all_files_are_reported() {
     let text = STATIC.replace("numHistoryShards", "numHistoryShard").replace("grpcPort: 7233", "grpcPort: 6933");
     let dynamic = "frontend.rps: [{value: many}]\nfrontend.rsp: []\n";
     let files = [("s.yaml", text.as_str()), ("d.yaml", dynamic)];
@@ -111,7 +111,7 @@ fn merged_files_are_one_configuration() {
 }
 
 #[test]
-fn kinds_can_be_given_and_refusals_are_one_line() {
+fn kinds_can_be_given_and_errors_are_one_line() {
     let files = [("a.yaml", "{}")];
     assert_eq!(config_check(&files, &["a.yaml"]).1, "a.yaml: dynamic configuration, ok\n");
     let (code, stdout, _) = config_check(&files, &["--kind", "static", "a.yaml"]);
@@ -132,4 +132,19 @@ fn help_is_there() {
     let (code, stdout, stderr) = config_check(&[], &["--help"]);
     assert_eq!((code, stderr.as_str()), (0, ""));
     assert!(stdout.contains("--merge base.yaml production.yaml") && stdout.contains("Exit codes:"), "{stdout}");
+}
+
+#[test]
+fn json_output_has_every_problem_with_its_position() {
+    let files = [("s.yaml", STATIC), ("d.yaml", "frontend.rps: [{value: many}]\n")];
+    let (code, stdout, _) = config_check(&files, &["-o", "json", "none.yaml", "s.yaml", "d.yaml"]);
+    let report: serde_json::Value = serde_json::from_str(&stdout).unwrap();
+    assert_eq!((code, report["errors"].as_u64()), (2, Some(2)), "{stdout}");
+    let [unreadable, valid, invalid] = [0, 1, 2].map(|index| &report["configurations"][index]);
+    assert_eq!(unreadable["problems"][0]["file"], "none.yaml");
+    assert_eq!(*valid, serde_json::json!({ "name": "s.yaml", "kind": "static", "problems": [] }));
+    let problem = &invalid["problems"][0];
+    assert_eq!((problem["line"].as_u64(), problem["column"].as_u64()), (Some(1), Some(24)));
+    assert_eq!(problem["severity"], "error");
+    assert!(problem["message"].as_str().unwrap().contains("frontend.rps"), "{problem}");
 }

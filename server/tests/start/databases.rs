@@ -1,10 +1,10 @@
-//! `perdure db` on the database of an operator's configuration, before and beside the servers on it.
+//! `perdure db` on a configured database, before and while servers use it.
 
 use std::{fs, path::Path, process::Command};
 
 use crate::{Server, command_of, configuration, find_service, free_port, on_postgresql, postgres, run_workflow};
 
-/// Exit code, and what was said on either stream.
+/// The exit code, and stdout followed by stderr.
 fn db(folder: &Path, arguments: &[&str]) -> (i32, String) {
     let output = command_of(folder, &[&["db"], arguments].concat()).output().unwrap();
     let said = [output.stdout, output.stderr].concat();
@@ -37,17 +37,17 @@ async fn a_database_of_postgresql_is_made_beforehand_and_checked() {
     says(&["check"], 0, "Findings            0");
     server.stop();
 
-    // The servers' role may be another one, which makes nothing. This one every PostgreSQL has.
+    // Servers may use another role, which creates nothing. `pg_monitor` exists in every PostgreSQL.
     fs::write(folder.path().join("cluster.yaml"), text.replace("user: postgres", "user: pg_monitor")).unwrap();
     says(&["migrate", "--user", "postgres"], 0, "pg_monitor may read and write it");
     fs::write(folder.path().join("cluster.yaml"), text.replace("user: postgres", "user: nobody_such")).unwrap();
     says(&["migrate", "--user", "postgres"], 4, "role \"nobody_such\" does not exist");
 }
 
-/// The main database and that of its lists: all commands are about both.
+/// Every command covers both the main database and its visibility store.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_keyspace_is_made_with_its_lists_and_checked() {
-    // Where Cassandra cannot run, the tests of its store say so.
+async fn a_keyspace_is_created_with_its_visibility_store_and_checked() {
+    // If Cassandra cannot run here, the Cassandra store's tests report it.
     let Some((port, _users)) = find_service("cassandra", &["cassandra"]) else { return };
     let folder = tempfile::tempdir().unwrap();
     let keyspace = format!("perdure_beforehand_{}", std::process::id());
@@ -72,9 +72,13 @@ async fn a_keyspace_is_made_with_its_lists_and_checked() {
     };
     says(&["migrate"], 4, &["has no keyspace perdure_beforehand_", "make it with `perdure db create`"]);
     says(&["create", "--replicas", "datacenter1=3"], 2, &["1 in all, not 3; say how many"]);
-    says(&["create", "--dry-run"], 0, &["it would be made, with replicas: 1 in datacenter1", "lists.db has no schema"]);
+    says(
+        &["create", "--dry-run"],
+        0,
+        &["it would be created, with replicas: 1 in datacenter1", "lists.db has no schema"],
+    );
     let given = format!("was given schema version {known}");
-    says(&["create"], 0, &["was made, with replicas: 1 in datacenter1", &given, "lists.db was given"]);
+    says(&["create"], 0, &["was created, with replicas: 1 in datacenter1", &given, "lists.db was given"]);
     says(&["migrate"], 0, &["nothing to do"]);
     says(&["check"], 5, &["no server was ever started on it"]);
     let user = ["migrate", "--user", "admin", "--datastore", "visibility"];
@@ -82,7 +86,7 @@ async fn a_keyspace_is_made_with_its_lists_and_checked() {
 
     let server = Server::start(folder.path());
     run_workflow(&mut server.client().await).await;
-    says(&["check"], 0, &["Runs                1", "Rows of lists       1", "Findings            0"]);
+    says(&["check"], 0, &["Runs                1", "Visibility records  1", "Findings            0"]);
     server.stop();
     fs::remove_file(folder.path().join("lists.db")).unwrap();
     says(&["migrate", "--datastore", "visibility"], 0, &["lists.db was given schema"]);
@@ -107,7 +111,7 @@ fn a_configured_file_is_made_beforehand() {
         (&["migrate"], 0, "nothing to do".to_owned()),
         (&["create"], 0, "nothing to do".to_owned()),
         (&["migrate", "--user", "admin"], 2, "a file has no roles".to_owned()),
-        (&["migrate", "--datastore", "visibility"], 2, "lists live elsewhere".to_owned()),
+        (&["migrate", "--datastore", "visibility"], 2, "visibility is stored elsewhere".to_owned()),
     ] {
         let (actual, said) = db(folder.path(), arguments);
         assert!(actual == code && said.contains(&expected), "{arguments:?}: {actual}, {said}");

@@ -1,12 +1,14 @@
-//! `perdure start` as it is run: a static configuration, a database file, a workflow.
+//! End-to-end tests of `perdure start`: a static configuration, a database and a workflow.
 #![allow(clippy::unwrap_used, missing_docs)]
 
 mod archives;
 mod backup;
 mod binary;
 mod cluster;
+mod command_line;
 mod config_check;
 mod databases;
+mod reference;
 mod traces;
 
 use std::{
@@ -31,14 +33,13 @@ use perdure_proto::{
 use tonic::transport::Channel;
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient};
 
-// Tests run on several threads: one that waits for a process to stop blocks its own, and clients must hear meanwhile that
-// they are sent away.
+// Tests are multi-threaded: waiting for a process to stop blocks one thread, and clients must still handle the server's
+// GOAWAY meanwhile.
 
-/// How long a poll for a task that must come waits.
+/// Timeout of a poll for a task that is expected.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// A server's static configuration, in the shape of an operator's: two databases, every service, an archive that
-/// nobody uses. Ports are the system's choice.
+/// A typical static configuration: two databases, every service and an unused archive. The OS picks the ports.
 fn configuration(folder: &Path, history: u16) -> String {
     let folder = folder.display();
     format!(
@@ -87,11 +88,11 @@ dynamicConfigClient: {{filepath: {folder}/dynamic.yaml, pollInterval: 10s}}
     )
 }
 
-/// A process that ends with its test.
+/// A process that is killed when its test ends.
 struct Running(Child);
 
 impl Running {
-    /// Asks it to stop, as a supervisor does, and sees that it ends well.
+    /// Sends SIGTERM and asserts a clean exit.
     fn stop(&mut self) {
         let status = Command::new("kill").args(["-TERM", &self.0.id().to_string()]).status().unwrap();
         assert!(status.success());
@@ -108,7 +109,7 @@ impl Drop for Running {
 /// A running server.
 struct Server {
     child: Running,
-    /// Lines of its log up to the one that says where it serves.
+    /// Its log lines up to and including "serving".
     log: Vec<String>,
     address: String,
     metrics: String,
@@ -137,7 +138,7 @@ impl Server {
             address = field("serving");
             log.push(line);
         }
-        // Whatever it says later must find a reader.
+        // Keep draining the log, so that the pipe never fills.
         std::thread::spawn(move || lines.for_each(drop));
         Self { child, log, address: address.unwrap(), metrics: metrics.unwrap() }
     }
@@ -159,7 +160,7 @@ fn command(folder: &Path) -> Command {
     command_of(folder, &["start", "--namespace", "default"])
 }
 
-/// A command about the configuration in a folder.
+/// A command that uses the configuration in `folder`.
 fn command_of(folder: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_perdure"));
     command
@@ -170,8 +171,8 @@ fn command_of(folder: &Path, arguments: &[&str]) -> Command {
     command
 }
 
-/// A port to listen on. A connection to it has ended here, so for a minute the system gives it to nobody who asks for
-/// any port: neither to the next test nor to a client's connection.
+/// A free port. A closed connection leaves it in TIME_WAIT, so for a minute the OS does not assign it as an ephemeral
+/// port to another test or to a client.
 fn free_port() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -200,7 +201,7 @@ fn start_request(id: &str) -> ws::StartWorkflowExecutionRequest {
     }
 }
 
-/// Takes a workflow task, whosesoever it is, and completes that workflow.
+/// Polls any workflow task and completes that workflow.
 async fn complete_workflow(client: &mut WorkflowServiceClient<Channel>) {
     let namespace = "default".to_owned();
     let poll =
@@ -247,7 +248,7 @@ async fn a_workflow_runs_on_an_operators_configuration() {
     fs::write(folder.path().join("cluster.yaml"), configuration(folder.path(), history)).unwrap();
     fs::write(folder.path().join("dynamic.yaml"), "frontend.rps: [{value: 5000}]\n").unwrap();
     let server = Server::start(folder.path());
-    server.says("lists live in the main database");
+    server.says("visibility is stored in the main database");
     server.says("without effect in this release: global.pprof.port");
     server.says("rpcName has no effect: no release reads it any more");
     server.says("--allow-no-auth");
@@ -258,23 +259,23 @@ async fn a_workflow_runs_on_an_operators_configuration() {
     let cluster = client.get_cluster_info(ws::GetClusterInfoRequest::default()).await.unwrap().into_inner();
     assert_eq!((cluster.cluster_name.as_str(), cluster.history_shard_count), ("active", 4));
 
-    // Each service answers the probe that looks at it.
+    // Each service answers its health check.
     for service in ["", "temporal.api.workflowservice.v1.HistoryService"] {
         serves(history, service).await;
     }
     assert!(page(&server.metrics).contains("temporal_service_requests{"));
     server.stop();
 
-    // What the database was made with holds.
+    // The stored shard count wins over the configured one.
     let text = configuration(folder.path(), history).replace("numHistoryShards: 4", "numHistoryShards: 8");
     fs::write(folder.path().join("cluster.yaml"), text).unwrap();
     let server = Server::start(folder.path());
-    server.says("persistence.numHistoryShards is 8, and the database was made with 4, which hold");
+    server.says("persistence.numHistoryShards is 8, and the database was created with 4, which stays in effect");
     assert_eq!(status(&mut server.client().await).await, WorkflowExecutionStatus::Completed);
     server.stop();
 }
 
-/// Waits until a port of this machine says that a service serves.
+/// Waits until the health check on a local port reports `SERVING`.
 async fn serves(port: u16, service: &str) {
     let channel = Channel::from_shared(format!("http://127.0.0.1:{port}")).unwrap().connect().await.unwrap();
     let request = HealthCheckRequest { service: service.to_owned() };
@@ -282,7 +283,7 @@ async fn serves(port: u16, service: &str) {
     while told.message().await.unwrap().unwrap().status() != ServingStatus::Serving {}
 }
 
-/// What the metrics' address shows.
+/// Scrapes the metrics endpoint.
 fn page(address: &str) -> String {
     use std::io::{Read, Write};
     let mut stream = std::net::TcpStream::connect(address).unwrap();
@@ -292,17 +293,17 @@ fn page(address: &str) -> String {
     page
 }
 
-/// A PostgreSQL server for as long as this is held: its port.
+/// The port of a PostgreSQL server, and a lock that keeps it running.
 fn postgres() -> (String, fs::File) {
     service("postgres18", &["postgres", "18"])
 }
 
-/// A database server for as long as this is held: its port. See `tests/services`.
+/// The port of a database server, and a lock that keeps it running. See `tests/services`.
 fn service(name: &str, script: &[&str]) -> (String, fs::File) {
     find_service(name, script).unwrap()
 }
 
-/// The same; `None` where the machine lacks what it runs on.
+/// Like [`service`]; `None` if the server cannot run on this machine.
 fn find_service(name: &str, script: &[&str]) -> Option<(String, fs::File)> {
     const CANNOT_RUN: i32 = 3;
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
@@ -318,12 +319,12 @@ fn find_service(name: &str, script: &[&str]) -> Option<(String, fs::File)> {
     Some((String::from_utf8(started.stdout).unwrap().trim().to_owned(), users))
 }
 
-/// A configuration as an operator has it for PostgreSQL: two databases, of which neither is there yet.
+/// A typical configuration for PostgreSQL, with two databases that do not exist yet.
 fn on_postgresql(folder: &Path, port: &str, database: &str) -> String {
     on_server(folder, port, database, "postgres12_pgx\n        user: postgres", "{application_name: perdure}")
 }
 
-/// The same for a server that is named by plugin and user, and attributes.
+/// Like [`on_postgresql`], with the given plugin, user and connection attributes.
 fn on_server(folder: &Path, port: &str, database: &str, plugin: &str, attributes: &str) -> String {
     let text = configuration(folder, free_port())
         .replace("pluginName: sqlite", &format!("pluginName: {plugin}"))
@@ -354,12 +355,12 @@ async fn a_workflow_runs_on_mysql() {
     runs_a_workflow(folder.path(), &text).await;
 }
 
-/// Runs a workflow on a server of this configuration, which still knows it when it is started anew.
+/// Runs a workflow on a server with this configuration, and checks that it survives a restart.
 async fn runs_a_workflow(folder: &Path, text: &str) {
     fs::write(folder.join("dynamic.yaml"), "").unwrap();
     fs::write(folder.join("cluster.yaml"), text).unwrap();
     let server = Server::start(folder);
-    server.says("lists live in the main database");
+    server.says("visibility is stored in the main database");
     let mut client = server.client().await;
     run_workflow(&mut client).await;
     assert_eq!(status(&mut client).await, WorkflowExecutionStatus::Completed);
@@ -369,7 +370,7 @@ async fn runs_a_workflow(folder: &Path, text: &str) {
     server.stop();
 }
 
-/// A law may change, or a zone come, after the program was built.
+/// Time zone rules can change, and zones can be added, after the binary was built.
 #[tokio::test(flavor = "multi_thread")]
 async fn time_zones_are_those_of_the_folder_that_is_named() {
     let (folder, zones) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -381,7 +382,7 @@ async fn time_zones_are_those_of_the_folder_that_is_named() {
     fs::create_dir(zones.path().join("Mars")).unwrap();
     fs::write(zones.path().join("Mars/Base"), [&block, &block, b"\nXXX-5\n".as_slice()].concat()).unwrap();
     let server = Server::of(command(folder.path()).env("TZDIR", zones.path()));
-    server.says("time zones go by the system's rules");
+    server.says("using the system's time zone rules");
     let mut client = server.client().await;
     let start = |zone: &str| ws::StartWorkflowExecutionRequest {
         cron_schedule: format!("TZ={zone} 0 12 * * *"),
@@ -422,7 +423,7 @@ fn a_call_that_is_reset_for_its_authority_is_explained() {
 }
 
 #[test]
-fn a_database_that_is_away_is_waited_for() {
+fn an_unavailable_database_is_waited_for() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("dynamic.yaml"), "").unwrap();
     let away = free_port();
@@ -436,12 +437,12 @@ fn a_database_that_is_away_is_waited_for() {
     let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines().map(Result::unwrap);
     let waiting = lines.find(|line| line.contains("waiting for the database"));
     assert!(waiting.is_some_and(|line| line.contains(&format!("127.0.0.1:{away}"))));
-    // Whoever waits can be asked to stop.
+    // A signal stops a server that is waiting for its database.
     child.stop();
 }
 
 #[test]
-fn wrong_input_is_told_with_its_line_and_exit_code() {
+fn wrong_input_is_reported_with_its_line_and_exit_code() {
     let folder = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let taken = taken.local_addr().unwrap().port();

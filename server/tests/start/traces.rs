@@ -1,4 +1,4 @@
-//! Traces over OTLP, from a client's call to the store of another process.
+//! An OTLP trace from a client's call to the store call in another process.
 
 use std::{collections::BTreeMap, fs, net::SocketAddr, time::Duration};
 
@@ -19,7 +19,7 @@ use crate::{PATIENCE, Server, on_postgresql, postgres, start_request};
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const CLIENT: &str = "00f067aa0ba902b7";
 
-/// Takes spans as a collector does, each with the name and the process id of the service that it is of.
+/// A collector that reports each span with its service name and process id.
 struct Collector(mpsc::UnboundedSender<(String, String, Span)>);
 
 #[tonic::async_trait]
@@ -80,7 +80,7 @@ async fn a_clients_trace_goes_on_through_two_nodes() {
     start.metadata_mut().insert("traceparent", format!("00-{TRACE}-{CLIENT}-01").parse().unwrap());
     nodes[1].0.client().await.start_workflow_execution(start).await.unwrap();
 
-    // By service and name: what stands above each.
+    // Each span and its process id, by service and span name.
     let mut spans: BTreeMap<(String, String), (String, Span)> = BTreeMap::new();
     let mut wanted = vec![
         ("frontend", "temporal.api.workflowservice.v1.WorkflowService/StartWorkflowExecution"),

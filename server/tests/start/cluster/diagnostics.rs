@@ -1,4 +1,4 @@
-//! What operators are told when a node of a cluster is killed or misconfigured.
+//! What operators see when a node of a cluster is killed or misconfigured.
 
 use std::{
     fs,
@@ -22,7 +22,7 @@ struct Watched {
 }
 
 impl Watched {
-    /// `global` is a further line of that section.
+    /// `global` is an extra line for the `global` section.
     fn launch(port: &str, database: &str, global: &str, flags: &[&str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let text = on_postgresql(folder.path(), port, &format!("perdure_{database}_{}", std::process::id()));
@@ -39,7 +39,7 @@ impl Watched {
         Self { process, lines, folder }
     }
 
-    /// The next line whose message begins so.
+    /// The next line whose message starts with `beginning`.
     fn logs(&self, beginning: &str) -> Value {
         let mut lines = std::iter::repeat_with(|| self.lines.recv_timeout(PATIENCE).expect(beginning));
         lines.find(|line| line["message"].as_str().unwrap().starts_with(beginning)).unwrap()
@@ -74,7 +74,7 @@ fn a_killed_node_is_a_warning_and_a_stopped_one_is_not() {
     assert!(line["level"].as_str().unwrap().eq_ignore_ascii_case("warn"), "{line}");
 }
 
-/// Of a node without a frontend, which only other nodes can ask.
+/// The node has no frontend, so only its peers can query it.
 #[test]
 fn a_rejected_dynamic_configuration_is_a_problem_of_the_cluster() {
     let (port, _users) = postgres();
@@ -86,10 +86,10 @@ fn a_rejected_dynamic_configuration_is_a_problem_of_the_cluster() {
     let draft = history.folder.path().join("draft");
     fs::write(&draft, "frontend.rps: [{value: many}]").unwrap();
     fs::rename(draft, history.folder.path().join("dynamic.yaml")).unwrap();
-    history.logs("dynamic config not taken");
+    history.logs("dynamic config rejected");
     let (code, text) = check(&address);
     assert_eq!((code, text.matches("has rejected its dynamic configuration").count()), (Some(1), 1), "{text}");
-    assert!(text.contains("frontend.rps") && !text.contains("broken"), "{text}");
+    assert!(text.contains("frontend.rps") && !text.contains("violated"), "{text}");
 }
 
 /// `global.tls` with a CA of its own.
