@@ -640,11 +640,11 @@ mod tests {
 
     #[test]
     fn an_unwritable_database_is_not_retryable_for_clients() {
-        let refusal = ServiceError::not_stored("no room is left on its disk");
+        let refusal = ServiceError::not_stored("its disk is full");
         assert_eq!(refusal.kind.retry(), perdure_kernel::error::Retry::Yes, "the server itself tries again");
         let told = non_retryable(refusal.clone());
         assert_eq!(told.kind, ErrorKind::FailedPrecondition);
-        assert_eq!(told.message, "the database takes no writes now, nothing changed: no room is left on its disk");
+        assert_eq!(told.message, "the database takes no writes now, nothing changed: its disk is full");
         let both = ServiceError::multi_operation(vec![Some(refusal), Some(ServiceError::operation_aborted())]);
         let expected = ServiceError::multi_operation(vec![Some(told), Some(ServiceError::operation_aborted())]);
         assert_eq!(non_retryable(both), expected);

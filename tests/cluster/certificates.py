@@ -75,7 +75,7 @@ async def renewal(nodes: list[Node]) -> AsyncIterator[None]:
     """Waits until every node has taken over what was changed meanwhile."""
 
     def renewed(node: Node) -> dict[str, int]:
-        lines = [line for line in node.log.read_text().splitlines() if "new certificates are in force" in line]
+        lines = [line for line in node.log.read_text().splitlines() if "certificates reloaded" in line]
         return {of: sum(of in line for line in lines) for of in ('of="clients"', 'of="nodes"')}
 
     before = {node.host.address: renewed(node) for node in nodes}

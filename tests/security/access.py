@@ -287,7 +287,7 @@ async def main() -> int:
             said = running.log.read_text()
         secrets = [caller.token for caller in everybody if caller.token]
         assert not any(secret.split(".")[1] in said for secret in secrets), "the log shows a token"
-        assert "a call is refused" in said and "no TLS with a client" in said, said
+        assert "a call is refused" in said and "client TLS handshake failed" in said, said
         print(f"{len(everybody)} callers by {len(ask)} clients: {wrong} differences")
         return 1 if wrong else 0
 

@@ -80,8 +80,8 @@ def check_explain(folder: Path, configured: dict[str, Any], authorizer: Authoriz
     right, path = external["tls"], folder / "explain.yaml"
     call = "--method CountWorkflowExecutions --header X-Team=blue --peer-address 127.0.0.2"
     for changes, expected in [
-        ({"certFile": "", "keyFile": ""}, "does not answer"),
-        ({"serverName": "elsewhere"}, "another name"),
+        ({"certFile": "", "keyFile": ""}, "did not respond"),
+        ({"serverName": "elsewhere"}, "does not match the requested server name"),
         ({"rootCaFiles": [f"{folder}/certificates/clients-ca.pem"]}, "not trusted here"),
         ({}, "allowed"),
     ]:

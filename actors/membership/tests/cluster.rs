@@ -257,7 +257,7 @@ fn a_store_for_one_node_refuses_a_cluster() {
     run(async {
         let mut cluster = Cluster::on(Arc::new(OneNode(MemoryStore::new())));
         let refusal = cluster.start(0).await.unwrap_err();
-        assert!(refusal.message.contains("one node"), "{refusal}");
+        assert!(refusal.message.contains("single-node"), "{refusal}");
     });
 }
 

@@ -121,7 +121,11 @@ fn a_template_has_bounds() {
     assert!(rendered(&nested(8, "")).unwrap_err().contains("steps"));
     assert!(rendered(&nested(2, &"x".repeat(2000))).unwrap_err().contains("bytes"));
     assert!(rendered(&nested(100, "")).unwrap_err().contains("nested blocks or brackets"));
-    assert!(rendered(&format!("{{{{ {}1{} }}}}", "(".repeat(100), ")".repeat(100))).unwrap_err().contains("within"));
+    assert!(
+        rendered(&format!("{{{{ {}1{} }}}}", "(".repeat(100), ")".repeat(100)))
+            .unwrap_err()
+            .contains("nested blocks or brackets")
+    );
 }
 
 #[test]

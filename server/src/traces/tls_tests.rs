@@ -151,7 +151,7 @@ async fn spans_go_to_a_collector_with_certificates() {
     let (address, mut taken) = collector(certificates.of_collector("ours", true)).await;
     let [certificate, key] = shows("theirs");
     for (variables, expected) in [
-        (vec![trusts("theirs")], "signed by an authority that is not trusted here"),
+        (vec![trusts("theirs")], "signed by a CA that is not trusted here"),
         (vec![trusts("ours")], "CertificateRequired"),
         (vec![trusts("ours"), certificate, key], "UnknownCA"),
     ] {

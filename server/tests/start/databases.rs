@@ -70,7 +70,7 @@ async fn a_keyspace_is_created_with_its_visibility_store_and_checked() {
         assert_eq!(actual, code, "{arguments:?}: {said}");
         assert!(expected.iter().all(|expected| said.contains(expected)), "{arguments:?}: {said}");
     };
-    says(&["migrate"], 4, &["has no keyspace perdure_beforehand_", "make it with `perdure db create`"]);
+    says(&["migrate"], 4, &["has no keyspace perdure_beforehand_", "create it with `perdure db create`"]);
     says(&["create", "--replicas", "datacenter1=3"], 2, &["1 in all, not 3; say how many"]);
     says(
         &["create", "--dry-run"],
@@ -90,12 +90,12 @@ async fn a_keyspace_is_created_with_its_visibility_store_and_checked() {
     server.stop();
     fs::remove_file(folder.path().join("lists.db")).unwrap();
     says(&["migrate", "--datastore", "visibility"], 0, &["lists.db was given schema"]);
-    says(&["check"], 1, &["not_shown: ", "lists do not show it", "Findings            1"]);
+    says(&["check"], 1, &["not_shown: ", "its visibility record is missing", "Findings            1"]);
 
     write("system_auth", "cassandra");
-    says(&["migrate"], 5, &["keyspace system_auth is another program's"]);
+    says(&["migrate"], 5, &["keyspace system_auth belongs to another program"]);
     write(&keyspace, "wrong");
-    says(&["check"], 4, &["does not let cassandra in", "correct user and password"]);
+    says(&["check"], 4, &["rejected the login of cassandra", "correct user and password"]);
 }
 
 #[test]

@@ -105,7 +105,7 @@ async fn strange_requests_are_refused_in_words() {
         (start, "", "{\"identity\":\"\\ud800\"}", 400, "hex escape"),
         (start, "grpc-timeout: 99999999999999999999H\r\n", "", 400, "invalid grpc-timeout"),
         (start, "content-type: application/x-www-form-urlencoded\r\n", "a=b", 400, "expected"),
-        (start, "sec-fetch-site: cross-site\r\n", "{}", 403, "pages of other sites"),
+        (start, "sec-fetch-site: cross-site\r\n", "{}", 403, "cross-site browser requests"),
     ] {
         let answer = ask(&address, line, headers, body).await;
         let body = &body[..body.len().min(80)];

@@ -115,7 +115,7 @@ fn a_node_with_other_tls_settings_does_not_start_and_says_why() {
     }
     let newcomers = [
         ("tls", "", "it requires TLS, and this node has none"),
-        ("tls", &*other_ca, "the other side's certificate"),
+        ("tls", &*other_ca, "the peer's certificate"),
         ("plain", &*tls, "it has no TLS, and this node requires it"),
     ];
     for (mut node, cause) in
