@@ -9,16 +9,15 @@ use std::{
 };
 
 use clap::Args;
-use hyper_util::rt::TokioIo;
 use perdure_chaos::{
     cluster::{Cluster, Ended, Options, Plan, SAMPLES, enter, run as follow},
     summary::{Impact, Summary, violation_json},
 };
 use perdure_proto::{
-    api::workflowservice::DescribeNamespaceRequest,
+    api::{channel, workflowservice::DescribeNamespaceRequest},
     temporal::api::workflowservice::v1::workflow_service_client::WorkflowServiceClient,
 };
-use perdure_tls::{ClientSide, dial};
+use perdure_tls::{ClientSide, dialer};
 use serde_json::{Value, json};
 use tokio::task::LocalSet;
 use tonic::{
@@ -264,11 +263,6 @@ fn channel(address: &str, tls: Option<Arc<ClientSide>>) -> Result<Channel, Start
     let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|error| {
         StartError::Usage(format!("invalid --i-own-this-cluster {address:?}: it takes HOST:PORT ({error})"))
     })?;
-    let address = address.to_owned();
-    let dialled = tower::service_fn(move |_| {
-        let (address, tls) = (address.clone(), tls.clone());
-        async move { dial(&address, tls.as_deref()).await.map(TokioIo::new) }
-    });
     let endpoint = endpoint.connect_timeout(ANSWERS_WITHIN).http2_keep_alive_interval(KEEP_ALIVE);
-    Ok(endpoint.connect_with_connector_lazy(dialled))
+    Ok(channel::lazy(&endpoint, dialer(address.to_owned(), tls)))
 }

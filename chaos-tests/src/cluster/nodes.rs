@@ -8,19 +8,17 @@ use std::{
     time::Duration,
 };
 
-use hyper_util::rt::TokioIo;
 use perdure_proto::{
-    api::workflowservice::DescribeNamespaceRequest,
+    api::{channel, workflowservice::DescribeNamespaceRequest},
     temporal::api::workflowservice::v1::workflow_service_client::WorkflowServiceClient,
 };
-use perdure_tls::{ClientSide, dial};
+use perdure_tls::{ClientSide, dialer};
 use rustix::process::Signal;
 use tokio::{
     sync::Mutex,
     time::{Instant, sleep},
 };
 use tonic::transport::{Channel, Endpoint};
-use tower::service_fn;
 
 use super::{
     clocks::Clocks,
@@ -244,10 +242,6 @@ impl Node {
 /// A channel to a node that connects lazily.
 fn channel(address: Ipv4Addr, tls: Option<Arc<ClientSide>>) -> Channel {
     let address = format!("{address}:{PORT}");
-    let dialled = service_fn(move |_| {
-        let (address, tls) = (address.clone(), tls.clone());
-        async move { dial(&address, tls.as_deref()).await.map(TokioIo::new) }
-    });
     let endpoint = Endpoint::from_static("http://node").connect_timeout(ANSWERS_WITHIN);
-    endpoint.http2_keep_alive_interval(KEEP_ALIVE).connect_with_connector_lazy(dialled)
+    channel::lazy(&endpoint.http2_keep_alive_interval(KEEP_ALIVE), dialer(address, tls))
 }

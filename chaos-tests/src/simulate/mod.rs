@@ -24,9 +24,9 @@ use std::{
 };
 
 use futures::future::LocalBoxFuture;
-use hyper_util::rt::TokioIo;
 use perdure_kernel::{Random, Timestamp, invariants::InvariantViolation, random::SplitMix};
 use perdure_persistence::{SharedStore, memory::MemoryStore};
+use perdure_proto::api::channel;
 use perdure_rpc::transport::{Network, Transport};
 use perdure_runtime::{ActorSystem, lock};
 use tokio::{
@@ -34,7 +34,6 @@ use tokio::{
     time::{Instant, timeout},
 };
 use tonic::transport::{Channel, Endpoint};
-use tower::service_fn;
 
 pub use faults::Profile;
 pub use seeds::{Report, Seeds};
@@ -277,13 +276,13 @@ impl World {
     /// A channel from the client to a node that connects lazily.
     fn channel(&self, address: &str) -> Channel {
         let (client, address) = (self.network.node(CLIENT), address.to_owned());
-        let dialled = service_fn(move |_| {
+        let dialled = move || {
             let (client, address) = (Arc::clone(&client), address.clone());
-            async move { client.connect(&address).await.map(TokioIo::new) }
-        });
+            async move { client.connect(&address).await }
+        };
         // HTTP/2 expires reset streams by the real clock, which would make the handling of their late frames
         // nondeterministic.
         let endpoint = Endpoint::from_static("http://node").http2_reset_stream_duration(Duration::MAX);
-        endpoint.connect_with_connector_lazy(dialled)
+        channel::lazy(&endpoint, dialled)
     }
 }

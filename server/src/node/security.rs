@@ -114,7 +114,7 @@ impl Security {
                 let (keys, clock) = (Arc::clone(&keys), Arc::clone(&clock));
                 async move {
                     for failure in keys.refresh(clock.time_of_day()).await {
-                        warn!(failure, "token keys cannot be read; the previous ones stay in effect");
+                        warn!(failure, "failed to refresh token signing keys; keeping the previous keys");
                     }
                 }
                 .boxed()

@@ -2,13 +2,13 @@
 
 use std::{error::Error, sync::Arc, time::Duration};
 
-use perdure_proto::perdure::admin::v1::admin_service_client::AdminServiceClient;
+use perdure_proto::{api::channel, perdure::admin::v1::admin_service_client::AdminServiceClient};
 use perdure_tls::{dial, reason};
 use tonic::{
     Code, Request, Status,
     metadata::{Ascii, MetadataValue},
     service::{Interceptor, interceptor::InterceptedService},
-    transport::{Channel, Endpoint, Uri},
+    transport::{Channel, Endpoint},
 };
 
 use super::credentials::Credentials;
@@ -54,11 +54,7 @@ pub(super) async fn connect(address: &str, credentials: &Credentials) -> Result<
         Some(_) if error.kind() != std::io::ErrorKind::ConnectionRefused => failed(reason(&error)),
         _ => failed("nothing answers there; is it running, and is this its gRPC address?".to_owned()),
     })?;
-    let mut io = Some(hyper_util::rt::TokioIo::new(io));
-    let once = tower::service_fn(move |_uri: Uri| {
-        std::future::ready(io.take().ok_or_else(|| std::io::Error::from(std::io::ErrorKind::NotConnected)))
-    });
-    let channel = endpoint.connect_timeout(CONNECT_TIMEOUT).connect_with_connector(once).await;
+    let channel = channel::over(&endpoint.connect_timeout(CONNECT_TIMEOUT), io).await;
     let channel = channel.map_err(|error| refused(address, &Status::from_error(Box::new(error))))?;
     Ok(AdminServiceClient::with_interceptor(channel, Bearer(bearer)))
 }

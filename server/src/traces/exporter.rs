@@ -7,6 +7,7 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
     ExportTraceServiceRequest, trace_service_client::TraceServiceClient,
 };
 use perdure_outbound::{Clients, Proxies};
+use perdure_proto::api::channel;
 use prost::Message;
 use tokio::time::timeout;
 use tonic::{
@@ -123,7 +124,7 @@ fn client(settings: &Settings) -> Result<TraceServiceClient<Channel>, StartError
         .map_err(unusable)?
         .timeout(settings.timeout);
     let (address, tls, within) = (settings.endpoint.clone(), settings.tls.clone(), settings.connect_timeout);
-    let connect = tower::service_fn(move |_uri: Uri| {
+    let connect = move || {
         let (address, tls) = (address.clone(), tls.clone());
         async move {
             // If the reload fails, the previous certificates stay in effect.
@@ -131,12 +132,12 @@ fn client(settings: &Settings) -> Result<TraceServiceClient<Channel>, StartError
             let dialled = timeout(within, perdure_tls::dial(&address, tls.as_deref())).await;
             let failed = |kind, reason: String| io::Error::new(kind, reason);
             match dialled {
-                Ok(Ok(stream)) => Ok(hyper_util::rt::TokioIo::new(stream)),
+                Ok(Ok(stream)) => Ok(stream),
                 Ok(Err(error)) => Err(failed(error.kind(), perdure_tls::reason(&error))),
                 Err(_elapsed) => Err(failed(io::ErrorKind::TimedOut, "no connection was made in time".to_owned())),
             }
         }
-    });
-    let client = TraceServiceClient::new(endpoint.connect_with_connector_lazy(connect));
+    };
+    let client = TraceServiceClient::new(channel::lazy(&endpoint, connect));
     Ok(if settings.compressed { client.send_compressed(CompressionEncoding::Gzip) } else { client })
 }
