@@ -15,6 +15,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::Command,
+    sync::{Mutex, MutexGuard, PoisonError},
     time::Instant,
 };
 
@@ -55,6 +56,12 @@ fn run<W: AsRef<OsStr>>(words: &[W]) {
     assert!(status.success(), "{command:?}: {status}");
 }
 
+/// Serializes the tests whose chaos cluster may run without a network namespace, on fixed loopback addresses.
+fn loopback_cluster() -> MutexGuard<'static, ()> {
+    static IN_USE: Mutex<()> = Mutex::new(());
+    IN_USE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 fn sdk(part: &str) {
     run(&["tests/sdk/run.sh", part]);
 }
@@ -72,6 +79,7 @@ fn a_real_cluster_violates_no_invariant_while_a_node_dies() {
 #[test]
 #[ignore = "needs a built server"]
 fn nothing_acknowledged_is_lost_to_sigkill() {
+    let _exclusive = loopback_cluster();
     let folder = tempfile::tempdir().unwrap();
     let (perdure, report) = (program("PERDURE_BIN"), folder.path().join("report.html"));
     run(&[perdure.to_str().unwrap(), "chaos", "--plan", "kill-server", "--report", report.to_str().unwrap()]);

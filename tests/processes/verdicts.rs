@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use serde_json::{Value, json};
 
-use crate::{limited, program};
+use crate::{limited, loopback_cluster, program};
 
 /// Runs the program in `folder`. Returns its exit code, stdout and stderr.
 fn perdure(folder: &Path, arguments: &str) -> (i32, String, String) {
@@ -51,9 +51,9 @@ fn a_simulation_ends_with_a_verdict() {
 #[test]
 #[ignore = "needs a built server"]
 fn a_chaos_run_reports_the_impact_of_a_fault() {
+    let _exclusive = loopback_cluster();
     let folder = tempfile::tempdir().unwrap();
-    let plan =
-        "{database: file, nodes: 1, hosts: local, lasts: 6s, workflows: 30, faults: [{at: 1s, do: kill, lasts: 3s}]}";
+    let plan = "{database: file, nodes: 1, lasts: 6s, workflows: 30, faults: [{at: 1s, do: kill, lasts: 3s}]}";
     fs::write(folder.path().join("plan.yaml"), plan).unwrap();
     let (code, out, progress) = perdure(folder.path(), "chaos --plan plan.yaml -o json");
     assert_eq!(code, 0, "{out}{progress}");
