@@ -226,7 +226,7 @@ calls! {
         /// Internal: deletes a run. Returns true if the run existed. The deletion completes shortly afterwards.
         37 RemoveRun(RemoveRun) -> bool;
         /// Internal: rewrites the rows that are derived from the run's record.
-        38 RepairRun(RepairRun) -> ();
+        38 MendRun(RepairRun) -> ();
         /// Describes the shard itself. Answered immediately, whatever the shard is doing.
         39 DescribeShard(DescribeShard) -> ShardDescription;
         /// From a shard's previous owner to its new owner: the shard has been released.

@@ -60,7 +60,7 @@ pub(super) fn only_reads(job: &Job) -> bool {
             | C::PollUpdate(_) => true,
             C::RemoveRun(_)
             | C::ReturnTask(_)
-            | C::RepairRun(_)
+            | C::MendRun(_)
             | C::StartWorkflow(_)
             | C::SignalWithStart(_)
             | C::UpdateWithStart(_)

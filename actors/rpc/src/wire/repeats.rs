@@ -44,7 +44,7 @@ impl Idempotency for HistoryCall {
             | Self::UpdateActivityOptions(_)
             | Self::ResetSticky(_)
             | Self::RemoveRun(_)
-            | Self::RepairRun(_)
+            | Self::MendRun(_)
             | Self::AwaitHandOver(_)
             | Self::TakeOver(_) => true,
             // Read-only.

@@ -35,7 +35,7 @@ impl Shard {
         match call {
             // From the server itself.
             C::RemoveRun(ask) => self.remove_run(at, ask, ctx),
-            C::RepairRun(ask) => self.repair_run(at, ask),
+            C::MendRun(ask) => self.repair_run(at, ask),
             C::DescribeShard(ask) => ask.reply.send(Ok(self.describe(ctx.now()))),
             C::TakeOver(ask) => ask.reply.send(Ok(())),
             C::AwaitHandOver(ask) => ask.reply.send(Ok(())),
