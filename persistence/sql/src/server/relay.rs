@@ -62,6 +62,7 @@ async fn relay(mut driver: UnixStream, mut server: TcpStream) {
         pending().await
     };
     tokio::select! {
+        biased;
         () = requests => {}
         () = responses => {}
     }
