@@ -6,10 +6,12 @@ use futures::FutureExt;
 use perdure_kernel::{ErrorKind, ServiceError, ShardId, error::Retry};
 use perdure_persistence::Operation;
 use perdure_proto::api::{
+    common::WorkflowExecution,
     enums::{ParentClosePolicy, UpdateWorkflowExecutionLifecycleStage as Stage, WorkflowExecutionStatus as Status},
     history::history_event::Attributes,
     workflowservice as ws,
 };
+use perdure_rpc::{Address, other_workflows::ChildStart};
 use tokio::time::timeout;
 
 use crate::kit::*;
@@ -181,6 +183,32 @@ fn after_a_failover_reads_come_from_the_store_before_the_lease_check_returns() {
         cluster.node("a:1").events("order", "").await;
         assert_eq!(cluster.world.script.count(Operation::LoadExecution), loads + 1);
         cluster.world.script.release();
+    });
+}
+
+#[test]
+fn a_repeated_child_start_is_answered_only_after_a_lease_check() {
+    run(async {
+        let mut cluster = Cluster::new(1);
+        cluster.start("a:1", &["a:1"]).await;
+        let node = cluster.node("a:1");
+        let child = ChildStart {
+            request: *start_as("child", "parent:5"),
+            parent_namespace_id: String::new(),
+            parent_namespace: String::new(),
+            parent: WorkflowExecution::default(),
+            initiated_event_id: 5,
+            root: WorkflowExecution::default(),
+            time_skipping: None,
+        };
+        let ask =
+            || node.history.ask(Address::new(node.key("child"), ""), node.caller(), Box::new(child.clone()), None);
+        let run_id = ask().await.unwrap();
+        cluster.world.script.hold();
+        let mut repeated = Box::pin(ask());
+        assert!(timeout(secs(1), &mut repeated).await.is_err());
+        cluster.world.script.release();
+        assert_eq!(repeated.await.unwrap(), run_id);
     });
 }
 
