@@ -151,7 +151,8 @@ def accepted(entries: list[dict[str, str]], scenario: str, part: str, diff: list
 
 def report(names: list[str], expected: dict[str, Any], actual: dict[str, Any]) -> int:
     entries = load_accepted()
-    wrong = tolerated = 0
+    wrong: list[str] = []
+    tolerated = 0
     events = sum(
         len(part)
         for name in names
@@ -160,14 +161,14 @@ def report(names: list[str], expected: dict[str, Any], actual: dict[str, Any]) -
     )
     for name in names:
         if "error" in expected[name]:
-            wrong += 1
+            wrong.append(name)
             print(f"\n=== {name}: fails on the oracle: {expected[name]['error']}")
             continue
         for part, diff in differences(expected[name], actual[name]).items():
             if accepted(entries, name, part, diff):
                 tolerated += 1
                 continue
-            wrong += 1
+            wrong.append(name)
             print(f"\n=== {name}: {part}")
             print("\n".join(diff))
     for entry in entries:
@@ -175,7 +176,10 @@ def report(names: list[str], expected: dict[str, Any], actual: dict[str, Any]) -
             print(
                 f"accepted.toml: no such difference any more: {entry['scenario']} / {entry['part']}"
             )
-    print(f"\n{len(names)} scenarios, {events} events: {wrong} differences, {tolerated} accepted")
+    counts = f"{len(wrong)} differences, {tolerated} accepted"
+    print(f"\n{len(names)} scenarios, {events} events: {counts}")
+    if wrong:
+        print(f"differing: {', '.join(dict.fromkeys(wrong))}")
     return 1 if wrong else 0
 
 

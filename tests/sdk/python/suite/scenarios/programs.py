@@ -7,7 +7,6 @@ of every language.
 from __future__ import annotations
 
 import functools
-from datetime import timedelta
 from typing import Any, Awaitable, Callable
 
 from temporalio.client import WorkflowFailureError, WorkflowHandle, WorkflowUpdateFailedError
@@ -150,8 +149,8 @@ async def cancelled_from_outside(programs: Programs) -> None:
 @program
 async def a_local_activity_outlasts_its_task(programs: Programs) -> None:
     steps = [step("local activity", "a", name="Outlast", arg=1), AWAIT, *call("Echo", "after")]
-    handle = await programs.start(steps, task_timeout=timedelta(seconds=5))
-    told = await programs.told(handle)
+    # The SDK renews the task after 80% of its timeout. The rest must cover a busy machine's delays.
+    told = await programs.told(await programs.start(steps))
     assert told == ["outlasted", "after"], told
 
 

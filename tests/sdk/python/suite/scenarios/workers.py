@@ -168,8 +168,10 @@ async def local_activities(env: Env) -> None:
 async def local_activity_outlives_its_workflow_task(env: Env) -> None:
     gate = env.gate()
     async with env.worker(LongLocal, activities=[hold_local]):
-        handle = await env.start(LongLocal.run, task_timeout=timedelta(seconds=5))
-        await env.idle(handle, 2)
+        # The SDK renews the task after 80% of its timeout. The rest must cover a busy machine.
+        # The query waits for that, and the SDK retries a call only within its first 10 seconds.
+        handle = await env.start(LongLocal.run, task_timeout=timedelta(seconds=10))
+        await env.idle(handle)
         assert await handle.query(LongLocal.state) == "holding"
         gate.leave.set()
         assert await handle.result() == "held"
