@@ -72,7 +72,7 @@ impl Shard {
                 return false;
             }
             self.ownership = Ownership::Moved;
-            self.refusals.close();
+            self.held_responses.close();
             self.serving = None;
             self.parts.outage.works(self.parts.id);
             for (to, job) in self.take_back() {

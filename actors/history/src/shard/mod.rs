@@ -7,7 +7,7 @@
 //! | cached executions, their queued jobs and their visibility records | `memory`, `listed` |
 //! | the write batcher: pending writes, and the rows that are still needed | `batcher` |
 //! | the actor's messages | `message` |
-//! | job dispatch; reads and writes; the lease, its handover and read-only mode; time skipping | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `without_writes`, `rejections`, `time_skipping` |
+//! | job dispatch; reads and writes; the lease, its handover and read-only mode; time skipping | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `without_writes`, `lease_checks`, `time_skipping` |
 //! | trace spans | `spans` |
 //! | calls to executions, and the tasks and timers that they create | `calls`, `archetypes`, `immediate`, `timers`, `archives`, `visibility` |
 //! | the actor | here |
@@ -23,11 +23,11 @@ mod eviction;
 mod handover;
 mod immediate;
 mod lease;
+mod lease_checks;
 mod listed;
 mod load;
 mod memory;
 mod message;
-mod rejections;
 mod spans;
 mod time_skipping;
 mod timers;
@@ -54,8 +54,8 @@ use self::{
     handover::Ownership,
     immediate::{BatchTasks, Deliveries},
     lease::Claim,
+    lease_checks::HeldResponses,
     memory::{Memory, cache::Cache, job::Job, seeded},
-    rejections::HeldRejections,
     time_skipping::ClockReport,
     without_writes::only_reads,
 };
@@ -122,7 +122,7 @@ pub(crate) struct Shard {
     watchers: Watchers,
     waits: Waits,
     update_waiters: UpdateWaiters,
-    refusals: HeldRejections,
+    held_responses: HeldResponses,
     /// Pending reports to a time-skipping clock; `None` for any other clock.
     news: Option<ClockReport>,
     /// The reason why the store is read-only, if it is.
@@ -149,7 +149,7 @@ impl Shard {
             watchers: Watchers::default(),
             waits: Waits::default(),
             update_waiters: UpdateWaiters::default(),
-            refusals: HeldRejections::default(),
+            held_responses: HeldResponses::default(),
             news: parts.time.clone().map(ClockReport::new),
             no_writes: None,
             ownership: Ownership::Owned,
@@ -289,7 +289,7 @@ impl Actor for Shard {
             ShardMsg::Release => self.release(),
             ShardMsg::Trim => self.evict(),
             ShardMsg::Call(Addressed { address, call }) => {
-                let call = self.hold_refusals(self.recorded(&address, call), ctx);
+                let call = self.hold_rejections(self.recorded(&address, call), ctx);
                 self.accept(address, Job::Call(call), ctx);
             }
             ShardMsg::LeaseTaken(taken) => self.lease_taken(taken, ctx),
@@ -322,7 +322,7 @@ impl Actor for Shard {
             ShardMsg::TimeSkipped => return self.timer(ctx),
             ShardMsg::Answered => {}
         }
-        self.refuse_surely(ctx);
+        self.release_held_responses(ctx);
         self.deliver_visibility(ctx);
         self.tell_pending();
         self.arm_timer(ctx);
@@ -341,7 +341,7 @@ impl Actor for Shard {
         self.watchers.expire(now, &mut self.memory);
         self.waits.expire(now, &mut self.memory);
         self.expire_updates(now, ctx);
-        self.refuse_surely(ctx);
+        self.release_held_responses(ctx);
         self.tell_pending();
         self.arm_timer(ctx);
         self.stop_when_idle(ctx);

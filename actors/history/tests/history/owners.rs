@@ -1,6 +1,6 @@
 //! Shard movement: nodes that join, leave, crash or have different views.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt::Debug};
 
 use futures::FutureExt;
 use perdure_kernel::{ErrorKind, ServiceError, ShardId, error::Retry};
@@ -11,7 +11,7 @@ use perdure_proto::api::{
     history::history_event::Attributes,
     workflowservice as ws,
 };
-use perdure_rpc::{Address, other_workflows::ChildStart};
+use perdure_rpc::other_workflows::ChildStart;
 use tokio::time::timeout;
 
 use crate::kit::*;
@@ -187,9 +187,20 @@ fn after_a_failover_reads_come_from_the_store_before_the_lease_check_returns() {
 }
 
 #[test]
-fn a_repeated_child_start_is_answered_only_after_a_lease_check() {
+fn a_duplicate_is_acknowledged_only_after_a_lease_check() {
+    async fn check<R: Debug + 'static>(world: &World, send: impl Fn() -> Pending<R>) {
+        send().wait().await.unwrap();
+        world.script.hold();
+        let mut duplicate = send();
+        pass(secs(1)).await;
+        assert!(!duplicate.is_answered(), "{}", std::any::type_name::<R>());
+        world.script.release();
+        duplicate.wait().await.unwrap();
+    }
+
     run(async {
         let mut cluster = Cluster::new(1);
+        cluster.world.archetypes = tally::registry().into();
         cluster.start("a:1", &["a:1"]).await;
         let node = cluster.node("a:1");
         let child = ChildStart {
@@ -201,14 +212,11 @@ fn a_repeated_child_start_is_answered_only_after_a_lease_check() {
             root: WorkflowExecution::default(),
             time_skipping: None,
         };
-        let ask =
-            || node.history.ask(Address::new(node.key("child"), ""), node.caller(), Box::new(child.clone()), None);
-        let run_id = ask().await.unwrap();
-        cluster.world.script.hold();
-        let mut repeated = Box::pin(ask());
-        assert!(timeout(secs(1), &mut repeated).await.is_err());
-        cluster.world.script.release();
-        assert_eq!(repeated.await.unwrap(), run_id);
+        let world = &cluster.world;
+        check(world, || node.send("child", Box::new(child.clone()))).await;
+        check(world, || node.send("order", start_as("order", "first"))).await;
+        check(world, || node.send("order", signal("order", "once"))).await;
+        check(world, || node.tally("t", tally::Input::Read)).await;
     });
 }
 

@@ -92,4 +92,5 @@ names_current!(
     ws::PauseWorkflowExecutionRequest,
     ws::UnpauseWorkflowExecutionRequest,
     UpdateWithStart,
+    perdure_rpc::other_workflows::ChildStart,
 );

@@ -60,6 +60,8 @@ impl Shard {
                 let until = until.unwrap_or(patience);
                 self.waits.add(key, &mut executions.archetype_runs[index], until, ask, otherwise);
             }
+            // This may acknowledge a duplicate. A long poll that a commit has just woken cannot be one.
+            (Verdict::Reply(reply), _) if until.is_none() => self.respond_after_lease_check(ask.reply, Acted(reply)),
             // A state machine cannot change or wait for a run that does not exist.
             (
                 Verdict::Reply(reply)

@@ -134,7 +134,7 @@ impl Shard {
         }
         let Target { key, executions, index, .. } = target;
         match decision.transition {
-            None => reply.send(Ok(answer(decision.answer))),
+            None => self.respond_after_lease_check(reply, answer(decision.answer)),
             Some(transition) if transition.durability == Durability::InMemory => {
                 self.change_in_memory(&mut executions.runs[index], transition, ctx);
                 reply.send(Ok(answer(decision.answer)));

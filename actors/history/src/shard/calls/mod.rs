@@ -39,7 +39,7 @@ impl Shard {
             C::DescribeShard(ask) => ask.reply.send(Ok(self.describe(ctx.now()))),
             C::TakeOver(ask) => ask.reply.send(Ok(())),
             C::AwaitHandOver(ask) => ask.reply.send(Ok(())),
-            C::AwaitsWorker(ask) => self.tell_whether_awaited(at, &ask.request, ask.reply, ctx),
+            C::AwaitsWorker(ask) => self.tell_whether_awaited(at, &ask.request, ask.reply),
             C::ReturnTask(ask) => self.task_returned(at, ask),
 
             // To a non-workflow execution.

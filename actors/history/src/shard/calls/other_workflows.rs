@@ -33,7 +33,7 @@ impl Shard {
         &mut self,
         at: Place<'_>,
         ask: Ask<Box<ChildStart>, String>,
-        ctx: &mut Ctx<Self>,
+        ctx: &Ctx<Self>,
     ) {
         let Place { key, executions, found, .. } = at;
         let Ask { caller, request, reply, permit } = ask;
@@ -62,9 +62,7 @@ impl Shard {
             Some((_, Err(error))) => return reply.send(Err(error)),
             Some((index, Ok(Resolution::TerminateAndStart))) => Some(index),
             Some((index, Ok(Resolution::Repeat | Resolution::RepeatAttached | Resolution::UseExisting))) => {
-                // The parent stores this run id, so it must not come from a cache that a failover has outdated.
-                let run_id = executions.runs[index].state.run_id().to_owned();
-                return self.when_sure(Box::new(move |_, result, _| reply.send(result.map(|()| run_id))), ctx);
+                return self.respond_after_lease_check(reply, executions.runs[index].state.run_id().to_owned());
             }
         };
         let run_key = ExecutionKey { business: key.clone(), run_id: env.run_id().into() };

@@ -71,7 +71,7 @@ impl Shard {
         let current = executions.current_position().map(|index| &executions.runs[index].state);
         if let Some(run_id) = current.and_then(|current| reset::repeated(current, &ask.request)) {
             let run_id = run_id.to_owned();
-            return ask.reply.send(Ok(ws::ResetWorkflowExecutionResponse { run_id }));
+            return self.respond_after_lease_check(ask.reply, ws::ResetWorkflowExecutionResponse { run_id });
         }
         let point = ask.request.workflow_task_finish_event_id;
         let reading = Reading {

@@ -30,6 +30,7 @@ use super::{
 };
 use crate::shard::{
     Shard,
+    commit::AfterCommit,
     dispatch::{Place, Target},
     memory::{executions::Executions, run::Run},
 };
@@ -45,7 +46,7 @@ impl Shard {
         let namespace = Arc::clone(&caller.namespace);
         let current = found.map(|index| &executions.runs[index].state);
         if let Some(current) = current.filter(|current| continues_start(current, &request.request_id)) {
-            return reply.send(Ok(started_before(current, current.first_run_id(), &namespace)));
+            return self.respond_after_lease_check(reply, started_before(current, current.first_run_id(), &namespace));
         }
         let saved_request = self.saved_request(key, asked, &caller, &request);
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
@@ -79,13 +80,20 @@ impl Shard {
                 } else {
                     None
                 };
-                let Some(task) = task else { return reply.send(Ok(answer)) };
-                return task.send(self, &run.state.key, ctx, |task| reply.send(Ok(with_task(answer, task))));
+                let Some(task) = task else { return self.respond_after_lease_check(reply, answer) };
+                let run_key = run.state.key.clone();
+                let send: AfterCommit = Box::new(move |shard, checked, ctx| match checked {
+                    Ok(()) => task.send(shard, &run_key, ctx, |task| reply.send(Ok(with_task(answer, task)))),
+                    Err(error) => reply.send(Err(error)),
+                });
+                return self.after_lease_check(send, ctx);
             }
-            Ok(Resolution::RepeatAttached) => return reply.send(Ok(attached())),
+            Ok(Resolution::RepeatAttached) => return self.respond_after_lease_check(reply, attached()),
             Ok(Resolution::UseExisting) => {
                 let index = found.unwrap_or_default();
-                let Some(options) = request.on_conflict_options else { return reply.send(Ok(existing(false))) };
+                let Some(options) = request.on_conflict_options else {
+                    return self.respond_after_lease_check(reply, existing(false));
+                };
                 let answer = if options.attach_request_id { attached() } else { existing(false) };
                 let attachment = attachment(*request, options);
                 let decision = attach::decide(&executions.runs[index].state, attachment, &mut env);

@@ -204,7 +204,7 @@ impl Shard {
         if committing {
             self.batcher.after_last(Box::new(send));
         } else if offered_elsewhere {
-            self.when_sure(Box::new(send), ctx);
+            self.after_lease_check(Box::new(send), ctx);
         } else {
             send(self, Ok(()), ctx);
         }

@@ -65,11 +65,10 @@ impl Shard {
 
     /// Responds whether a task in matching's backlog still has to be delivered to a worker.
     pub(in crate::shard) fn tell_whether_awaited(
-        &mut self,
+        &self,
         at: Place<'_>,
         request: &AwaitsWorker,
         reply: Reply<ServiceResult<bool>>,
-        ctx: &mut Ctx<Self>,
     ) {
         let task = request.task.clone().unwrap_or_default();
         let records::QueuedTask { scheduled_event_id, attempt, stamp, .. } = task;
@@ -92,8 +91,8 @@ impl Shard {
         if awaited {
             return reply.send(Ok(true));
         }
-        // Matching will drop the task, so check the lease first.
-        self.when_sure(Box::new(move |_, result, _| reply.send(result.map(|()| false))), ctx);
+        // Matching will drop the task.
+        self.respond_after_lease_check(reply, false);
     }
 
     fn awaits_worker(&self, key: &BusinessKey, executions: &Executions, index: usize, task: &NewTask) -> bool {
