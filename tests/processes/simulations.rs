@@ -32,7 +32,7 @@ fn simulations_violate_no_invariant_and_are_deterministic() {
         assert!(!text.contains("called by no seed"), "{text}");
     }
     // These seeds once dispatched a workflow task to two workers.
-    for seed in ["71", "75", "78"] {
+    for seed in ["46", "71", "75", "78", "190"] {
         simulate(&["--faults", "restarts", "--seed", seed]);
     }
     let once = || events(simulate(&["--faults", "all", "--seed", "1", "--seeds", "4"]));

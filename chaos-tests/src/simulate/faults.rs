@@ -9,7 +9,10 @@ use perdure_runtime::lock;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{World, host::Host, store::StoreCondition};
-use crate::workload::reached::{Reached, unreached};
+use crate::workload::{
+    Workload,
+    reached::{Reached, unreached},
+};
 
 /// Interval between the starts of two faults, in milliseconds: the minimum and the random range above it.
 const PAUSE_MS: (u64, u64) = (300, 6000);
@@ -107,7 +110,13 @@ impl Profile {
 }
 
 /// Injects faults until `until`, and returns when all are reverted. Returns the names of those that took effect.
-pub(super) async fn inject(world: &Rc<World>, profile: Profile, mut random: SplitMix, until: Instant) -> Reached {
+pub(super) async fn inject(
+    world: &Rc<World>,
+    workload: &Workload,
+    profile: Profile,
+    mut random: SplitMix,
+    until: Instant,
+) -> Reached {
     let (faults, mut reached) = (profile.faults(), Reached::new());
     if faults.is_empty() {
         sleep_until(until).await;
@@ -128,7 +137,7 @@ pub(super) async fn inject(world: &Rc<World>, profile: Profile, mut random: Spli
         let fault = faults[usize::try_from(random.below(faults.len() as u64)).unwrap_or(0)];
         let lasts = Duration::from_millis(LASTS_MS.0 + random.below(LASTS_MS.1));
         let end = (Instant::now() + lasts).min(until);
-        in_flight.push(inject_one(world, fault, SplitMix::new(random.next_u64()), end));
+        in_flight.push(inject_one(world, workload, fault, SplitMix::new(random.next_u64()), end));
     }
     while let Some(ended) = in_flight.next().await {
         reached.extend(ended);
@@ -137,7 +146,13 @@ pub(super) async fn inject(world: &Rc<World>, profile: Profile, mut random: Spli
 }
 
 /// Injects and reverts one fault. Returns its name, or `None` if its node was down or already had a fault.
-async fn inject_one(world: &Rc<World>, fault: Fault, mut random: SplitMix, until: Instant) -> Option<String> {
+async fn inject_one(
+    world: &Rc<World>,
+    workload: &Workload,
+    fault: Fault,
+    mut random: SplitMix,
+    until: Instant,
+) -> Option<String> {
     let pick = |random: &mut SplitMix| {
         let index = random.below(world.hosts.len() as u64);
         Rc::clone(&world.hosts[usize::try_from(index).unwrap_or(0)])
@@ -147,6 +162,10 @@ async fn inject_one(world: &Rc<World>, fault: Fault, mut random: SplitMix, until
         Fault::Kill | Fault::Stop | Fault::Hold | Fault::Panic => {
             if !one.serves() || one.busy.replace(true) {
                 return None;
+            }
+            if world.hosts.iter().all(|host| Rc::ptr_eq(host, &one) || host.busy.get() || !host.serves()) {
+                // With no node to hand over to, the next owner cannot tell a graceful stop from a crash.
+                workload.allow_repeats_of_dispatched_tasks();
             }
             to_process(world, fault, &one, &mut random, until).await;
             one.busy.set(false);

@@ -221,7 +221,7 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
         async move { workload.run().await }
     });
     let until = began + options.rages;
-    let mut reached = faults::inject(&world, options.profile, SplitMix::new(random.next_u64()), until).await;
+    let mut reached = faults::inject(&world, &workload, options.profile, SplitMix::new(random.next_u64()), until).await;
     world.trace.say("all", "faults have ended");
     workload.hold_timers_to(if load.calm {
         TimerTolerance { since: BEGINS, within: CALM_TIMERS_WITHIN }

@@ -44,7 +44,7 @@ mod worker;
 
 use std::{
     cell::{Cell, RefCell},
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     future::Future,
     rc::Rc,
     time::Duration,
@@ -205,6 +205,11 @@ impl Workload {
     /// worker's call, so a workflow task that is dispatched twice becomes a violation.
     pub fn expect_planned_moves(&self) {
         self.0.ledger.borrow_mut().workflow_tasks.get_or_insert_default();
+    }
+
+    /// Exempts the workflow tasks dispatched so far from [`Self::expect_planned_moves`].
+    pub(crate) fn allow_repeats_of_dispatched_tasks(&self) {
+        self.0.ledger.borrow_mut().workflow_tasks.iter_mut().for_each(BTreeSet::clear);
     }
 
     /// Makes the audit check for late timers. The caller must know when the faults ended.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use perdure_kernel::Timestamp;
 
 use crate::{
-    AddRefusal, ForwardId, Forwarded, Output, PollId, QueueMachine, Role,
+    ForwardId, Forwarded, Output, PollId, QueueMachine, Role,
     settings::FORWARD_PAUSE,
     tasks::{Entry, Source},
 };
@@ -136,13 +136,12 @@ impl QueueMachine {
         polls.into_iter().chain(tasks).min()
     }
 
-    /// Ends all forwarded polls, and returns all forwarded tasks to their senders.
+    /// Ends all forwarded polls. Forwarded tasks from the backlog stay there for the next owner. The others wait for the
+    /// parent's response: it may have given them to a worker, and their senders must not offer them again.
     pub(crate) fn recall(&mut self, out: &mut Vec<Output>) {
         for poll in self.forwards.take_polls().into_keys() {
             out.push(Output::AnswerPollEmpty { poll });
         }
-        for entry in self.forwards.take_tasks().into_values() {
-            self.refuse(entry, AddRefusal::Stopping, out);
-        }
+        self.forwards.tasks.retain(|_, entry| entry.source.ask().is_some());
     }
 }

@@ -195,7 +195,7 @@ impl QueueMachine {
             limited,
             self.forward_wake(now),
             self.backlog_wake(),
-            (self.draining && !self.delivering.is_empty()).then_some(self.deliver_until),
+            (self.draining && self.is_delivering()).then_some(self.deliver_until),
             idle,
         ]
         .into_iter()
@@ -275,15 +275,21 @@ impl QueueMachine {
     /// Once the drain deadline passes, returns tasks that are still in flight to workers to their senders.
     fn give_up_deliveries(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         if self.draining && self.deliver_until <= now {
-            for entry in std::mem::take(&mut self.delivering).into_values() {
+            let forwarded = self.forwards.take_tasks().into_values();
+            for entry in std::mem::take(&mut self.delivering).into_values().chain(forwarded) {
                 self.refuse(entry, AddRefusal::Stopping, out);
             }
         }
     }
 
+    /// Whether a task is on its way to a worker, from here or through the parent.
+    fn is_delivering(&self) -> bool {
+        !self.delivering.is_empty() || self.forwards.tasks().next().is_some()
+    }
+
     /// True after [`Input::Drain`], once nothing is in flight.
     pub fn is_drained(&self) -> bool {
-        self.draining && self.starts.is_empty() && self.delivering.is_empty() && !self.backlog.is_writing()
+        self.draining && self.starts.is_empty() && !self.is_delivering() && !self.backlog.is_writing()
     }
 
     /// True once the partition has acquired its lease and surveyed its backlog.

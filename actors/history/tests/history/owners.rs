@@ -221,17 +221,19 @@ fn a_duplicate_is_acknowledged_only_after_a_lease_check() {
 }
 
 #[test]
-fn a_queue_that_has_moved_leaves_a_recent_start_to_its_last_owner() {
+fn a_moved_queue_does_not_repeat_a_workflow_task_from_its_backlog() {
     run(async {
         let mut cluster = Cluster::new(1);
         cluster.start("a:1", &["a:1"]).await;
         let node = cluster.node("a:1");
         node.ask("order", start("order")).await.unwrap();
         let task = cluster.world.matching.task().await;
-        let started = shared(node.take_workflow_task_as(&task, "queue-1:7").await.unwrap());
-        assert_eq!(node.take_workflow_task_as(&task, "queue-2:1").await.unwrap_err().kind, ErrorKind::Unavailable);
-        pass(secs(2)).await;
-        assert_eq!(shared(node.take_workflow_task_as(&task, "queue-2:1").await.unwrap()), started);
+        let started = node.take_workflow_task_as(&task, "queue-1:7").await.unwrap();
+        for _ in 0..2 {
+            assert_eq!(node.take_workflow_task_as(&task, "queue-2:1").await.unwrap_err().kind, ErrorKind::StaleTask);
+            pass(secs(4)).await;
+        }
+        node.decide(&started, vec![complete_workflow()]).await.unwrap();
     });
 }
 

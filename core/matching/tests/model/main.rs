@@ -10,8 +10,8 @@ use std::{sync::Arc, time::Duration};
 use perdure_kernel::Timestamp;
 use perdure_proto::records::QueuedTask;
 use perdure_task_queue::{
-    AskId, BacklogSurvey, Input, LevelSurvey, Output, PollId, Position, QueueMachine, Role, Settings, StartOutcome,
-    StoredTask,
+    AddRefusal, AskId, BacklogSurvey, Forwarded, Input, LevelSurvey, Output, PollId, Position, QueueMachine, Role,
+    Settings, StartOutcome, StoredTask,
 };
 use proptest::prelude::*;
 use world::{Faults, Step, World};
@@ -191,4 +191,33 @@ fn an_undelivered_task_is_returned_to_its_run() {
     let task = Arc::new(QueuedTask { start_request_id: "here:1".to_owned(), ..QueuedTask::default() });
     assert_eq!(out, [Output::Return { task, ask: Some(ask) }]);
     assert!(machine.is_drained());
+}
+
+/// The parent may have given the task to a worker. If the child rejected it now, its sender would offer it again.
+#[test]
+fn a_draining_child_waits_for_the_outcome_of_a_forwarded_task() {
+    let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
+    let ask = AskId(1);
+    for parent_responds in [true, false] {
+        let mut machine = QueueMachine::new(Role::Child, Settings::default(), now);
+        let mut handle = |at, input| {
+            let mut out = Vec::new();
+            machine.handle(at, input, &mut out);
+            out
+        };
+        handle(now, Input::Opened);
+        handle(now, Input::LeaseAcquired { range_id: 2 });
+        handle(now, Input::Surveyed(BacklogSurvey { levels: Vec::new() }));
+        let out = handle(now, Input::TaskAdded { ask, task: Arc::default(), until: None });
+        let [Output::ForwardTask { forward, .. }] = out[..] else { panic!("{out:?}") };
+        assert_eq!(handle(now, Input::Drain), []);
+        if parent_responds {
+            let out = handle(now, Input::TaskForwarded { forward, outcome: Forwarded::Done });
+            assert_eq!(out, [Output::AckAdd { ask }]);
+        } else {
+            let out = handle(now + Duration::from_secs(60), Input::Tick);
+            assert_eq!(out, [Output::RefuseAdd { ask, refusal: AddRefusal::Stopping }]);
+        }
+        assert!(machine.is_drained());
+    }
 }

@@ -17,7 +17,7 @@ use perdure_proto::{
     tokens,
 };
 use perdure_rpc::{
-    Ask, QueueKind,
+    Ask, QueueKind, TaskType,
     history::{QueryTaskStart, WithToken, WorkflowTaskStart},
 };
 use perdure_runtime::Ctx;
@@ -140,12 +140,8 @@ impl Shard {
         let Target { key, executions, index, asked } = target;
         let namespace = Arc::clone(&caller.namespace);
         let sticky_queue = (request.queue.kind == QueueKind::Sticky).then_some(&*request.queue.name);
-        let (run, now) = (&executions.runs[index], ctx.time_of_day());
-        let state = &run.state;
-        let request_id = match self.workflow_start_id(run, request.task.scheduled_event_id, &request.request_id, now) {
-            Ok(request_id) => request_id,
-            Err(error) => return reply.send(Err(error)),
-        };
+        let state = &executions.runs[index].state;
+        let request_id = self.start_id(state, TaskType::Workflow, request.task.scheduled_event_id, &request.request_id);
         let matched = Match {
             scheduled_event_id: request.task.scheduled_event_id,
             attempt: request.task.attempt,

@@ -1,10 +1,8 @@
 //! Hands workflow and activity tasks to matching.
 
-use std::time::Duration;
-
 use perdure_execution::workflow::{NewTask, WorkflowState};
 use perdure_kernel::{
-    Archetype, BusinessKey, ErrorKind, ExecutionKey, NamespaceId, ServiceError, ServiceResult, Timestamp, error::Retry,
+    Archetype, BusinessKey, ErrorKind, ExecutionKey, NamespaceId, ServiceResult, Timestamp, error::Retry,
 };
 use perdure_proto::{
     peer::{AwaitsWorker, ReturnTask},
@@ -21,13 +19,9 @@ use crate::shard::{
     Shard,
     batcher::immediate::{execution_key, stored_task},
     dispatch::{Place, Target},
-    memory::{executions::Executions, job::TaskResult, run::Run},
+    memory::{executions::Executions, job::TaskResult},
     message::ShardMsg,
 };
-
-/// How long the queue that started a workflow task has exclusive use of it. The new owner of a moved queue finds tasks
-/// in its backlog that the old owner has just started, and cannot tell whether the old owner is alive.
-const TAKE_OVER_AFTER: Duration = Duration::from_secs(1);
 
 impl Shard {
     /// Offers a task to matching.
@@ -50,14 +44,14 @@ impl Shard {
     /// Offers a task that a previous owner left, or whose namespace was unknown here, unless it is stale.
     pub(super) fn offer_if_awaited(&mut self, at: TaskContext<'_>, task: &NewTask, ctx: &mut Ctx<Self>) {
         // After a crash, a start may have been stored without a response. After a handover, the worker has the task.
-        let is_with_worker = matches!(task, NewTask::Workflow(_))
-            && self.claim.was_handed_over()
-            && at.executions.runs.get(at.index).is_some_and(|run| run.state.started_task().is_some());
+        let run = at.executions.runs.get(at.index).filter(|_| matches!(task, NewTask::Workflow(_)));
+        let start = run.and_then(|run| run.state.started_task()).map(|task| task.request_id.clone());
+        let is_with_worker = start.is_some() && self.claim.was_handed_over();
         if is_with_worker || !self.awaits_worker(at.key, at.executions, at.index, task) {
             self.batcher.immediate.finish(at.id);
         } else if self.task_caller(at.id, &at.key.namespace_id, ctx).is_some() {
-            if let (NewTask::Workflow(task), Some(run)) = (task, at.executions.runs.get_mut(at.index)) {
-                run.offered_twice = self.claim.was_handed_over().then_some(task.scheduled_event_id);
+            if let Some(start) = start {
+                self.batcher.immediate.go_on_with(at.id, start);
             }
             self.offer(at.id, ctx);
         }
@@ -129,9 +123,12 @@ impl Shard {
 
 /// Recovery of lost task starts.
 impl Shard {
-    /// The request id under which to start a task that was already started through a queue that has since gone away.
-    /// The queue's successor reuses the existing start where that is safe. Two workers may have the same workflow task,
-    /// because the first completion wins. An activity must be certain to have reached no worker.
+    /// The request id under which to start a task: the id of an existing start by another queue, if that start may be
+    /// taken over, and otherwise `asked`.
+    ///
+    /// A task that is still on offer has reached no worker. On a single node, another queue also means that the first
+    /// one has failed, so a workflow task is dispatched again: if two workers have it, the first completion wins. In a
+    /// cluster the queue may only have moved, and its backlog still lists tasks that workers are running.
     pub(in crate::shard) fn start_id<'a>(
         &self,
         state: &'a WorkflowState,
@@ -139,42 +136,20 @@ impl Shard {
         scheduled_event_id: i64,
         asked: &'a str,
     ) -> &'a str {
+        let may_repeat = task_type == TaskType::Workflow && !self.claim.is_shared();
         begun(state, task_type, scheduled_event_id)
             .filter(|begun| queue_of(begun) != queue_of(asked))
-            .filter(|_| task_type == TaskType::Workflow || self.is_on_offer(state, task_type, scheduled_event_id))
+            .filter(|_| may_repeat || self.is_on_offer(state, task_type, scheduled_event_id))
             .unwrap_or(asked)
-    }
-
-    /// The id under which a workflow task starts: [`Self::start_id`], unless a planned move explains the second copy. The queue that
-    /// has the start is alive then, and returns the task itself if it reaches no worker.
-    ///
-    /// # Errors
-    ///
-    /// `Unavailable`: the start is too recent to tell. The queue retries.
-    pub(in crate::shard) fn workflow_start_id<'a>(
-        &self,
-        run: &'a Run,
-        scheduled_event_id: i64,
-        asked: &'a str,
-        now: Timestamp,
-    ) -> ServiceResult<&'a str> {
-        if run.offered_twice == Some(scheduled_event_id) {
-            return Ok(asked);
-        }
-        let id = self.start_id(&run.state, TaskType::Workflow, scheduled_event_id, asked);
-        let is_recent = |task: &records::WorkflowTask| {
-            task.scheduled_event_id == scheduled_event_id
-                && Duration::from_nanos(now.as_nanos().abs_diff(task.started_time)) < TAKE_OVER_AFTER
-        };
-        if id != asked && self.claim.is_shared() && run.state.started_task().is_some_and(is_recent) {
-            return Err(ServiceError::unavailable("another task queue is delivering the workflow task"));
-        }
-        Ok(id)
     }
 
     /// Makes a task that matching returned keep its start request id. Otherwise the next queue could reuse that start
     /// only while the task is on offer, and would treat the task as done after storing it.
     fn keep_start(&mut self, id: i64) {
+        if self.claim.was_handed_over() && self.batcher.has_inherited(id) {
+            // The start may belong to the previous owner's offer, whose queue delivers or returns the task.
+            return;
+        }
         let Some(records::ImmediateTask { execution: Some(execution), task: Some(task), .. }) =
             self.batcher.immediate.get(id)
         else {

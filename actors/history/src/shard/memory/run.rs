@@ -52,8 +52,6 @@ pub(in crate::shard) struct Run {
     pub(in crate::shard) task_row: Option<i64>,
     /// Id of such a task that stays in the store until the start in `unsaved` is stored.
     pub(in crate::shard) kept_row: Option<i64>,
-    /// Scheduled event id of a workflow task that was offered again after a hand-over, so that two queues may have it.
-    pub(in crate::shard) offered_twice: Option<i64>,
 }
 
 /// Changes that are not stored yet.
@@ -83,7 +81,6 @@ impl Run {
             volatile_wake: None,
             task_row: None,
             kept_row: None,
-            offered_twice: None,
         }
     }
 
