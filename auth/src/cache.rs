@@ -14,15 +14,15 @@ const ANSWERS_MAX: usize = 10_000;
 
 /// Values with their expiry times.
 #[derive(Debug)]
-pub(crate) struct Cache<K, V>(RwLock<HashMap<K, (Timestamp, V)>>);
+pub(crate) struct ExpiringCache<K, V>(RwLock<HashMap<K, (Timestamp, V)>>);
 
-impl<K, V> Default for Cache<K, V> {
+impl<K, V> Default for ExpiringCache<K, V> {
     fn default() -> Self {
         Self(RwLock::default())
     }
 }
 
-impl<K: Hash + Eq, V: Clone> Cache<K, V> {
+impl<K: Hash + Eq, V: Clone> ExpiringCache<K, V> {
     pub(crate) fn get<Q: Hash + Eq + ?Sized>(&self, key: &Q, now: Timestamp) -> Option<V>
     where
         K: Borrow<Q>,
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn answers_hold_until_their_time_and_are_bounded() {
-        let (cache, at) = (Cache::<String, u32>::default(), Timestamp::from_nanos);
+        let (cache, at) = (ExpiringCache::<String, u32>::default(), Timestamp::from_nanos);
         cache.put("a".to_owned(), 1, at(10), at(0));
         assert_eq!((cache.get("a", at(9)), cache.get("a", at(10))), (Some(1), None));
         for number in 0..ANSWERS_MAX {

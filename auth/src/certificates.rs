@@ -11,10 +11,10 @@ const HOLDS: Duration = Duration::from_secs(3600);
 
 /// Maps a client certificate to claims.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Certificates;
+pub(crate) struct CertificateMapper;
 
 #[async_trait]
-impl ClaimMapper for Certificates {
+impl ClaimMapper for CertificateMapper {
     async fn claims(&self, info: &AuthInfo<'_>) -> Result<Arc<Claims>, AuthError> {
         let mut claims = Claims::default();
         claims.show(info.certificate);

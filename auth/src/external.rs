@@ -17,7 +17,9 @@ use tonic::{
 };
 use tonic_prost::ProstCodec;
 
-use crate::{AuthError, Authorizer, CallContext, CallTarget, Claims, Decision, cache::Cache, forwarded::Forwarded};
+use crate::{
+    AuthError, Authorizer, CallContext, CallTarget, Claims, Decision, cache::ExpiringCache, forwarded::HeaderSelector,
+};
 
 /// The call that is made.
 const CHECK: PathAndQuery = PathAndQuery::from_static("/envoy.service.auth.v3.Authorization/Check");
@@ -26,13 +28,13 @@ const CHECK: PathAndQuery = PathAndQuery::from_static("/envoy.service.auth.v3.Au
 pub struct External {
     channel: Channel,
     tls: Option<Arc<ClientSide>>,
-    forwarded: Forwarded,
+    forwarded: HeaderSelector,
     timeout: Duration,
     cache_for: Duration,
     clock: Arc<dyn Clock>,
     /// Decisions, keyed by the SHA-256 of the whole check request: any part may matter, and headers may be large or
     /// secret. Failures are not cached.
-    answers: Cache<Vec<u8>, bool>,
+    answers: ExpiringCache<Vec<u8>, bool>,
 }
 
 impl External {
@@ -57,11 +59,11 @@ impl External {
         Ok(Self {
             channel: channel::lazy(&endpoint, connect),
             tls,
-            forwarded: Forwarded::new(config),
+            forwarded: HeaderSelector::new(config),
             timeout: *config.timeout,
             cache_for: *config.cache_for,
             clock,
-            answers: Cache::default(),
+            answers: ExpiringCache::default(),
         })
     }
 
@@ -155,11 +157,11 @@ fn question(claims: Option<&Claims>, target: &CallTarget<'_>, call: &CallContext
     ];
     CheckRequest {
         attributes: Some(AttributeContext {
-            source: Some(Peer {
-                address: socket.map(|socket| Address { socket: Some(socket) }),
+            source: Some(EnvoyPeer {
+                address: socket.map(|socket| EnvoyAddress { socket: Some(socket) }),
                 principal: claims.subject.clone(),
             }),
-            request: Some(Request {
+            request: Some(EnvoyRequest {
                 http: Some(HttpRequest {
                     method: "POST".to_owned(),
                     headers: call.headers.clone(),
@@ -183,23 +185,23 @@ struct CheckRequest {
 #[derive(Clone, PartialEq, Message)]
 struct AttributeContext {
     #[prost(message, optional, tag = "1")]
-    source: Option<Peer>,
+    source: Option<EnvoyPeer>,
     #[prost(message, optional, tag = "4")]
-    request: Option<Request>,
+    request: Option<EnvoyRequest>,
     #[prost(btree_map = "string, string", tag = "10")]
     context: BTreeMap<String, String>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Peer {
+struct EnvoyPeer {
     #[prost(message, optional, tag = "1")]
-    address: Option<Address>,
+    address: Option<EnvoyAddress>,
     #[prost(string, tag = "4")]
     principal: String,
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Address {
+struct EnvoyAddress {
     #[prost(message, optional, tag = "1")]
     socket: Option<SocketAddress>,
 }
@@ -211,7 +213,7 @@ struct SocketAddress {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Request {
+struct EnvoyRequest {
     #[prost(message, optional, tag = "2")]
     http: Option<HttpRequest>,
 }
@@ -231,11 +233,11 @@ struct HttpRequest {
 #[derive(Clone, PartialEq, Message)]
 struct CheckResponse {
     #[prost(message, optional, tag = "1")]
-    status: Option<Status>,
+    status: Option<RpcStatus>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Status {
+struct RpcStatus {
     #[prost(int32, tag = "1")]
     code: i32,
 }

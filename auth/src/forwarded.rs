@@ -36,13 +36,13 @@ const WITHHELD: &[&str] = &[
 
 /// Selects headers by their names in lower case.
 #[derive(Debug)]
-pub(crate) struct Forwarded {
+pub(crate) struct HeaderSelector {
     patterns: Vec<String>,
     /// Further headers that carry credentials.
     pub(crate) credentials: Vec<String>,
 }
 
-impl Forwarded {
+impl HeaderSelector {
     pub(crate) fn new(config: &ExternalAuthorizer) -> Self {
         let configured = config.headers().map(|headers| headers.iter().map(|header| header.to_lowercase()).collect());
         Self { patterns: configured.unwrap_or_else(|| vec!["*".to_owned()]), credentials: Vec::new() }

@@ -16,7 +16,7 @@ use perdure_tls::{Certificate, ClientSide};
 
 use crate::{
     AuthError, AuthInfo, Authorizer, CallContext, CallTarget, ClaimMapper, Claims, Decision, External, Fetch, Keys,
-    Roles, Rules, Tokens, certificates::Certificates, external::client_side, permissions::Permissions,
+    Roles, Rules, Tokens, certificates::CertificateMapper, external::client_side, permissions::Permissions,
 };
 
 /// An embedding program's replacements for the built-in components.
@@ -47,12 +47,12 @@ pub struct Visitor {
     certificate: Option<Certificate>,
     /// It connected through a cluster-internal listener.
     trusted: bool,
-    known: Mutex<Option<Known>>,
+    known: Mutex<Option<CachedClaims>>,
 }
 
 /// The cached claims of the last call.
 #[derive(Debug)]
-struct Known {
+struct CachedClaims {
     token: Option<String>,
     extra: Option<String>,
     until: Timestamp,
@@ -123,7 +123,7 @@ impl Guard {
                 let found = keys.insert(Arc::new(Keys::new(sources, fetch)));
                 Arc::new(Tokens::new(config, Arc::clone(found), Arc::clone(clock))?)
             }
-            None => Arc::new(Certificates) as Arc<dyn ClaimMapper>,
+            None => Arc::new(CertificateMapper) as Arc<dyn ClaimMapper>,
         };
         let (token_header, extra_header) =
             (config.auth_header_name.to_lowercase(), config.auth_extra_header_name.to_lowercase());
@@ -208,7 +208,7 @@ impl Guard {
         let info = AuthInfo { token, extra, certificate: visitor.certificate.as_ref() };
         let claims = self.mapper.claims(&info).await.map_err(Refusal::failed)?;
         if !holds_for.is_zero() {
-            let known = Known {
+            let known = CachedClaims {
                 token: token.map(str::to_owned),
                 extra: extra.map(str::to_owned),
                 until: now + holds_for,

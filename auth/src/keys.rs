@@ -35,10 +35,10 @@ pub struct Keys {
     sources: Vec<String>,
     fetch: Arc<dyn Fetch>,
     all: ArcSwap<KeySet>,
-    read: Mutex<Read>,
+    read: Mutex<FetchedKeys>,
 }
 
-struct Read {
+struct FetchedKeys {
     of_sources: Vec<KeySet>,
     /// When the sources were last fetched.
     at: Option<Timestamp>,
@@ -47,7 +47,7 @@ struct Read {
 impl Keys {
     /// Keys of these sources; none before the first [`Keys::refresh`].
     pub fn new(sources: Vec<String>, fetch: Arc<dyn Fetch>) -> Self {
-        let read = Mutex::new(Read { of_sources: vec![KeySet::new(); sources.len()], at: None });
+        let read = Mutex::new(FetchedKeys { of_sources: vec![KeySet::new(); sources.len()], at: None });
         Self { sources, fetch, all: ArcSwap::default(), read }
     }
 
@@ -79,7 +79,7 @@ impl Keys {
         known()
     }
 
-    async fn read_again(&self, read: &mut Read, now: Timestamp) -> Vec<String> {
+    async fn read_again(&self, read: &mut FetchedKeys, now: Timestamp) -> Vec<String> {
         read.at = Some(now);
         let mut failures = Vec::new();
         for (source, known) in self.sources.iter().zip(&mut read.of_sources) {

@@ -11,10 +11,10 @@ use crate::{Access, AuthError, Authorizer, CallTarget, Claims, Decision, needed,
 /// Decides by a file of allow rules, which can be reloaded.
 pub struct Rules {
     path: String,
-    current: ArcSwap<Current>,
+    current: ArcSwap<LoadedRules>,
 }
 
-struct Current {
+struct LoadedRules {
     text: String,
     rules: AccessRules,
 }
@@ -26,7 +26,7 @@ impl Rules {
     ///
     /// The file is unreadable or invalid. The text has one line per problem.
     pub fn read(path: &str) -> Result<Self, String> {
-        let current = Current::read(path)?;
+        let current = LoadedRules::read(path)?;
         Ok(Self { path: path.to_owned(), current: ArcSwap::from_pointee(current) })
     }
 
@@ -36,7 +36,7 @@ impl Rules {
     ///
     /// As for [`Rules::read`]. The previous rules stay in effect.
     pub fn renew(&self) -> Result<bool, String> {
-        let fresh = Current::read(&self.path)?;
+        let fresh = LoadedRules::read(&self.path)?;
         let changed = fresh.text != self.current.load().text;
         if changed {
             self.current.store(Arc::new(fresh));
@@ -53,7 +53,7 @@ impl Rules {
     }
 }
 
-impl Current {
+impl LoadedRules {
     fn read(path: &str) -> Result<Self, String> {
         let unreadable = |error: &dyn fmt::Display| format!("the rules {path} cannot be read: {error}");
         let bytes = fs::read(path).map_err(|error| unreadable(&error))?;

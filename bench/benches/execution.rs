@@ -15,7 +15,7 @@ use perdure_execution::{
     workflow::{
         NewRun, NewTask, Signal, Transition, WorkflowState,
         calls::{heartbeat, signal, start_activity, start_task, task_completed},
-        commands::Neighbours,
+        commands::TargetNamespaces,
     },
 };
 use perdure_kernel::{ExecutionKey, Namespace, NamespaceId, Timestamp, random::SplitMix};
@@ -154,7 +154,7 @@ fn complete(world: &World, state: &WorkflowState, commands: Vec<Command>) -> Tra
     };
     let request = RespondWorkflowTaskCompletedRequest { commands, ..Default::default() };
     world
-        .decide(|env| task_completed::decide(state, &token, request, &Neighbours::default(), env))
+        .decide(|env| task_completed::decide(state, &token, request, &TargetNamespaces::default(), env))
         .unwrap()
         .transition
         .unwrap()

@@ -14,7 +14,7 @@ use tonic::{
 };
 
 pub use perdure_chaos::workload::calls::{
-    Answer, POLL, RETRY_PAUSE, SHORT_CALL, WAIT as WAIT_FOR_CLOSE, until_acknowledged, with_deadline,
+    CallOutcome, POLL, RETRY_PAUSE, SHORT_CALL, WAIT as WAIT_FOR_CLOSE, until_acknowledged, with_deadline,
 };
 
 use crate::credentials::{Bearer, Credentials};

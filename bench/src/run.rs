@@ -95,7 +95,7 @@ struct Launch {
 }
 
 /// A thread's status message to the run.
-enum Told {
+enum ThreadStatus {
     /// The thread has connected.
     Ready,
     /// All its operations have ended.
@@ -187,11 +187,11 @@ fn sleep_until(instant: Instant) {
     thread::sleep(instant.saturating_duration_since(Instant::now()));
 }
 
-fn wait_for_all(told: &mpsc::Receiver<Told>, threads: u32) -> Result<(), String> {
+fn wait_for_all(told: &mpsc::Receiver<ThreadStatus>, threads: u32) -> Result<(), String> {
     for _ in 0..threads {
         match told.recv() {
-            Ok(Told::Ready | Told::Finished) => {}
-            Ok(Told::Failed(reason)) => return Err(reason),
+            Ok(ThreadStatus::Ready | ThreadStatus::Finished) => {}
+            Ok(ThreadStatus::Failed(reason)) => return Err(reason),
             Err(_) => return Err("a thread of the load tool ended early".to_owned()),
         }
     }
@@ -204,7 +204,7 @@ struct ThreadPart {
     options: Arc<LoadOptions>,
     task_queue: Arc<str>,
     next: Arc<AtomicU64>,
-    tell: mpsc::Sender<Told>,
+    tell: mpsc::Sender<ThreadStatus>,
 }
 
 impl ThreadPart {
@@ -216,7 +216,7 @@ impl ThreadPart {
         };
         outcome.unwrap_or_else(|reason| {
             // The send fails only if the run has already moved on without this thread.
-            let _ = tell.send(Told::Failed(reason));
+            let _ = tell.send(ThreadStatus::Failed(reason));
             Tally::default()
         })
     }
@@ -229,7 +229,7 @@ impl ThreadPart {
         let connections = Connections::for_streams(&options.address, &options.credentials, streams)?;
         let ready = connections.wait_ready(&options.namespace, READY_PAUSE, READY_WITHIN).await;
         ready.map_err(|status| format!("{} does not serve: {}", options.address, status.message()))?;
-        let _ = tell.send(Told::Ready);
+        let _ = tell.send(ThreadStatus::Ready);
         let Ok(Launch { at, window, mut all_finished }) = launched.await else { return Ok(Tally::default()) };
 
         let tally = SharedTally::default();
@@ -254,7 +254,7 @@ impl ThreadPart {
         while let Some(ended) = starters.join_next().await {
             ended.map_err(|error| format!("a starter failed: {error}"))?;
         }
-        let _ = tell.send(Told::Finished);
+        let _ = tell.send(ThreadStatus::Finished);
         // This channel signals only by closing.
         let _ = all_finished.changed().await;
         drop(polls);

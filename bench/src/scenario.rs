@@ -18,7 +18,7 @@ use perdure_proto::api::{
 use tonic::Status;
 
 use crate::{
-    client::{Answer, Rpc, SHORT_CALL, WAIT_FOR_CLOSE, until_acknowledged, with_deadline},
+    client::{CallOutcome, Rpc, SHORT_CALL, WAIT_FOR_CLOSE, until_acknowledged, with_deadline},
     messages::{self, is},
     options::LoadOptions,
     run::ThreadContext,
@@ -115,7 +115,7 @@ fn signal_name(event: &HistoryEvent) -> Option<&str> {
 async fn start(context: &ThreadContext, rpc: &Rpc, workflow_id: &str) -> Option<String> {
     let request = messages::start(&context.options.namespace, workflow_id, &context.task_queue);
     let given_up = Instant::now() + LOST_AFTER;
-    let Answer { result, .. } = until_acknowledged(
+    let CallOutcome { result, .. } = until_acknowledged(
         given_up,
         |status| context.tally.lock().error("StartWorkflowExecution", status),
         |_| {

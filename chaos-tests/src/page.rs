@@ -16,8 +16,8 @@ use std::{
 use perdure_kernel::invariants::InvariantViolation;
 
 use crate::summary::{Impact, Summary};
-use lane::{Item, Writing};
-use window::{LEFT, RIGHT, WIDTH, Window, clock};
+use lane::{LabelMode, LaneItem};
+use window::{LEFT, RIGHT, TimeRange, WIDTH, clock};
 
 /// The most lanes that are drawn.
 const LANES_MAX: usize = 40;
@@ -42,7 +42,7 @@ const GAP: f64 = 10.0;
 
 /// The content of a report. Times count from the start of the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Page {
+pub struct ReportPage {
     /// The heading.
     pub title: String,
     /// Names and values for the header.
@@ -50,11 +50,11 @@ pub struct Page {
     /// Point events.
     pub events: Vec<Mark>,
     /// Faults and other events with a duration.
-    pub spans: Vec<Span>,
+    pub spans: Vec<FaultSpan>,
     /// The calls of the workload.
-    pub calls: Vec<Call>,
+    pub calls: Vec<ClientCall>,
     /// Traffic between lanes.
-    pub messages: Vec<Message>,
+    pub messages: Vec<Transfer>,
     /// Invariant violations. Events that mention the subject of one are highlighted.
     pub broken: Vec<InvariantViolation>,
 }
@@ -72,7 +72,7 @@ pub struct Mark {
 
 /// A fault, from its beginning to its end.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Span {
+pub struct FaultSpan {
     /// When it began.
     pub from: Duration,
     /// When it ended.
@@ -85,7 +85,7 @@ pub struct Span {
 
 /// A call that a client made.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Call {
+pub struct ClientCall {
     /// When it began.
     pub at: Duration,
     /// The callee or the caller.
@@ -98,7 +98,7 @@ pub struct Call {
 
 /// Bytes that were delivered, or a failed attempt to reach a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Message {
+pub struct Transfer {
     /// When it was recorded.
     pub at: Duration,
     /// The sender.
@@ -111,7 +111,7 @@ pub struct Message {
     pub arrived: bool,
 }
 
-impl Page {
+impl ReportPage {
     /// The page as HTML.
     pub fn html(&self, summary: &Summary) -> String {
         let title = escaped(&self.title);
@@ -126,15 +126,15 @@ impl Page {
             self.key(),
         );
         let lanes = self.lanes();
-        let whole = Window { from: 0.0, to: self.end() };
-        let (picture, unwritten) = self.picture(&lanes, whole, Writing::Texts);
+        let whole = TimeRange { from: 0.0, to: self.end() };
+        let (picture, unwritten) = self.picture(&lanes, whole, LabelMode::Texts);
         if unwritten == 0 {
             page.push_str(&picture);
         } else {
-            page.push_str(&self.picture(&lanes, whole, Writing::BrokenOnly).0);
+            page.push_str(&self.picture(&lanes, whole, LabelMode::BrokenOnly).0);
             for part in whole.parts((2 + unwritten / TEXTS_A_PART).min(PARTS_MAX)) {
                 page.push_str(&format!("<h2>{} to {}</h2>\n", clock(part.from), clock(part.to)));
-                page.push_str(&self.picture(&lanes, part, Writing::Texts).0);
+                page.push_str(&self.picture(&lanes, part, LabelMode::Texts).0);
             }
         }
         page.push_str(&self.list());
@@ -198,24 +198,29 @@ impl Page {
     }
 
     /// The items of each lane.
-    fn lanes(&self) -> BTreeMap<Name<'_>, Vec<Item<'_>>> {
+    fn lanes(&self) -> BTreeMap<LaneName<'_>, Vec<LaneItem<'_>>> {
         let abouts: BTreeSet<&str> = self.broken.iter().take(BROKEN_MAX).map(|broken| broken.about.as_str()).collect();
         let is_broken = |text: &str| abouts.iter().any(|about| mentions(text, about));
-        let mut lanes: BTreeMap<Name<'_>, Vec<Item<'_>>> = BTreeMap::new();
-        for Span { from, to, lane, text } in &self.spans {
+        let mut lanes: BTreeMap<LaneName<'_>, Vec<LaneItem<'_>>> = BTreeMap::new();
+        for FaultSpan { from, to, lane, text } in &self.spans {
             let (from, to) = (from.as_secs_f64(), to.as_secs_f64());
-            let item = Item { from, to: Some(to.max(from)), text, broken: is_broken(text) };
-            lanes.entry(Name::of(lane)).or_default().push(item);
+            let item = LaneItem { from, to: Some(to.max(from)), text, broken: is_broken(text) };
+            lanes.entry(LaneName::of(lane)).or_default().push(item);
         }
         for Mark { at, lane, text } in &self.events {
-            let item = Item { from: at.as_secs_f64(), to: None, text, broken: is_broken(text) };
-            lanes.entry(Name::of(lane)).or_default().push(item);
+            let item = LaneItem { from: at.as_secs_f64(), to: None, text, broken: is_broken(text) };
+            lanes.entry(LaneName::of(lane)).or_default().push(item);
         }
         lanes
     }
 
     /// Draws a time window. Also returns the number of labels that did not fit.
-    fn picture(&self, lanes: &BTreeMap<Name<'_>, Vec<Item<'_>>>, window: Window, writing: Writing) -> (String, usize) {
+    fn picture(
+        &self,
+        lanes: &BTreeMap<LaneName<'_>, Vec<LaneItem<'_>>>,
+        window: TimeRange,
+        writing: LabelMode,
+    ) -> (String, usize) {
         let (mut below, mut above, mut y, mut unwritten) = (String::new(), String::new(), window::AXIS, 0);
         if !self.calls.is_empty() {
             let (drawn, height) = chart::draw(&self.calls, window, y);
@@ -294,13 +299,13 @@ fn impact_table(faults: &[Impact]) -> String {
 
 /// A lane's name. `node-10` comes after `node-9`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Name<'a> {
+struct LaneName<'a> {
     kind: &'a str,
     number: Option<u64>,
     whole: &'a str,
 }
 
-impl<'a> Name<'a> {
+impl<'a> LaneName<'a> {
     fn of(whole: &'a str) -> Self {
         let kind = whole.trim_end_matches(|letter: char| letter.is_ascii_digit());
         Self { kind, number: whole[kind.len()..].parse().ok(), whole }
@@ -353,7 +358,7 @@ mod tests {
 
     #[test]
     fn an_empty_page_renders() {
-        let page = Page::default().html(&Summary::default());
+        let page = ReportPage::default().html(&Summary::default());
         assert!(page.contains("No invariant was violated"));
         assert!(!page.contains("NaN") && !page.contains("inf"));
     }
@@ -361,9 +366,10 @@ mod tests {
     #[test]
     fn a_failed_run_shows_its_error_and_the_impact_of_its_faults() {
         let fault =
-            Span { from: Duration::ZERO, to: Duration::ZERO, lane: "node-1".to_owned(), text: "<b>".to_owned() };
+            FaultSpan { from: Duration::ZERO, to: Duration::ZERO, lane: "node-1".to_owned(), text: "<b>".to_owned() };
         let faults = vec![Impact { fault, failed_calls: 7, longest_outage: Duration::from_millis(2500) }];
-        let html = Page::default().html(&Summary { faults, error: Some("stopped".to_owned()), checked: Vec::new() });
+        let html =
+            ReportPage::default().html(&Summary { faults, error: Some("stopped".to_owned()), checked: Vec::new() });
         assert!(html.contains("<p class=\"verdict bad\">The run failed: stopped</p>"));
         assert!(html.contains("<td>node-1<td>&lt;b&gt;<td>7<td>2.5 s"));
     }
@@ -371,18 +377,18 @@ mod tests {
     #[test]
     fn untrusted_text_is_escaped() {
         let evil = "</title><script>alert('1')</script>\n\"&";
-        let page = Page {
+        let page = ReportPage {
             title: evil.to_owned(),
             facts: vec![(evil.to_owned(), evil.to_owned())],
             events: vec![at(1.0, evil, evil)],
-            spans: vec![Span {
+            spans: vec![FaultSpan {
                 from: Duration::ZERO,
                 to: Duration::from_secs(1),
                 lane: evil.to_owned(),
                 text: evil.to_owned(),
             }],
             calls: Vec::new(),
-            messages: vec![Message {
+            messages: vec![Transfer {
                 at: Duration::ZERO,
                 from: evil.to_owned(),
                 to: evil.to_owned(),
@@ -399,7 +405,8 @@ mod tests {
     #[test]
     fn the_subject_of_a_violation_is_highlighted() {
         let events = vec![at(1.0, "client", "order-17 was started"), at(2.0, "client", "order-1 was started")];
-        let html = Page { events, broken: vec![lost("order-1")], ..Page::default() }.html(&Summary::default());
+        let html =
+            ReportPage { events, broken: vec![lost("order-1")], ..ReportPage::default() }.html(&Summary::default());
         let marked: Vec<&str> = html.split("<g>").filter(|mark| mark.contains("tick bad")).collect();
         assert_eq!(marked.len(), 1);
         assert!(marked[0].contains("order-1 was started"));
@@ -408,15 +415,15 @@ mod tests {
 
     #[test]
     fn page_size_is_bounded() {
-        let (mut page, text) = (Page::default(), "x".repeat(500));
+        let (mut page, text) = (ReportPage::default(), "x".repeat(500));
         for number in 0..10_000_u32 {
             let lane = format!("node-{}", number % 50);
             let (from, mark) = (Duration::from_millis(number.into()), at(f64::from(number) / 1000.0, &lane, &text));
             page.events.push(mark);
-            page.spans.push(Span { from, to: from * 2, lane: lane.clone(), text: text.clone() });
-            page.calls.push(Call { at: from, lane: lane.clone(), took: from, ok: number.is_multiple_of(3) });
+            page.spans.push(FaultSpan { from, to: from * 2, lane: lane.clone(), text: text.clone() });
+            page.calls.push(ClientCall { at: from, lane: lane.clone(), took: from, ok: number.is_multiple_of(3) });
             let to = format!("node-{}", number % 49);
-            page.messages.push(Message { at: from, from: lane, to, bytes: number.into(), arrived: true });
+            page.messages.push(Transfer { at: from, from: lane, to, bytes: number.into(), arrived: true });
             page.broken.push(lost("order-1"));
         }
         let length = page.html(&Summary::default()).len();
@@ -425,7 +432,7 @@ mod tests {
 
     #[test]
     fn lanes_are_in_the_order_of_their_numbers() {
-        let mut names = ["node-10", "store", "node-9", "client", "node-99999999999999999999"].map(Name::of);
+        let mut names = ["node-10", "store", "node-9", "client", "node-99999999999999999999"].map(LaneName::of);
         names.sort();
         let names = names.map(|name| name.whole);
         assert_eq!(names, ["client", "node-99999999999999999999", "node-9", "node-10", "store"]);

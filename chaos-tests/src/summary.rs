@@ -5,7 +5,7 @@ use std::time::Duration;
 use perdure_kernel::invariants::{Invariant, InvariantViolation};
 use serde_json::{Value, json};
 
-use crate::page::Span;
+use crate::page::FaultSpan;
 
 /// How long after its end a fault is still held responsible for failed calls, unless another fault begins first.
 const RECOVERY: Duration = Duration::from_secs(30);
@@ -25,7 +25,7 @@ pub struct Summary {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Impact {
     /// The fault.
-    pub fault: Span,
+    pub fault: FaultSpan,
     /// Attempts that failed with a retryable error.
     pub failed_calls: usize,
     /// The longest time that one request went unanswered, including its retries.
@@ -43,8 +43,8 @@ pub(crate) struct Stall {
 }
 
 /// Attributes stalls to the faults during or shortly after which they happened.
-pub(crate) fn impacts(faults: &[Span], stalls: &[Stall]) -> Vec<Impact> {
-    let impact = |fault: &Span| {
+pub(crate) fn impacts(faults: &[FaultSpan], stalls: &[Stall]) -> Vec<Impact> {
+    let impact = |fault: &FaultSpan| {
         let later = faults.iter().map(|other| other.from).filter(|from| *from > fault.to);
         let end = later.fold(fault.to + RECOVERY, Duration::min);
         let overlapping = stalls.iter().filter(|stall| stall.until >= fault.from && stall.since < end);
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn stalls_count_for_a_fault_until_the_next_fault_or_the_end_of_recovery() {
         let at = Duration::from_secs;
-        let fault = |from, to| Span { from: at(from), to: at(to), lane: String::new(), text: String::new() };
+        let fault = |from, to| FaultSpan { from: at(from), to: at(to), lane: String::new(), text: String::new() };
         let stall = |since, until, failed| Stall { since: at(since), until: at(until), failed };
         let stalls = [
             // Before any fault.

@@ -4,11 +4,11 @@ use perdure_api::RPCS;
 
 use crate::{
     keys::nearest,
-    node::Node,
+    node::YamlNode,
     problem::{Cause, Position, Problem, Problems},
     static_config::{
         Item,
-        read::{Reader, section},
+        read::{ConfigReader, section},
     },
 };
 
@@ -51,8 +51,8 @@ const ROLES: [&str; 4] = ["reader", "writer", "worker", "admin"];
 impl AccessRules {
     /// Parses a rules file and reports all its problems.
     pub fn read(text: &str) -> (Self, Vec<Problem>) {
-        let (mut rules, mut reader) = (Self::default(), Reader::default());
-        if let Some(node) = Node::parse(text, 0, &mut reader.problems) {
+        let (mut rules, mut reader) = (Self::default(), ConfigReader::default());
+        if let Some(node) = YamlNode::parse(text, 0, &mut reader.problems) {
             reader.file(&mut rules, &node);
             rules.check(&mut reader.problems);
         }

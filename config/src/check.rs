@@ -3,7 +3,7 @@
 use crate::{
     keys::{known_key, nearest, retired_key},
     load,
-    node::{Data, Node},
+    node::{Data, YamlNode},
     problem::{Cause, Position, Problem, Problems},
     static_config::StaticConfig,
     template::{Environment, render, template_line},
@@ -85,7 +85,7 @@ fn kind_of(text: &str) -> Result<FileKind, Vec<Problem>> {
         return Ok(FileKind::Static);
     }
     let mut problems = Problems::default();
-    let Some(root) = Node::parse(text, 0, &mut problems) else { return Err(problems.into_sorted()) };
+    let Some(root) = YamlNode::parse(text, 0, &mut problems) else { return Err(problems.into_sorted()) };
     let keys = match &root.data {
         // Temporal's image ships an empty dynamic configuration file.
         Data::Null => return Ok(FileKind::Dynamic),

@@ -12,15 +12,15 @@ use crate::Settings;
 /// The dynamic configuration in effect, shared by all clones. A read is a pointer load, so a caller may read on every
 /// request. It may also cache derived values by [`Settings::version`], or subscribe with [`DynamicConfig::on_change`].
 #[derive(Clone, Default)]
-pub struct DynamicConfig(Arc<Inner>);
+pub struct DynamicConfig(Arc<ConfigInner>);
 
 #[derive(Default)]
-struct Inner {
+struct ConfigInner {
     now: ArcSwap<Settings>,
-    told: Mutex<Vec<Listener>>,
+    told: Mutex<Vec<ChangeListener>>,
 }
 
-type Listener = Box<dyn Fn(&Settings) -> bool + Send>;
+type ChangeListener = Box<dyn Fn(&Settings) -> bool + Send>;
 
 impl fmt::Debug for DynamicConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -31,7 +31,7 @@ impl fmt::Debug for DynamicConfig {
 impl DynamicConfig {
     /// A handle to `settings`.
     pub fn new(settings: Settings) -> Self {
-        Self(Arc::new(Inner { now: ArcSwap::from_pointee(settings), told: Mutex::default() }))
+        Self(Arc::new(ConfigInner { now: ArcSwap::from_pointee(settings), told: Mutex::default() }))
     }
 
     /// The current settings. Hold the guard for one decision, not across an await.

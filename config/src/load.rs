@@ -8,10 +8,10 @@ use crate::{
     Constraints, DynamicConfigError, KnownKey, Scope, Settings, Value, Warning,
     error::Place,
     keys::{known_key, nearest_key, retired_key},
-    node::{self, Data, Node},
+    node::{self, Data, YamlNode},
     problem::{Cause, Position, Problem, Problems},
     served::{self, SERVED},
-    settings::Entry,
+    settings::ConstrainedValue,
     wrapped,
 };
 
@@ -73,7 +73,7 @@ pub(crate) fn check(text: &str) -> Vec<Problem> {
 }
 
 /// Like [`check`], for a subtree of a file.
-pub(crate) fn check_node(node: Node) -> Vec<Problem> {
+pub(crate) fn check_node(node: YamlNode) -> Vec<Problem> {
     let mut loader = Loader::new();
     loader.root(node);
     loader.told()
@@ -98,17 +98,17 @@ const ENTRY: &str = "{value, constraints}";
 
 /// An element of a key's list.
 struct FileEntry<'a> {
-    value: &'a Node,
-    constraints: &'a [node::Entry],
+    value: &'a YamlNode,
+    constraints: &'a [node::MapEntry],
 }
 
 impl<'a> FileEntry<'a> {
-    fn read(entry: &'a Node) -> Result<Self, DynamicConfigError> {
+    fn read(entry: &'a YamlNode) -> Result<Self, DynamicConfigError> {
         let Data::Map(fields) = &entry.data else {
             return Err(malformed(entry.at, format!("an element of a key's list is {ENTRY}, not {entry}")));
         };
         let mut value = None;
-        let mut constraints: &[node::Entry] = &[];
+        let mut constraints: &[node::MapEntry] = &[];
         for field in fields {
             match (field.key.as_str(), &field.node.data) {
                 ("value", _) => value = Some(&field.node),
@@ -133,7 +133,7 @@ fn malformed(at: Position, problem: String) -> DynamicConfigError {
 }
 
 /// The result of resolving a key's name.
-enum Target {
+enum ResolvedKey {
     Served(usize, KnownKey),
     Fixed(KnownKey, &'static Value),
     /// A current or retired Temporal key that has no effect here.
@@ -141,7 +141,7 @@ enum Target {
 }
 
 struct Loader {
-    entries: Vec<Vec<Entry>>,
+    entries: Vec<Vec<ConstrainedValue>>,
     errors: Vec<DynamicConfigError>,
     warnings: Vec<Warning>,
     /// The messages of `warnings`, for deduplication.
@@ -161,7 +161,7 @@ impl Loader {
     /// Reads a whole file, collecting errors instead of stopping at the first.
     fn file(&mut self, text: &str) {
         let mut problems = Problems::default();
-        let root = Node::parse(text, 0, &mut problems);
+        let root = YamlNode::parse(text, 0, &mut problems);
         for problem in problems.into_sorted() {
             self.malformed(problem.at, problem.cause.to_string());
         }
@@ -172,7 +172,7 @@ impl Loader {
         }
     }
 
-    fn root(&mut self, root: Node) {
+    fn root(&mut self, root: YamlNode) {
         let given = root.to_string();
         let keys = match root.data {
             Data::Map(keys) => keys,
@@ -183,7 +183,7 @@ impl Loader {
             }
         };
         let mut seen = vec![false; SERVED.len()];
-        for node::Entry { key, at, node } in &keys {
+        for node::MapEntry { key, at, node } in &keys {
             let entries = match &node.data {
                 Data::List(entries) => entries.as_slice(),
                 Data::Null => &[],
@@ -198,9 +198,9 @@ impl Loader {
         }
     }
 
-    fn key(&mut self, key: &str, at: Place, entries: &[Node], seen: &mut [bool]) -> Result<(), DynamicConfigError> {
+    fn key(&mut self, key: &str, at: Place, entries: &[YamlNode], seen: &mut [bool]) -> Result<(), DynamicConfigError> {
         let target = self.target(key, at)?;
-        if let Target::Served(slot, known) = target
+        if let ResolvedKey::Served(slot, known) = target
             && std::mem::replace(&mut seen[slot], true)
         {
             return Err(DynamicConfigError::Twice { at, key: known.name });
@@ -213,23 +213,23 @@ impl Loader {
         Ok(())
     }
 
-    fn file_entry(&mut self, target: &Target, entry: &Node) -> Result<(), DynamicConfigError> {
+    fn file_entry(&mut self, target: &ResolvedKey, entry: &YamlNode) -> Result<(), DynamicConfigError> {
         let FileEntry { value, constraints } = FileEntry::read(entry)?;
         let at = Place(Some(value.at));
         let value = &value.value();
         match target {
-            Target::Served(slot, known) => {
+            ResolvedKey::Served(slot, known) => {
                 let setting = typed(*slot, value, at)?;
                 match read_constraints(*known, constraints)? {
-                    Ok(constraints) => self.entries[*slot].push(Entry { constraints, setting }),
+                    Ok(constraints) => self.entries[*slot].push(ConstrainedValue { constraints, setting }),
                     Err(problem) => {
                         let at = Place(Some(entry.at));
                         self.warn(Warning::NeverApplies { key: known.name, at, problem });
                     }
                 }
             }
-            Target::Fixed(known, fixed) => self.check_fixed(*known, fixed, value, at)?,
-            Target::NoEffect => {}
+            ResolvedKey::Fixed(known, fixed) => self.check_fixed(*known, fixed, value, at)?,
+            ResolvedKey::NoEffect => {}
         }
         Ok(())
     }
@@ -254,38 +254,38 @@ impl Loader {
         &mut self,
         key: &str,
         value: &Value,
-        put: impl Fn(&mut Vec<Entry>, Entry),
+        put: impl Fn(&mut Vec<ConstrainedValue>, ConstrainedValue),
     ) -> Result<(), DynamicConfigError> {
         let at = Place(None);
         match self.target(key, at)? {
-            Target::Served(slot, _) => {
+            ResolvedKey::Served(slot, _) => {
                 let setting = typed(slot, value, at)?;
-                put(&mut self.entries[slot], Entry { constraints: Constraints::default(), setting });
+                put(&mut self.entries[slot], ConstrainedValue { constraints: Constraints::default(), setting });
             }
-            Target::Fixed(known, fixed) => self.check_fixed(known, fixed, value, at)?,
-            Target::NoEffect => {}
+            ResolvedKey::Fixed(known, fixed) => self.check_fixed(known, fixed, value, at)?,
+            ResolvedKey::NoEffect => {}
         }
         Ok(())
     }
 
     /// Resolves a key's name, and warns if it is retired or unsupported.
-    fn target(&mut self, key: &str, at: Place) -> Result<Target, DynamicConfigError> {
+    fn target(&mut self, key: &str, at: Place) -> Result<ResolvedKey, DynamicConfigError> {
         let Some(known) = known_key(key) else {
             let Some(retired) = retired_key(key) else {
                 let suggestion = nearest_key(key);
                 return Err(DynamicConfigError::UnknownKey { at, key: key.to_owned(), suggestion });
             };
             self.warn(Warning::Retired { key: retired.name, at, last_release: retired.last_release });
-            return Ok(Target::NoEffect);
+            return Ok(ResolvedKey::NoEffect);
         };
         if let Some(slot) = served::slot(key) {
-            return Ok(Target::Served(slot, known));
+            return Ok(ResolvedKey::Served(slot, known));
         }
         if let Some(fixed) = served::fixed(key) {
-            return Ok(Target::Fixed(known, fixed));
+            return Ok(ResolvedKey::Fixed(known, fixed));
         }
         self.warn(Warning::NotServed { key: known.name, at });
-        Ok(Target::NoEffect)
+        Ok(ResolvedKey::NoEffect)
     }
 
     fn check_fixed(
@@ -334,10 +334,13 @@ fn wrong(key: &'static str, wanted: &'static str, value: &Value, at: Place) -> D
 }
 
 /// Reads an entry's constraints. The inner error explains why no lookup can match them.
-fn read_constraints(key: KnownKey, given: &[node::Entry]) -> Result<Result<Constraints, String>, DynamicConfigError> {
+fn read_constraints(
+    key: KnownKey,
+    given: &[node::MapEntry],
+) -> Result<Result<Constraints, String>, DynamicConfigError> {
     let mut constraints = Constraints::default();
     let mut never = None;
-    for node::Entry { key: name, at, node } in given {
+    for node::MapEntry { key: name, at, node } in given {
         let refuse = |problem: String| DynamicConfigError::Constraint { at: Place(Some(*at)), key: key.name, problem };
         let value = &node.value();
         let text = || match value {

@@ -15,7 +15,7 @@ const NESTING_MAX: usize = 32;
 
 /// A value and its position.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Node {
+pub(crate) struct YamlNode {
     pub(crate) at: Position,
     pub(crate) data: Data,
 }
@@ -24,14 +24,14 @@ pub(crate) struct Node {
 pub(crate) enum Data {
     Null,
     /// The scalar's YAML type and its source text.
-    Scalar(Kind, String),
-    List(Vec<Node>),
-    Map(Vec<Entry>),
+    Scalar(ScalarType, String),
+    List(Vec<YamlNode>),
+    Map(Vec<MapEntry>),
 }
 
 /// The YAML type of a scalar.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Kind {
+pub(crate) enum ScalarType {
     Bool(bool),
     Int(i64),
     Float(f64),
@@ -39,13 +39,13 @@ pub(crate) enum Kind {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Entry {
+pub(crate) struct MapEntry {
     pub(crate) key: String,
     pub(crate) at: Position,
-    pub(crate) node: Node,
+    pub(crate) node: YamlNode,
 }
 
-impl Node {
+impl YamlNode {
     /// Parses the text of file number `file`. Invalid YAML records a problem and returns `None`. A duplicate key
     /// records a problem, and the first value is kept.
     pub(crate) fn parse(text: &str, file: usize, problems: &mut Problems) -> Option<Self> {
@@ -71,10 +71,10 @@ impl Node {
         match &self.data {
             Data::Null => Value::Null,
             Data::Scalar(kind, text) => match kind {
-                Kind::Bool(value) => Value::Bool(*value),
-                Kind::Int(value) => Value::Int(*value),
-                Kind::Float(value) => Value::Float(*value),
-                Kind::Text => Value::Text(text.clone()),
+                ScalarType::Bool(value) => Value::Bool(*value),
+                ScalarType::Int(value) => Value::Int(*value),
+                ScalarType::Float(value) => Value::Float(*value),
+                ScalarType::Text => Value::Text(text.clone()),
             },
             Data::List(items) => Value::List(items.iter().map(Self::value).collect()),
             Data::Map(entries) => {
@@ -85,12 +85,14 @@ impl Node {
 }
 
 /// A short description of the value, for messages.
-impl fmt::Display for Node {
+impl fmt::Display for YamlNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.data {
             Data::Null => f.write_str("nothing"),
-            Data::Scalar(Kind::Text, text) => write!(f, "{:?}", shortened(text)),
-            Data::Scalar(Kind::Bool(_) | Kind::Int(_) | Kind::Float(_), text) => f.write_str(&shortened(text)),
+            Data::Scalar(ScalarType::Text, text) => write!(f, "{:?}", shortened(text)),
+            Data::Scalar(ScalarType::Bool(_) | ScalarType::Int(_) | ScalarType::Float(_), text) => {
+                f.write_str(&shortened(text))
+            }
             Data::List(_) => f.write_str("a list"),
             Data::Map(_) => f.write_str("a map"),
         }
@@ -134,7 +136,7 @@ fn position(file: usize, location: Location) -> Position {
 /// The parser's output. Plain scalars lack their text, which the tree takes from the source.
 enum Raw {
     Null,
-    Plain(Kind),
+    Plain(ScalarType),
     Text(String),
     List(Vec<Spanned<Raw>>),
     Map(Vec<(Spanned<String>, Spanned<Raw>)>),
@@ -147,19 +149,19 @@ struct Tree<'a> {
 }
 
 impl Tree<'_> {
-    fn node(&mut self, raw: Spanned<Raw>, path: &str) -> Node {
+    fn node(&mut self, raw: Spanned<Raw>, path: &str) -> YamlNode {
         let at = position(self.file, raw.referenced);
         let data = match raw.value {
             Raw::Null => Data::Null,
             Raw::Plain(kind) => Data::Scalar(kind, self.source(raw.defined, kind)),
-            Raw::Text(text) => Data::Scalar(Kind::Text, text),
+            Raw::Text(text) => Data::Scalar(ScalarType::Text, text),
             Raw::List(items) => Data::List(items.into_iter().map(|item| self.node(item, path)).collect()),
             Raw::Map(entries) => Data::Map(self.entries(entries, path)),
         };
-        Node { at, data }
+        YamlNode { at, data }
     }
 
-    fn entries(&mut self, raw: Vec<(Spanned<String>, Spanned<Raw>)>, path: &str) -> Vec<Entry> {
+    fn entries(&mut self, raw: Vec<(Spanned<String>, Spanned<Raw>)>, path: &str) -> Vec<MapEntry> {
         let mut lines: HashMap<String, u64> = HashMap::with_capacity(raw.len());
         let mut entries = Vec::with_capacity(raw.len());
         for (key, value) in raw {
@@ -170,13 +172,13 @@ impl Tree<'_> {
                 continue;
             }
             lines.insert(key.value.clone(), at.line);
-            entries.push(Entry { at, node: self.node(value, &path), key: key.value });
+            entries.push(MapEntry { at, node: self.node(value, &path), key: key.value });
         }
         entries
     }
 
     /// The source text of a plain scalar, so that `0666` stays intact for a key that takes a string.
-    fn source(&self, at: Location, kind: Kind) -> String {
+    fn source(&self, at: Location, kind: ScalarType) -> String {
         let span = at.span();
         let source = span.byte_offset().zip(span.byte_len()).and_then(|(from, length)| {
             let from = usize::try_from(from).ok()?;
@@ -184,10 +186,10 @@ impl Tree<'_> {
         });
         match (source, kind) {
             (Some(source), _) => source.trim().to_owned(),
-            (None, Kind::Bool(value)) => value.to_string(),
-            (None, Kind::Int(value)) => value.to_string(),
-            (None, Kind::Float(value)) => value.to_string(),
-            (None, Kind::Text) => String::new(),
+            (None, ScalarType::Bool(value)) => value.to_string(),
+            (None, ScalarType::Int(value)) => value.to_string(),
+            (None, ScalarType::Float(value)) => value.to_string(),
+            (None, ScalarType::Text) => String::new(),
         }
     }
 }
@@ -225,19 +227,19 @@ impl<'de> Visitor<'de> for RawVisitor {
     }
 
     fn visit_bool<E: Error>(self, value: bool) -> Result<Raw, E> {
-        Ok(Raw::Plain(Kind::Bool(value)))
+        Ok(Raw::Plain(ScalarType::Bool(value)))
     }
 
     fn visit_i64<E: Error>(self, value: i64) -> Result<Raw, E> {
-        Ok(Raw::Plain(Kind::Int(value)))
+        Ok(Raw::Plain(ScalarType::Int(value)))
     }
 
     fn visit_u64<E: Error>(self, value: u64) -> Result<Raw, E> {
-        Ok(Raw::Plain(i64::try_from(value).map_or(Kind::Float(value as f64), Kind::Int)))
+        Ok(Raw::Plain(i64::try_from(value).map_or(ScalarType::Float(value as f64), ScalarType::Int)))
     }
 
     fn visit_f64<E: Error>(self, value: f64) -> Result<Raw, E> {
-        Ok(Raw::Plain(Kind::Float(value)))
+        Ok(Raw::Plain(ScalarType::Float(value)))
     }
 
     fn visit_str<E: Error>(self, value: &str) -> Result<Raw, E> {

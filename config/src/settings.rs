@@ -20,19 +20,19 @@ use crate::{
 pub struct Settings {
     version: u64,
     /// Entries by key name. Few keys have any.
-    entries: BTreeMap<&'static str, Vec<Entry>>,
+    entries: BTreeMap<&'static str, Vec<ConstrainedValue>>,
 }
 
 /// A value and its constraints.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Entry {
+pub(crate) struct ConstrainedValue {
     pub(crate) constraints: Constraints,
     pub(crate) setting: Setting,
 }
 
 impl Settings {
     /// `entries` is in the order of [`SERVED`].
-    pub(crate) fn new(entries: Vec<Vec<Entry>>) -> Self {
+    pub(crate) fn new(entries: Vec<Vec<ConstrainedValue>>) -> Self {
         let named = SERVED.iter().map(|served| served.name).zip(entries);
         Self { version: 0, entries: named.filter(|(_, entries)| !entries.is_empty()).collect() }
     }

@@ -3,7 +3,7 @@
 use crate::{
     check::{Checked, FileKind, check_file},
     load,
-    node::{Data, Entry, Kind, Node},
+    node::{Data, MapEntry, ScalarType, YamlNode},
     problem::{Cause, Position, Problem, Problems},
     static_config::StaticConfig,
     template::Environment,
@@ -22,7 +22,7 @@ const MOVED: [(&str, &str, &str); 5] = [
 ];
 
 /// Detects a ConfigMap or Helm values file. Returns `None` for any other file.
-pub(crate) fn kind_of(root: &Node) -> Option<FileKind> {
+pub(crate) fn kind_of(root: &YamlNode) -> Option<FileKind> {
     if scalar(root, "kind") == Some("ConfigMap") || config_maps(root).next().is_some() {
         return Some(FileKind::ConfigMap);
     }
@@ -32,7 +32,7 @@ pub(crate) fn kind_of(root: &Node) -> Option<FileKind> {
 }
 
 /// The error message, with the remedy, for a server that is given such a file.
-pub(crate) fn instead(root: &Node) -> Option<&'static str> {
+pub(crate) fn instead(root: &YamlNode) -> Option<&'static str> {
     match kind_of(root)? {
         FileKind::ConfigMap => Some(
             "this is a Kubernetes ConfigMap, not a configuration: name the file that is mounted from it, or save \
@@ -67,7 +67,7 @@ fn check_manifests(text: &str, environment: Environment<'_>) -> Option<Checked> 
             continue;
         }
         let mut problems = Problems::default();
-        let Some(root) = Node::parse(&document, 0, &mut problems) else {
+        let Some(root) = YamlNode::parse(&document, 0, &mut problems) else {
             any = true;
             found.extend(problems.into_sorted());
             continue;
@@ -103,8 +103,8 @@ fn documents(text: &str) -> Vec<String> {
 }
 
 /// Checks one file of a ConfigMap. Returns `None` if it is not a configuration.
-fn check_data(file: &Entry, source: &str, environment: Environment<'_>) -> Option<Vec<Problem>> {
-    let Data::Scalar(Kind::Text, text) = &file.node.data else { return None };
+fn check_data(file: &MapEntry, source: &str, environment: Environment<'_>) -> Option<Vec<Problem>> {
+    let Data::Scalar(ScalarType::Text, text) = &file.node.data else { return None };
     let Checked { kind, problems } = check_file(text, None, environment);
     let is_yaml = [".yaml", ".yml"].iter().any(|end| file.key.ends_with(end));
     let is_broken = is_yaml && problems.iter().any(|problem| matches!(problem.cause, Cause::Form(_)));
@@ -116,7 +116,7 @@ fn check_data(file: &Entry, source: &str, environment: Environment<'_>) -> Optio
 }
 
 /// Maps positions in an embedded file to the manifest. Unless the file is a literal block, they all map to its key.
-fn placed<'a>(file: &Entry, source: &'a str) -> impl Fn(Position) -> Position + 'a {
+fn placed<'a>(file: &MapEntry, source: &'a str) -> impl Fn(Position) -> Position + 'a {
     let key = file.at;
     let lines = |from: u64| source.lines().skip(usize::try_from(from).unwrap_or(usize::MAX));
     let is_literal = lines(key.line - 1).next().is_some_and(|line| {
@@ -132,7 +132,7 @@ fn placed<'a>(file: &Entry, source: &'a str) -> impl Fn(Position) -> Position + 
 }
 
 fn check_values(text: &str) -> Option<Checked> {
-    let root = Node::parse(text, 0, &mut Problems::default())?;
+    let root = YamlNode::parse(text, 0, &mut Problems::default())?;
     let kind = kind_of(&root)?;
     let server = &entry(&root, "server")?.node;
     let mut problems = Vec::new();
@@ -147,13 +147,13 @@ fn check_values(text: &str) -> Option<Checked> {
 }
 
 /// Builds the partial static configuration that the chart would generate from its values.
-fn configuration(config: &Node, server: &Node) -> Node {
-    let mut sections: Vec<Entry> = Vec::new();
-    let mut put = |section: &str, entry: Entry| match sections.iter_mut().find(|known| known.key == section) {
-        Some(Entry { node: Node { data: Data::Map(entries), .. }, .. }) => entries.push(entry),
+fn configuration(config: &YamlNode, server: &YamlNode) -> YamlNode {
+    let mut sections: Vec<MapEntry> = Vec::new();
+    let mut put = |section: &str, entry: MapEntry| match sections.iter_mut().find(|known| known.key == section) {
+        Some(MapEntry { node: YamlNode { data: Data::Map(entries), .. }, .. }) => entries.push(entry),
         _ => {
-            let node = Node { at: entry.at, data: Data::Map(vec![entry]) };
-            sections.push(Entry { key: section.to_owned(), at: node.at, node });
+            let node = YamlNode { at: entry.at, data: Data::Map(vec![entry]) };
+            sections.push(MapEntry { key: section.to_owned(), at: node.at, node });
         }
     };
     for (from, section, key) in MOVED {
@@ -163,7 +163,7 @@ fn configuration(config: &Node, server: &Node) -> Node {
                     put(section, inner.clone());
                 }
             }
-            Some(found) => put(section, Entry { key: key.to_owned(), ..found.clone() }),
+            Some(found) => put(section, MapEntry { key: key.to_owned(), ..found.clone() }),
             None => {}
         }
     }
@@ -174,10 +174,10 @@ fn configuration(config: &Node, server: &Node) -> Node {
         sections.push(persistence);
     }
     sections.extend(["archival", "namespaceDefaults"].iter().filter_map(|key| entry(server, key)).cloned());
-    Node { at: config.at, data: Data::Map(sections) }
+    YamlNode { at: config.at, data: Data::Map(sections) }
 }
 
-fn remove(node: &mut Node, keys: &[&str]) {
+fn remove(node: &mut YamlNode, keys: &[&str]) {
     if let Data::Map(entries) = &mut node.data {
         entries.retain(|entry| !keys.contains(&entry.key.as_str()));
         entries.iter_mut().for_each(|entry| remove(&mut entry.node, keys));
@@ -185,7 +185,7 @@ fn remove(node: &mut Node, keys: &[&str]) {
 }
 
 /// The root ConfigMap, or the ConfigMaps in a `List`.
-fn config_maps(root: &Node) -> impl Iterator<Item = &Node> {
+fn config_maps(root: &YamlNode) -> impl Iterator<Item = &YamlNode> {
     let items = match entry(root, "items").map(|items| &items.node.data) {
         Some(Data::List(items)) => items.as_slice(),
         _ => &[],
@@ -193,18 +193,18 @@ fn config_maps(root: &Node) -> impl Iterator<Item = &Node> {
     items.iter().chain([root]).filter(|node| scalar(node, "kind") == Some("ConfigMap"))
 }
 
-fn entries(node: &Node) -> &[Entry] {
+fn entries(node: &YamlNode) -> &[MapEntry] {
     match &node.data {
         Data::Map(entries) => entries,
         Data::Null | Data::Scalar(..) | Data::List(_) => &[],
     }
 }
 
-fn entry<'a>(node: &'a Node, key: &str) -> Option<&'a Entry> {
+fn entry<'a>(node: &'a YamlNode, key: &str) -> Option<&'a MapEntry> {
     entries(node).iter().find(|entry| entry.key == key)
 }
 
-fn scalar<'a>(node: &'a Node, key: &str) -> Option<&'a str> {
+fn scalar<'a>(node: &'a YamlNode, key: &str) -> Option<&'a str> {
     match &entry(node, key)?.node.data {
         Data::Scalar(_, text) => Some(text),
         Data::Null | Data::List(_) | Data::Map(_) => None,

@@ -5,12 +5,12 @@ use std::fmt::Write;
 
 /// A URL builder: path segments, then query parameters. Both are percent-encoded.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Address {
+pub(crate) struct UrlBuilder {
     text: String,
     has_parameters: bool,
 }
 
-impl Address {
+impl UrlBuilder {
     /// The URL of a page in a namespace.
     pub(crate) fn of(namespace: &str, page: &str) -> Self {
         Self::default().to("namespaces").to(namespace).to(page)
@@ -47,13 +47,13 @@ impl Address {
     }
 }
 
-impl std::fmt::Display for Address {
+impl std::fmt::Display for UrlBuilder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.text)
     }
 }
 
-impl maud::Render for Address {
+impl maud::Render for UrlBuilder {
     fn render_to(&self, buffer: &mut String) {
         // `&` is the only character of an encoded URL that HTML must escape.
         buffer.push_str(&self.text.replace('&', "&amp;"));
@@ -124,7 +124,7 @@ mod tests {
     #[test]
     fn url_encoding_round_trips() {
         for id in ["order-7", "a/b?c=d&e#f", "ä \"<b>\" %41+", "..", ""] {
-            let address = Address::of("default", "workflows").to(id).with("query", id).to_string();
+            let address = UrlBuilder::of("default", "workflows").to(id).with("query", id).to_string();
             let (path, query) = address.split_once('?').unwrap_or((&address, ""));
             assert_eq!(decode(path.rsplit('/').next().unwrap(), false), id);
             assert!(!path.ends_with("/.."), "{path}");

@@ -5,7 +5,7 @@ use std::{
     sync::LazyLock,
 };
 
-use crate::reply::Reply;
+use crate::reply::PageResponse;
 
 const STYLES: &[u8] = include_bytes!("../assets/console.css");
 const SCRIPT: &[u8] = include_bytes!("../assets/console.js");
@@ -24,12 +24,12 @@ pub(crate) fn address(file: &str) -> String {
 }
 
 /// The asset at a path, if any.
-pub(crate) fn find(path: &[String]) -> Option<Reply> {
+pub(crate) fn find(path: &[String]) -> Option<PageResponse> {
     match path {
         [assets, _, file] if assets == "assets" => match file.as_str() {
-            "console.css" => Some(Reply::asset("text/css; charset=utf-8", STYLES)),
-            "console.js" => Some(Reply::asset("text/javascript; charset=utf-8", SCRIPT)),
-            "icon.svg" => Some(Reply::asset("image/svg+xml", ICON)),
+            "console.css" => Some(PageResponse::asset("text/css; charset=utf-8", STYLES)),
+            "console.js" => Some(PageResponse::asset("text/javascript; charset=utf-8", SCRIPT)),
+            "icon.svg" => Some(PageResponse::asset("image/svg+xml", ICON)),
             _ => None,
         },
         _ => None,

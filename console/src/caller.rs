@@ -16,7 +16,7 @@ use tonic::{
     metadata::{Ascii, AsciiMetadataKey, MetadataValue},
 };
 
-use crate::page::Problem;
+use crate::page::PageError;
 
 /// The identity that histories record for changes made in the console.
 pub(crate) const IDENTITY: &str = "console";
@@ -32,12 +32,12 @@ const ANSWER_SIZE_MAX: usize = 16 * REQUEST_SIZE_MAX;
 
 /// Calls the services with a browser's credentials. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Caller {
+pub(crate) struct ServiceCaller {
     within: InProcessChannel,
     credentials: Vec<(AsciiMetadataKey, MetadataValue<Ascii>)>,
 }
 
-impl Caller {
+impl ServiceCaller {
     /// Uses the browser's credential headers, falling back to the sign-in token.
     pub(crate) fn new(within: InProcessChannel, headers: &HeaderMap, token: Option<&str>) -> Self {
         let mut credentials = Vec::new();
@@ -78,10 +78,10 @@ impl Caller {
 }
 
 /// Awaits a call, up to its timeout.
-pub(crate) async fn answer<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, Problem> {
+pub(crate) async fn answer<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, PageError> {
     match tokio::time::timeout(CALL_TIME_MAX, call).await {
-        Ok(answer) => answer.map(Response::into_inner).map_err(Problem::from),
-        Err(_elapsed) => Err(Problem::Refused(Status::deadline_exceeded("the request timed out"))),
+        Ok(answer) => answer.map(Response::into_inner).map_err(PageError::from),
+        Err(_elapsed) => Err(PageError::Refused(Status::deadline_exceeded("the request timed out"))),
     }
 }
 

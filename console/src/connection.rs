@@ -8,7 +8,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use perdure_frontend::InProcessChannel;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::{Console, reply::Body, route};
+use crate::{Console, reply::ResponseBody, route};
 
 /// Maximum size of the request line and headers in bytes: enough for a filter and a token.
 const HEAD_SIZE_MAX: usize = 128 * 1024;
@@ -18,7 +18,7 @@ const HEADERS_WAIT: Duration = Duration::from_secs(30);
 
 /// The listener that accepted a connection.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Acceptor {
+pub(crate) struct ListenerContext {
     /// The local address.
     pub(crate) address: SocketAddr,
     /// Whether it uses TLS.
@@ -30,14 +30,14 @@ pub(crate) async fn serve<I>(
     io: I,
     console: &Console,
     within: InProcessChannel,
-    acceptor: Acceptor,
+    acceptor: ListenerContext,
     stopping: impl Future<Output = ()>,
 ) where
     I: AsyncRead + AsyncWrite + Unpin + 'static,
 {
     let service = service_fn(|request: Request<Incoming>| {
         let within = within.clone();
-        async move { Ok::<Response<Body>, Infallible>(route::answer(console, within, acceptor, request).await) }
+        async move { Ok::<Response<ResponseBody>, Infallible>(route::answer(console, within, acceptor, request).await) }
     });
     let mut builder = Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(HEADERS_WAIT).max_buf_size(HEAD_SIZE_MAX);

@@ -9,13 +9,13 @@ use perdure_proto::api::{
 };
 
 use crate::{
-    events::{Kind, activity, workflow},
+    events::{EventCategory, activity, workflow},
     words,
 };
 
 /// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum OperationOutcome {
     /// Still pending.
     Open,
     /// Completed.
@@ -30,13 +30,13 @@ pub(crate) enum End {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     /// An operation begins. `takes` is a timer's duration.
-    Begins { kind: Kind, label: String, takes: Option<Duration> },
+    Begins { kind: EventCategory, label: String, takes: Option<Duration> },
     /// The operation was started, on this attempt.
-    Taken { began: i64, kind: Kind, attempt: i32 },
+    Taken { began: i64, kind: EventCategory, attempt: i32 },
     /// The operation ends.
-    Ends { began: i64, kind: Kind, end: End },
+    Ends { began: i64, kind: EventCategory, end: OperationOutcome },
     /// A signal or cancellation request arrives.
-    Comes { label: String, end: End },
+    Comes { label: String, end: OperationOutcome },
     /// A workflow task failed or timed out.
     Trouble { label: &'static str },
     /// Nothing that the console tracks.
@@ -52,43 +52,46 @@ pub(crate) fn effect(event: &HistoryEvent) -> Effect {
     }
     match attributes {
         Attributes::ActivityTaskScheduledEventAttributes(it) => {
-            begins(Kind::Activity, activity(it.activity_type.as_ref()).to_owned())
+            begins(EventCategory::Activity, activity(it.activity_type.as_ref()).to_owned())
         }
         Attributes::ActivityTaskStartedEventAttributes(it) => {
-            Effect::Taken { began: it.scheduled_event_id, kind: Kind::Activity, attempt: it.attempt }
+            Effect::Taken { began: it.scheduled_event_id, kind: EventCategory::Activity, attempt: it.attempt }
         }
         Attributes::TimerStartedEventAttributes(it) => {
             let time = span(it.start_to_fire_timeout.as_ref());
             let label = format!("timer of {}", words::duration(time));
-            Effect::Begins { kind: Kind::Timer, label, takes: Some(time) }
+            Effect::Begins { kind: EventCategory::Timer, label, takes: Some(time) }
         }
         Attributes::StartChildWorkflowExecutionInitiatedEventAttributes(it) => {
-            begins(Kind::Other, format!("{} {}", workflow(it.workflow_type.as_ref()), it.workflow_id))
+            begins(EventCategory::Other, format!("{} {}", workflow(it.workflow_type.as_ref()), it.workflow_id))
         }
         Attributes::ChildWorkflowExecutionStartedEventAttributes(it) => {
-            Effect::Taken { began: it.initiated_event_id, kind: Kind::Other, attempt: 1 }
+            Effect::Taken { began: it.initiated_event_id, kind: EventCategory::Other, attempt: 1 }
         }
         Attributes::SignalExternalWorkflowExecutionInitiatedEventAttributes(it) => {
-            begins(Kind::Other, format!("signal {} to {}", it.signal_name, id(it.workflow_execution.as_ref())))
+            begins(EventCategory::Other, format!("signal {} to {}", it.signal_name, id(it.workflow_execution.as_ref())))
         }
         Attributes::RequestCancelExternalWorkflowExecutionInitiatedEventAttributes(it) => {
-            begins(Kind::Other, format!("cancellation of {}", id(it.workflow_execution.as_ref())))
+            begins(EventCategory::Other, format!("cancellation of {}", id(it.workflow_execution.as_ref())))
         }
         Attributes::NexusOperationScheduledEventAttributes(it) => {
-            begins(Kind::Other, format!("{} of {}", it.operation, it.service))
+            begins(EventCategory::Other, format!("{} of {}", it.operation, it.service))
         }
         Attributes::NexusOperationStartedEventAttributes(it) => {
-            Effect::Taken { began: it.scheduled_event_id, kind: Kind::Other, attempt: 1 }
+            Effect::Taken { began: it.scheduled_event_id, kind: EventCategory::Other, attempt: 1 }
         }
         Attributes::WorkflowExecutionUpdateAcceptedEventAttributes(it) => {
             let input = it.accepted_request.as_ref().and_then(|request| request.input.as_ref());
-            begins(Kind::Message, format!("update {}", input.map(|input| input.name.as_str()).unwrap_or_default()))
+            begins(
+                EventCategory::Message,
+                format!("update {}", input.map(|input| input.name.as_str()).unwrap_or_default()),
+            )
         }
         Attributes::WorkflowExecutionSignaledEventAttributes(it) => {
-            Effect::Comes { label: format!("signal {}", it.signal_name), end: End::Well }
+            Effect::Comes { label: format!("signal {}", it.signal_name), end: OperationOutcome::Well }
         }
         Attributes::WorkflowExecutionCancelRequestedEventAttributes(_) => {
-            Effect::Comes { label: "cancellation requested".to_owned(), end: End::GivenUp }
+            Effect::Comes { label: "cancellation requested".to_owned(), end: OperationOutcome::GivenUp }
         }
         Attributes::WorkflowTaskFailedEventAttributes(_) => Effect::Trouble { label: "workflow task failed" },
         Attributes::WorkflowTaskTimedOutEventAttributes(_) => Effect::Trouble { label: "workflow task timed out" },
@@ -97,48 +100,70 @@ pub(crate) fn effect(event: &HistoryEvent) -> Effect {
 }
 
 /// For an event that ends an operation: the id of the event that began it, its kind and its outcome.
-fn ended(attributes: &Attributes) -> Option<(i64, Kind, End)> {
+fn ended(attributes: &Attributes) -> Option<(i64, EventCategory, OperationOutcome)> {
     Some(match attributes {
-        Attributes::ActivityTaskCompletedEventAttributes(it) => (it.scheduled_event_id, Kind::Activity, End::Well),
-        Attributes::ActivityTaskFailedEventAttributes(it) => (it.scheduled_event_id, Kind::Activity, End::Badly),
-        Attributes::ActivityTaskTimedOutEventAttributes(it) => (it.scheduled_event_id, Kind::Activity, End::Badly),
-        Attributes::ActivityTaskCanceledEventAttributes(it) => (it.scheduled_event_id, Kind::Activity, End::GivenUp),
-        Attributes::TimerFiredEventAttributes(it) => (it.started_event_id, Kind::Timer, End::Well),
-        Attributes::TimerCanceledEventAttributes(it) => (it.started_event_id, Kind::Timer, End::GivenUp),
+        Attributes::ActivityTaskCompletedEventAttributes(it) => {
+            (it.scheduled_event_id, EventCategory::Activity, OperationOutcome::Well)
+        }
+        Attributes::ActivityTaskFailedEventAttributes(it) => {
+            (it.scheduled_event_id, EventCategory::Activity, OperationOutcome::Badly)
+        }
+        Attributes::ActivityTaskTimedOutEventAttributes(it) => {
+            (it.scheduled_event_id, EventCategory::Activity, OperationOutcome::Badly)
+        }
+        Attributes::ActivityTaskCanceledEventAttributes(it) => {
+            (it.scheduled_event_id, EventCategory::Activity, OperationOutcome::GivenUp)
+        }
+        Attributes::TimerFiredEventAttributes(it) => {
+            (it.started_event_id, EventCategory::Timer, OperationOutcome::Well)
+        }
+        Attributes::TimerCanceledEventAttributes(it) => {
+            (it.started_event_id, EventCategory::Timer, OperationOutcome::GivenUp)
+        }
         Attributes::StartChildWorkflowExecutionFailedEventAttributes(it) => {
-            (it.initiated_event_id, Kind::Other, End::Badly)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
         }
         Attributes::ChildWorkflowExecutionCompletedEventAttributes(it) => {
-            (it.initiated_event_id, Kind::Other, End::Well)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Well)
         }
-        Attributes::ChildWorkflowExecutionFailedEventAttributes(it) => (it.initiated_event_id, Kind::Other, End::Badly),
+        Attributes::ChildWorkflowExecutionFailedEventAttributes(it) => {
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
+        }
         Attributes::ChildWorkflowExecutionTimedOutEventAttributes(it) => {
-            (it.initiated_event_id, Kind::Other, End::Badly)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
         }
         Attributes::ChildWorkflowExecutionTerminatedEventAttributes(it) => {
-            (it.initiated_event_id, Kind::Other, End::Badly)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
         }
         Attributes::ChildWorkflowExecutionCanceledEventAttributes(it) => {
-            (it.initiated_event_id, Kind::Other, End::GivenUp)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::GivenUp)
         }
         Attributes::ExternalWorkflowExecutionSignaledEventAttributes(it) => {
-            (it.initiated_event_id, Kind::Other, End::Well)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Well)
         }
         Attributes::SignalExternalWorkflowExecutionFailedEventAttributes(it) => {
-            (it.initiated_event_id, Kind::Other, End::Badly)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
         }
         Attributes::ExternalWorkflowExecutionCancelRequestedEventAttributes(it) => {
-            (it.initiated_event_id, Kind::Other, End::Well)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Well)
         }
         Attributes::RequestCancelExternalWorkflowExecutionFailedEventAttributes(it) => {
-            (it.initiated_event_id, Kind::Other, End::Badly)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
         }
-        Attributes::NexusOperationCompletedEventAttributes(it) => (it.scheduled_event_id, Kind::Other, End::Well),
-        Attributes::NexusOperationFailedEventAttributes(it) => (it.scheduled_event_id, Kind::Other, End::Badly),
-        Attributes::NexusOperationTimedOutEventAttributes(it) => (it.scheduled_event_id, Kind::Other, End::Badly),
-        Attributes::NexusOperationCanceledEventAttributes(it) => (it.scheduled_event_id, Kind::Other, End::GivenUp),
+        Attributes::NexusOperationCompletedEventAttributes(it) => {
+            (it.scheduled_event_id, EventCategory::Other, OperationOutcome::Well)
+        }
+        Attributes::NexusOperationFailedEventAttributes(it) => {
+            (it.scheduled_event_id, EventCategory::Other, OperationOutcome::Badly)
+        }
+        Attributes::NexusOperationTimedOutEventAttributes(it) => {
+            (it.scheduled_event_id, EventCategory::Other, OperationOutcome::Badly)
+        }
+        Attributes::NexusOperationCanceledEventAttributes(it) => {
+            (it.scheduled_event_id, EventCategory::Other, OperationOutcome::GivenUp)
+        }
         Attributes::WorkflowExecutionUpdateCompletedEventAttributes(it) => {
-            (it.accepted_event_id, Kind::Message, End::Well)
+            (it.accepted_event_id, EventCategory::Message, OperationOutcome::Well)
         }
         _ => return None,
     })

@@ -13,7 +13,7 @@ const ABOUT_MAX: usize = 160;
 
 /// An event's category. Each has its own colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum EventCategory {
     /// The execution itself.
     Execution,
     /// A workflow task.
@@ -30,7 +30,7 @@ pub(crate) enum Kind {
     Note,
 }
 
-impl Kind {
+impl EventCategory {
     /// The CSS class.
     pub(crate) fn class(self) -> &'static str {
         match self {
@@ -55,23 +55,23 @@ pub(crate) fn name(event: &HistoryEvent) -> String {
 }
 
 /// The category of an event.
-pub(crate) fn kind(event: &HistoryEvent) -> Kind {
+pub(crate) fn kind(event: &HistoryEvent) -> EventCategory {
     let name = event.event_type().as_str_name().trim_start_matches("EVENT_TYPE_");
     let begins = |beginnings: &[&str]| beginnings.iter().any(|beginning| name.starts_with(beginning));
     if begins(&["WORKFLOW_EXECUTION_SIGNALED", "WORKFLOW_EXECUTION_UPDATE", "WORKFLOW_EXECUTION_CANCEL_REQUESTED"]) {
-        Kind::Message
+        EventCategory::Message
     } else if begins(&["WORKFLOW_TASK"]) {
-        Kind::Task
+        EventCategory::Task
     } else if begins(&["ACTIVITY"]) {
-        Kind::Activity
+        EventCategory::Activity
     } else if begins(&["TIMER"]) {
-        Kind::Timer
+        EventCategory::Timer
     } else if name.contains("CHILD") || name.contains("EXTERNAL") || begins(&["NEXUS"]) {
-        Kind::Other
+        EventCategory::Other
     } else if begins(&["WORKFLOW_EXECUTION"]) {
-        Kind::Execution
+        EventCategory::Execution
     } else {
-        Kind::Note
+        EventCategory::Note
     }
 }
 

@@ -38,9 +38,9 @@ pub(crate) struct Failures {
 
 /// Failures by source.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tally(BTreeMap<FailureSource, Failures>);
+pub(crate) struct FailureCounts(BTreeMap<FailureSource, Failures>);
 
-impl Tally {
+impl FailureCounts {
     /// Counts the activities and workflow task that an open execution is retrying.
     pub(crate) fn open(&mut self, described: &DescribeWorkflowExecutionResponse) {
         let Some(info) = &described.workflow_execution_info else { return };
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn the_most_frequent_source_comes_first() {
-        let mut tally = Tally::default();
+        let mut tally = FailureCounts::default();
         for (id, pending_activities, task) in [
             ("a", vec![trying("ship", 9), PendingActivityInfo { attempt: 1, ..Default::default() }], None),
             ("b", vec![trying("charge", 2)], Some(PendingWorkflowTaskInfo { attempt: 3, ..Default::default() })),

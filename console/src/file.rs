@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use perdure_proto::api::history::HistoryEvent;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use crate::{history::Moment, json, state::State};
+use crate::{history::EventView, json, state::ReplayedState};
 
 /// Maximum file size in bytes: enough for the longest history that Temporal allows, as JSON.
 pub(crate) const SIZE_MAX: usize = 64 * 1024 * 1024;
@@ -28,7 +28,7 @@ const BYTES_A_TURN: usize = 256 * 1024;
 
 /// One page of a file.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Part {
+pub(crate) struct FilePage {
     /// How many events the file has.
     pub(crate) length: usize,
     pub(crate) first: Option<HistoryEvent>,
@@ -61,9 +61,9 @@ pub(crate) async fn text(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
 }
 
 /// The page that starts at the zero-based index `from`.
-pub(crate) async fn part(text: &str, from: usize) -> Result<Part, String> {
-    let (mut events, mut part, mut last) = (Events::of(text)?, Part::default(), None);
-    let (mut turn, mut values) = (Turn::default(), 0);
+pub(crate) async fn part(text: &str, from: usize) -> Result<FilePage, String> {
+    let (mut events, mut part, mut last) = (EventTexts::of(text)?, FilePage::default(), None);
+    let (mut turn, mut values) = (Yielder::default(), 0);
     while let Some(event) = events.next()? {
         turn.take(event).await;
         if part.length == 0 {
@@ -87,8 +87,8 @@ pub(crate) async fn part(text: &str, from: usize) -> Result<Part, String> {
 }
 
 /// The event with this id, and the state after it.
-pub(crate) async fn moment(text: &str, id: i64) -> Result<Option<Moment>, String> {
-    let (mut events, mut state, mut turn) = (Events::of(text)?, State::default(), Turn::default());
+pub(crate) async fn moment(text: &str, id: i64) -> Result<Option<EventView>, String> {
+    let (mut events, mut state, mut turn) = (EventTexts::of(text)?, ReplayedState::default(), Yielder::default());
     let mut before = None;
     for index in 0.. {
         let Some(event) = events.next()? else { break };
@@ -98,7 +98,7 @@ pub(crate) async fn moment(text: &str, id: i64) -> Result<Option<Moment>, String
         if event.event_id == id {
             let next = events.next()?.map(|next| read(next, index + 1)).transpose()?;
             let around = before.into_iter().chain([event.clone()]).chain(next).collect();
-            return Ok(Some(Moment { event, state, around }));
+            return Ok(Some(EventView { event, state, around }));
         }
         before = Some(event);
     }
@@ -114,9 +114,9 @@ fn read(event: &str, index: usize) -> Result<HistoryEvent, String> {
 
 /// Yields to other tasks after every `BYTES_A_TURN` bytes.
 #[derive(Debug, Default)]
-struct Turn(usize);
+struct Yielder(usize);
 
-impl Turn {
+impl Yielder {
     async fn take(&mut self, event: &str) {
         self.0 += event.len();
         if self.0 > BYTES_A_TURN {
@@ -127,11 +127,11 @@ impl Turn {
 }
 
 /// Iterates over the JSON text of a file's events.
-struct Events<'a> {
+struct EventTexts<'a> {
     rest: &'a str,
 }
 
-impl<'a> Events<'a> {
+impl<'a> EventTexts<'a> {
     /// Accepts an object with `events`, the same nested under `history`, or a bare array.
     fn of(text: &'a str) -> Result<Self, String> {
         let no_history = || "Not an event history: expected JSON with an \"events\" array.".to_owned();
@@ -209,7 +209,7 @@ mod tests {
 }
 "#;
 
-    async fn whole(bytes: &[u8]) -> Result<Part, String> {
+    async fn whole(bytes: &[u8]) -> Result<FilePage, String> {
         part(&text(bytes).await?, 0).await
     }
 

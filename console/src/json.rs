@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use perdure_json::{Schema, Takes, schema::MessageId};
+use perdure_json::{Leniency, Schema, schema::MessageId};
 use perdure_proto::api::{
     common::{Payload, Payloads},
     history::HistoryEvent,
@@ -44,7 +44,7 @@ pub(crate) fn payload_json(payload: &Payload) -> Option<String> {
 
 /// Parses payloads from a codec server's JSON; `None` if it is invalid.
 pub(crate) fn payloads_from_json(json: &str) -> Option<Payloads> {
-    read("temporal.api.common.v1.Payloads", Takes::default(), json).ok()
+    read("temporal.api.common.v1.Payloads", Leniency::default(), json).ok()
 }
 
 /// Parses an event, ignoring unknown fields. Enum values may use their short names, such as `ActivityTaskFailed`.
@@ -53,7 +53,7 @@ pub(crate) fn payloads_from_json(json: &str) -> Option<Payloads> {
 ///
 /// The JSON is not a valid event.
 pub(crate) fn event_from_json(json: &str) -> Result<HistoryEvent, String> {
-    read(EVENT, Takes { unknown_fields: true, ..Takes::default() }, json)
+    read(EVENT, Leniency { unknown_fields: true, ..Leniency::default() }, json)
 }
 
 fn message_type(name: &str) -> Option<(&'static Schema, MessageId)> {
@@ -66,7 +66,7 @@ fn write(name: &str, message: &impl Message) -> Option<Vec<u8>> {
     perdure_json::write(schema, id, false, &message.encode_to_vec()).ok()
 }
 
-fn read<M: Message + Default>(name: &str, takes: Takes, json: &str) -> Result<M, String> {
+fn read<M: Message + Default>(name: &str, takes: Leniency, json: &str) -> Result<M, String> {
     if values(json) > VALUES_MAX {
         return Err(format!("it has more than {VALUES_MAX} values"));
     }

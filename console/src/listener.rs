@@ -23,7 +23,7 @@ impl Console {
     /// The socket cannot be used.
     pub fn listen(self, system: &ActorSystem, listener: TcpListener, tls: Option<Arc<ServerSide>>) -> io::Result<()> {
         listener.set_nonblocking(true)?;
-        let acceptor = connection::Acceptor { address: listener.local_addr()?, secure: tls.is_some() };
+        let acceptor = connection::ListenerContext { address: listener.local_addr()?, secure: tls.is_some() };
         let (connections, stopping) = (system.clone(), system.stopping());
         system.spawn_task(Placement::Thread(0), "console", move || async move {
             let listener = match tokio::net::TcpListener::from_std(listener) {
@@ -57,7 +57,7 @@ impl Console {
         system: &ActorSystem,
         placement: Placement,
         io: TcpStream,
-        (acceptor, tls): (connection::Acceptor, &Option<Arc<ServerSide>>),
+        (acceptor, tls): (connection::ListenerContext, &Option<Arc<ServerSide>>),
         room: &Permits,
     ) {
         let Some(permit) = room.try_acquire() else { return };

@@ -13,11 +13,11 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use crate::{
     Console,
     address::{decode, parameters, token},
-    caller::Caller,
+    caller::ServiceCaller,
     codec::Codec,
-    connection::Acceptor,
+    connection::ListenerContext,
     file::SIZE_MAX,
-    page::Problem,
+    page::PageError,
 };
 
 /// Maximum form size in bytes: the gRPC request limit.
@@ -44,7 +44,7 @@ const SEGMENTS_MAX: usize = 16;
 /// One request from a browser, with the user's credentials.
 pub(crate) struct PageRequest {
     /// Calls the services as the user.
-    pub(crate) caller: Caller,
+    pub(crate) caller: ServiceCaller,
     /// The decoded path segments.
     pub(crate) path: Vec<String>,
     /// True for a POST request.
@@ -76,7 +76,7 @@ pub(crate) struct File {
 }
 
 /// A cookie name. It includes the port, because cookies are shared between the ports of a host.
-pub(crate) fn cookie_name(what: &str, acceptor: Acceptor) -> String {
+pub(crate) fn cookie_name(what: &str, acceptor: ListenerContext) -> String {
     format!("perdure-{what}-{}", acceptor.address.port())
 }
 
@@ -91,35 +91,35 @@ impl PageRequest {
     pub(crate) async fn read(
         console: &Console,
         within: InProcessChannel,
-        acceptor: Acceptor,
+        acceptor: ListenerContext,
         request: http::Request<Incoming>,
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self, PageError> {
         let (parts, body) = request.into_parts();
         if !crate::access::is_for_us(acceptor.address, &parts.headers) {
-            return Err(Problem::Stranger);
+            return Err(PageError::Stranger);
         }
         let is_post = parts.method == Method::POST;
         if !is_post && parts.method != Method::GET && parts.method != Method::HEAD {
-            return Err(Problem::Wrong("Use GET to read a page and POST to make a change.".to_owned()));
+            return Err(PageError::Wrong("Use GET to read a page and POST to make a change.".to_owned()));
         }
         let form_token = kept(&parts, &cookie_name("form", acceptor));
         let is_ours = |brought: &str| crate::access::is_our_form(&parts.headers, form_token, Some(brought));
         let (mut form, mut sent) = (Vec::new(), None);
         if let Some(shown) = parts.headers.get(TOKEN_HEADER).filter(|_| is_post) {
             if !shown.to_str().is_ok_and(is_ours) {
-                return Err(Problem::NotOurForm);
+                return Err(PageError::NotOurForm);
             }
             sent = Some(file(&parts, body).await?);
         } else if is_post {
             form = fields(body).await?;
             if !is_ours(find(&form, "token")) {
-                return Err(Problem::NotOurForm);
+                return Err(PageError::NotOurForm);
             }
         }
         let token = kept(&parts, &cookie_name("token", acceptor)).map(|token| decode(token, false));
         let path = parts.uri.path().split('/').filter(|segment| !segment.is_empty()).take(SEGMENTS_MAX);
         Ok(Self {
-            caller: Caller::new(within, &parts.headers, token.as_deref()),
+            caller: ServiceCaller::new(within, &parts.headers, token.as_deref()),
             path: path.map(|segment| decode(segment, false)).collect(),
             is_post,
             now: console.clock.time_of_day(),
@@ -148,9 +148,9 @@ impl PageRequest {
     }
 
     /// The page token in the URL.
-    pub(crate) fn page_token(&self) -> Result<Bytes, Problem> {
+    pub(crate) fn page_token(&self) -> Result<Bytes, PageError> {
         let token = token(self.parameter("page"));
-        token.map(Bytes::from).ok_or_else(|| Problem::Wrong("The page token in the URL is invalid.".to_owned()))
+        token.map(Bytes::from).ok_or_else(|| PageError::Wrong("The page token in the URL is invalid.".to_owned()))
     }
 }
 
@@ -158,30 +158,30 @@ fn find<'a>(pairs: &'a [(String, String)], name: &str) -> &'a str {
     pairs.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str()).unwrap_or_default()
 }
 
-async fn fields(body: Incoming) -> Result<Vec<(String, String)>, Problem> {
+async fn fields(body: Incoming) -> Result<Vec<(String, String)>, PageError> {
     let body = received(body, FORM_SIZE_MAX, FORM_TIME_MAX).await?;
     Ok(parameters(&String::from_utf8_lossy(&body), FIELDS_MAX))
 }
 
 /// Receives an upload. If `Content-Length` is over the limit, rejects it without reading the body.
-async fn file(parts: &Parts, body: Incoming) -> Result<File, Problem> {
+async fn file(parts: &Parts, body: Incoming) -> Result<File, PageError> {
     let told = parts.headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
     if told.is_some_and(|length| length > SIZE_MAX) {
         return Err(too_large(SIZE_MAX));
     }
     let place = tokio::time::timeout(FORM_TIME_MAX, FILES.acquire()).await;
     let Ok(Ok(place)) = place else {
-        return Err(Problem::Wrong("Too many files are being imported. Try again in a moment.".to_owned()));
+        return Err(PageError::Wrong("Too many files are being imported. Try again in a moment.".to_owned()));
     };
     Ok(File { bytes: received(body, SIZE_MAX, FILE_TIME_MAX).await?, _place: place })
 }
 
-async fn received(body: Incoming, size: usize, time: Duration) -> Result<Bytes, Problem> {
-    let late = |_elapsed| Problem::Wrong("The upload timed out.".to_owned());
+async fn received(body: Incoming, size: usize, time: Duration) -> Result<Bytes, PageError> {
+    let late = |_elapsed| PageError::Wrong("The upload timed out.".to_owned());
     let body = tokio::time::timeout(time, Limited::new(body, size).collect()).await.map_err(late)?;
     Ok(body.map_err(|_| too_large(size))?.to_bytes())
 }
 
-fn too_large(size: usize) -> Problem {
-    Problem::Wrong(format!("The request is too large: at most {} MiB are allowed.", size / 1024 / 1024))
+fn too_large(size: usize) -> PageError {
+    PageError::Wrong(format!("The request is too large: at most {} MiB are allowed.", size / 1024 / 1024))
 }

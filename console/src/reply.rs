@@ -9,7 +9,7 @@ use tonic::Status;
 
 /// A body that may be streamed. An error closes the connection, so the browser does not treat a partial body as
 /// complete.
-pub(crate) type Body = UnsyncBoxBody<Bytes, Status>;
+pub(crate) type ResponseBody = UnsyncBoxBody<Bytes, Status>;
 
 /// The Content Security Policy: no external resources, inline scripts or styles, or framing. The codec server's origin
 /// is appended to `connect-src`.
@@ -18,9 +18,9 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 
 /// A response without the common headers.
 #[derive(Debug)]
-pub(crate) struct Reply(Response<Body>);
+pub(crate) struct PageResponse(Response<ResponseBody>);
 
-impl Reply {
+impl PageResponse {
     fn new(status: StatusCode, kind: &'static str, body: impl Into<Bytes>) -> Self {
         let body = Full::new(body.into()).map_err(|never| match never {}).boxed_unsync();
         let mut response = Response::new(body);
@@ -79,7 +79,7 @@ impl Reply {
     }
 
     /// Adds the common headers. The page may connect only to this console and `codec`.
-    pub(crate) fn finish(self, codec: Option<&str>) -> Response<Body> {
+    pub(crate) fn finish(self, codec: Option<&str>) -> Response<ResponseBody> {
         let policy = format!("{POLICY} {}", codec.unwrap_or_default());
         let mut response = self.0;
         let headers = response.headers_mut();

@@ -9,22 +9,22 @@ use crate::{
     address::decode,
     assets,
     codec::Codec,
-    connection::Acceptor,
+    connection::ListenerContext,
     page::{
-        self, Answer, Page, Problem, actions, batches, cluster, codec, execution, executions, failures, file,
+        self, HandlerResult, Page, PageError, actions, batches, cluster, codec, execution, executions, failures, file,
         namespaces, problem, queues, schedules, sign_in, start_batch,
     },
     page_request::{PageRequest, cookie_name},
-    reply::{Body, Reply},
+    reply::{PageResponse, ResponseBody},
 };
 
 /// Handles a request.
 pub(crate) async fn answer(
     console: &Console,
     within: InProcessChannel,
-    acceptor: Acceptor,
+    acceptor: ListenerContext,
     request: Request<Incoming>,
-) -> Response<Body> {
+) -> Response<ResponseBody> {
     let path: Vec<String> = request.uri().path().split('/').skip(1).take(4).map(|part| decode(part, false)).collect();
     if let Some(file) = assets::find(&path) {
         return file.finish(None);
@@ -38,8 +38,8 @@ pub(crate) async fn answer(
     let answer =
         page_at(console, &visit, acceptor).await.unwrap_or_else(|refusal| problem::page(&refusal, Some(&visit)).into());
     let reply = match answer {
-        Answer::Other(reply) => reply,
-        Answer::Page(page) => {
+        HandlerResult::Other(reply) => reply,
+        HandlerResult::Page(page) => {
             let names = if is_update { Vec::new() } else { namespaces::names(&visit.caller).await };
             page::framed(console, &visit, &page, &names)
         }
@@ -52,10 +52,14 @@ pub(crate) async fn answer(
     reply.finish(visit.codec.as_ref().and_then(Codec::origin))
 }
 
-async fn page_at(console: &Console, visit: &PageRequest, acceptor: Acceptor) -> Result<Answer, Problem> {
+async fn page_at(
+    console: &Console,
+    visit: &PageRequest,
+    acceptor: ListenerContext,
+) -> Result<HandlerResult, PageError> {
     let path: Vec<&str> = visit.path.iter().map(String::as_str).collect();
     let page: Page = match path.as_slice() {
-        [] => return executions::first(visit).await.map(Answer::Other),
+        [] => return executions::first(visit).await.map(HandlerResult::Other),
         ["codec"] => return codec::page(visit, acceptor),
         ["sign-in"] => return sign_in::page(visit, acceptor),
         ["open"] => file::page(visit).await?,
@@ -83,7 +87,7 @@ async fn page_at(console: &Console, visit: &PageRequest, acceptor: Acceptor) -> 
             "history" | "timeline" | "workers" | "pending-activities",
         ] => execution::page(visit, namespace, workflow, run).await?,
         ["namespaces", namespace, "workflows", workflow, run, "history.json"] => {
-            return Ok(Answer::Other(execution::download(visit, namespace, workflow, run).await?));
+            return Ok(HandlerResult::Other(execution::download(visit, namespace, workflow, run).await?));
         }
         ["namespaces", namespace, "workflows", workflow, run, "events", event] => {
             execution::event(visit, (namespace, workflow, run), event).await?
@@ -91,19 +95,19 @@ async fn page_at(console: &Console, visit: &PageRequest, acceptor: Acceptor) -> 
         ["namespaces", namespace, "workflows", workflow, run, action] => {
             return actions::page(visit, (namespace, workflow, run), action).await;
         }
-        _ => return Err(Problem::NoPage),
+        _ => return Err(PageError::NoPage),
     };
     Ok(page.into())
 }
 
-impl From<Page> for Answer {
+impl From<Page> for HandlerResult {
     fn from(page: Page) -> Self {
         Self::Page(page)
     }
 }
 
-impl From<Reply> for Answer {
-    fn from(reply: Reply) -> Self {
+impl From<PageResponse> for HandlerResult {
+    fn from(reply: PageResponse) -> Self {
         Self::Other(reply)
     }
 }

@@ -6,38 +6,38 @@ use perdure_kernel::Timestamp;
 use perdure_proto::api::history::HistoryEvent;
 
 use crate::{
-    effects::{Effect, End, effect},
-    events::Kind,
+    effects::{Effect, OperationOutcome, effect},
+    events::EventCategory,
     words,
 };
 
 /// An operation with its start and end time.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Span {
-    pub(crate) kind: Kind,
+pub(crate) struct TimelineSpan {
+    pub(crate) kind: EventCategory,
     pub(crate) label: String,
     /// The id of the event that began it.
     pub(crate) event: i64,
     pub(crate) from: Timestamp,
     /// When it ended; equal to `from` for an instantaneous event.
     pub(crate) until: Option<Timestamp>,
-    pub(crate) end: End,
+    pub(crate) end: OperationOutcome,
     /// When a timer fires.
     pub(crate) due: Option<Timestamp>,
     /// The attempt number of its last start.
     pub(crate) attempt: i32,
 }
 
-impl Span {
+impl TimelineSpan {
     /// A pending span.
-    pub(crate) fn new(event: i64, from: Timestamp, kind: Kind, label: String) -> Self {
-        Self { kind, label, event, from, until: None, end: End::Open, due: None, attempt: 1 }
+    pub(crate) fn new(event: i64, from: Timestamp, kind: EventCategory, label: String) -> Self {
+        Self { kind, label, event, from, until: None, end: OperationOutcome::Open, due: None, attempt: 1 }
     }
 }
 
 /// The spans of these events, in the order in which they began. `events` are in the order of their ids.
-pub(crate) fn spans(events: &[HistoryEvent]) -> Vec<Span> {
-    let mut spans = Spans { all: Vec::new(), by_event: HashMap::new(), first: Timestamp::default() };
+pub(crate) fn spans(events: &[HistoryEvent]) -> Vec<TimelineSpan> {
+    let mut spans = TimelineSpans { all: Vec::new(), by_event: HashMap::new(), first: Timestamp::default() };
     spans.first = events.first().map(at).unwrap_or_default();
     for event in events {
         spans.take(event);
@@ -45,8 +45,8 @@ pub(crate) fn spans(events: &[HistoryEvent]) -> Vec<Span> {
     spans.all
 }
 
-struct Spans {
-    all: Vec<Span>,
+struct TimelineSpans {
+    all: Vec<TimelineSpan>,
     /// Indexes into `all`, by the id of the event that began the span.
     by_event: HashMap<i64, usize>,
     first: Timestamp,
@@ -57,27 +57,27 @@ pub(crate) fn at(event: &HistoryEvent) -> Timestamp {
     event.event_time.as_ref().map(Timestamp::from_proto).unwrap_or_default()
 }
 
-impl Spans {
-    fn begin(&mut self, event: &HistoryEvent, kind: Kind, label: String) -> &mut Span {
+impl TimelineSpans {
+    fn begin(&mut self, event: &HistoryEvent, kind: EventCategory, label: String) -> &mut TimelineSpan {
         let place = self.all.len();
         self.by_event.insert(event.event_id, place);
-        self.all.push(Span::new(event.event_id, at(event), kind, label));
+        self.all.push(TimelineSpan::new(event.event_id, at(event), kind, label));
         &mut self.all[place]
     }
 
     /// The span that event `began` opened. A span from an earlier page starts at this page's first event.
-    fn of(&mut self, began: i64, kind: Kind) -> &mut Span {
+    fn of(&mut self, began: i64, kind: EventCategory) -> &mut TimelineSpan {
         let place = *self.by_event.entry(began).or_insert_with(|| {
             let label = format!("started by event {}", words::count(began));
-            self.all.push(Span::new(began, self.first, kind, label));
+            self.all.push(TimelineSpan::new(began, self.first, kind, label));
             self.all.len() - 1
         });
         &mut self.all[place]
     }
 
     /// Adds an instantaneous span.
-    fn mark(&mut self, event: &HistoryEvent, label: String, end: End) {
-        let span = self.begin(event, Kind::Message, label);
+    fn mark(&mut self, event: &HistoryEvent, label: String, end: OperationOutcome) {
+        let span = self.begin(event, EventCategory::Message, label);
         (span.until, span.end) = (Some(span.from), end);
     }
 
@@ -92,7 +92,7 @@ impl Spans {
                 (span.until, span.end) = (Some(at(event)), end);
             }
             Effect::Comes { label, end } => self.mark(event, label, end),
-            Effect::Trouble { label } => self.mark(event, label.to_owned(), End::Badly),
+            Effect::Trouble { label } => self.mark(event, label.to_owned(), OperationOutcome::Badly),
             Effect::Nothing => {}
         }
     }
@@ -107,7 +107,7 @@ pub(crate) struct Scale {
 
 impl Scale {
     /// A scale that covers `first`, `last` and all `spans`.
-    pub(crate) fn of(spans: &[Span], first: Timestamp, last: Timestamp) -> Self {
+    pub(crate) fn of(spans: &[TimelineSpan], first: Timestamp, last: Timestamp) -> Self {
         let from = spans.iter().map(|span| span.from).min().unwrap_or(first).min(first);
         let until = spans.iter().filter_map(|span| span.until).max().unwrap_or(last).max(last);
         Self { from, whole: until.since(from).max(Duration::from_millis(1)) }
@@ -164,7 +164,7 @@ mod tests {
             completed(9, 15, 5),
         ]);
         let told: Vec<_> = spans.iter().map(|span| (span.label.as_str(), span.end, span.event)).collect();
-        assert_eq!(told, [("charge", End::Well, 5), ("timer of 1 min", End::Open, 6)]);
+        assert_eq!(told, [("charge", OperationOutcome::Well, 5), ("timer of 1 min", OperationOutcome::Open, 6)]);
         assert_eq!(spans[0].until, Some(Timestamp::from_nanos(15_000_000_000)));
         assert_eq!(spans[1].due, Some(Timestamp::from_nanos(71_000_000_000)));
         let scale = Scale::of(&spans, spans[0].from, Timestamp::from_nanos(20_000_000_000));

@@ -7,13 +7,13 @@ use perdure_proto::api::history::{HistoryEvent, history_event::Attributes};
 
 use crate::{
     effects::{Effect, effect},
-    events::Kind,
-    spans::{Span, at},
+    events::EventCategory,
+    spans::{TimelineSpan, at},
 };
 
 /// The state of the workflow task.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Code {
+pub(crate) enum WorkflowTaskState {
     /// No workflow task is pending.
     #[default]
     Idle,
@@ -27,17 +27,17 @@ pub(crate) enum Code {
 
 /// The state after an event.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct State {
-    pub(crate) code: Code,
+pub(crate) struct ReplayedState {
+    pub(crate) code: WorkflowTaskState,
     /// Event id of the last completed workflow task; 0 for none.
     pub(crate) decided: i64,
     /// Activities, timers, children, updates and the like, by the events that began them.
-    in_flight: BTreeMap<i64, Span>,
+    in_flight: BTreeMap<i64, TimelineSpan>,
     /// Signals and cancellation requests not yet delivered to the workflow code.
-    unseen: BTreeMap<i64, Span>,
+    unseen: BTreeMap<i64, TimelineSpan>,
 }
 
-impl State {
+impl ReplayedState {
     /// Applies the next event. Events must be applied in id order, from the first.
     pub(crate) fn take(&mut self, event: &HistoryEvent) {
         let id = event.event_id;
@@ -45,7 +45,8 @@ impl State {
             Effect::Begins { kind, label, takes } => {
                 let due = takes.map(|time| at(event) + time);
                 // Attempt 0 means that no worker has started it.
-                self.in_flight.insert(id, Span { due, attempt: 0, ..Span::new(id, at(event), kind, label) });
+                self.in_flight
+                    .insert(id, TimelineSpan { due, attempt: 0, ..TimelineSpan::new(id, at(event), kind, label) });
             }
             Effect::Taken { began, attempt, .. } => {
                 if let Some(span) = self.in_flight.get_mut(&began) {
@@ -56,16 +57,18 @@ impl State {
                 self.in_flight.remove(&began);
             }
             Effect::Comes { label, .. } => {
-                self.unseen.insert(id, Span::new(id, at(event), Kind::Message, label));
+                self.unseen.insert(id, TimelineSpan::new(id, at(event), EventCategory::Message, label));
             }
-            Effect::Trouble { .. } => self.code = Code::Due(at(event)),
+            Effect::Trouble { .. } => self.code = WorkflowTaskState::Due(at(event)),
             Effect::Nothing => {}
         }
         match &event.attributes {
-            Some(Attributes::WorkflowTaskScheduledEventAttributes(_)) => self.code = Code::Due(at(event)),
-            Some(Attributes::WorkflowTaskStartedEventAttributes(it)) => self.code = Code::Runs(it.identity.clone()),
+            Some(Attributes::WorkflowTaskScheduledEventAttributes(_)) => self.code = WorkflowTaskState::Due(at(event)),
+            Some(Attributes::WorkflowTaskStartedEventAttributes(it)) => {
+                self.code = WorkflowTaskState::Runs(it.identity.clone())
+            }
             Some(Attributes::WorkflowTaskCompletedEventAttributes(it)) => {
-                self.code = Code::Idle;
+                self.code = WorkflowTaskState::Idle;
                 self.decided = id;
                 self.unseen = self.unseen.split_off(&it.started_event_id);
             }
@@ -76,18 +79,18 @@ impl State {
                 | Attributes::WorkflowExecutionCanceledEventAttributes(_)
                 | Attributes::WorkflowExecutionTerminatedEventAttributes(_)
                 | Attributes::WorkflowExecutionContinuedAsNewEventAttributes(_),
-            ) => self.code = Code::Ended,
+            ) => self.code = WorkflowTaskState::Ended,
             _ => {}
         }
     }
 
     /// Pending operations, oldest first.
-    pub(crate) fn in_flight(&self) -> impl ExactSizeIterator<Item = &Span> {
+    pub(crate) fn in_flight(&self) -> impl ExactSizeIterator<Item = &TimelineSpan> {
         self.in_flight.values()
     }
 
     /// Signals and cancellation requests not yet delivered to the workflow code.
-    pub(crate) fn unseen(&self) -> impl ExactSizeIterator<Item = &Span> {
+    pub(crate) fn unseen(&self) -> impl ExactSizeIterator<Item = &TimelineSpan> {
         self.unseen.values()
     }
 }

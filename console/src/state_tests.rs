@@ -72,19 +72,19 @@ fn order() -> Vec<HistoryEvent> {
 
 #[test]
 fn each_event_has_its_state() {
-    let mut state = State::default();
+    let mut state = ReplayedState::default();
     let told: Vec<String> = order()
         .iter()
         .map(|event| {
             state.take(event);
-            let names = |spans: Vec<&Span>| {
+            let names = |spans: Vec<&TimelineSpan>| {
                 spans.iter().map(|span| format!("{}×{}", span.label, span.attempt)).collect::<Vec<_>>().join(", ")
             };
             let code = match &state.code {
-                Code::Idle => "idle".to_owned(),
-                Code::Due(since) => format!("due since {}", since.as_nanos() / 1_000_000_000),
-                Code::Runs(worker) => format!("with {worker}"),
-                Code::Ended => "ended".to_owned(),
+                WorkflowTaskState::Idle => "idle".to_owned(),
+                WorkflowTaskState::Due(since) => format!("due since {}", since.as_nanos() / 1_000_000_000),
+                WorkflowTaskState::Runs(worker) => format!("with {worker}"),
+                WorkflowTaskState::Ended => "ended".to_owned(),
             };
             format!("{code} | {} | {}", names(state.in_flight().collect()), names(state.unseen().collect()))
         })

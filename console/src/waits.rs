@@ -14,9 +14,9 @@ use perdure_proto::api::{
 };
 
 use crate::{
-    effects::End,
+    effects::OperationOutcome,
     events::activity,
-    spans::Span,
+    spans::TimelineSpan,
     values::failure_text,
     words::{self, relative, timestamp},
 };
@@ -29,7 +29,7 @@ const FAILURE_MAX: usize = 160;
 
 /// The severity of a diagnosis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Severity {
+pub(crate) enum DiagnosisLevel {
     /// Completed successfully.
     Done,
     /// No problem is visible.
@@ -44,12 +44,12 @@ pub(crate) enum Severity {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Wait {
     pub(crate) text: String,
-    pub(crate) severity: Severity,
+    pub(crate) severity: DiagnosisLevel,
 }
 
 /// A task queue and its pollers.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Queue {
+pub(crate) struct QueueStatus {
     pub(crate) name: String,
     /// `None` if the queue was not described, or the call failed.
     pub(crate) pollers: Option<Vec<PollerInfo>>,
@@ -57,19 +57,19 @@ pub(crate) struct Queue {
 
 /// The inputs of a diagnosis.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Situation<'a> {
+pub(crate) struct DiagnosisInput<'a> {
     pub(crate) described: &'a DescribeWorkflowExecutionResponse,
     /// The last events, in order.
     pub(crate) events: &'a [HistoryEvent],
-    pub(crate) spans: &'a [Span],
+    pub(crate) spans: &'a [TimelineSpan],
     /// The workflow task queue.
-    pub(crate) workflows: &'a Queue,
+    pub(crate) workflows: &'a QueueStatus,
     /// The task queue of the activity that [`awaited`] returns.
-    pub(crate) activities: &'a Queue,
+    pub(crate) activities: &'a QueueStatus,
     pub(crate) now: Timestamp,
 }
 
-impl Queue {
+impl QueueStatus {
     fn has_no_pollers(&self, now: Timestamp) -> bool {
         let polls = |poller: &PollerInfo| {
             timestamp(poller.last_access_time.as_ref()).is_some_and(|seen| now.since(seen) < POLL_TIME)
@@ -87,8 +87,8 @@ pub(crate) fn awaited(described: &DescribeWorkflowExecutionResponse) -> Option<&
 }
 
 /// What the execution waits for, or how it ended.
-pub(crate) fn sentence(situation: Situation<'_>) -> Wait {
-    let Situation { described, events, spans, workflows, now, .. } = situation;
+pub(crate) fn sentence(situation: DiagnosisInput<'_>) -> Wait {
+    let DiagnosisInput { described, events, spans, workflows, now, .. } = situation;
     let status = described.workflow_execution_info.as_ref().map(|info| info.status()).unwrap_or_default();
     if status != WorkflowExecutionStatus::Running {
         let paused = described.workflow_extended_info.as_ref().and_then(paused);
@@ -116,7 +116,7 @@ pub(crate) fn sentence(situation: Situation<'_>) -> Wait {
     if let Some(operation) = described.pending_nexus_operations.first() {
         return well(format!("Waiting for Nexus operation {} of {}.", operation.operation, operation.service));
     }
-    let timers = spans.iter().filter(|span| span.end == End::Open).filter_map(|span| span.due);
+    let timers = spans.iter().filter(|span| span.end == OperationOutcome::Open).filter_map(|span| span.due);
     match timers.min() {
         Some(due) if due > now => well(format!("Sleeping: the next timer fires {}.", relative(due, now))),
         Some(_) => well("A timer is due now.".to_owned()),
@@ -126,11 +126,11 @@ pub(crate) fn sentence(situation: Situation<'_>) -> Wait {
 }
 
 fn well(text: String) -> Wait {
-    Wait { text, severity: Severity::Well }
+    Wait { text, severity: DiagnosisLevel::Well }
 }
 
 fn stuck(text: String) -> Wait {
-    Wait { text, severity: Severity::Stuck }
+    Wait { text, severity: DiagnosisLevel::Stuck }
 }
 
 fn paused(info: &WorkflowExecutionExtendedInfo) -> Option<Wait> {
@@ -140,7 +140,12 @@ fn paused(info: &WorkflowExecutionExtendedInfo) -> Option<Wait> {
 }
 
 /// Diagnoses a workflow task that is failing or waiting for a worker.
-fn on_code(task: &PendingWorkflowTaskInfo, queue: &Queue, events: &[HistoryEvent], now: Timestamp) -> Option<Wait> {
+fn on_code(
+    task: &PendingWorkflowTaskInfo,
+    queue: &QueueStatus,
+    events: &[HistoryEvent],
+    now: Timestamp,
+) -> Option<Wait> {
     let is_scheduled = task.state() == PendingWorkflowTaskState::Scheduled;
     if is_scheduled && queue.has_no_pollers(now) {
         return Some(stuck(format!(
@@ -170,14 +175,14 @@ fn on_code(task: &PendingWorkflowTaskInfo, queue: &Queue, events: &[HistoryEvent
             words::duration(since),
             queue.name
         ),
-        severity: Severity::Troubled,
+        severity: DiagnosisLevel::Troubled,
     })
 }
 
-fn on_activity(info: &PendingActivityInfo, count: usize, situation: Situation<'_>) -> Wait {
+fn on_activity(info: &PendingActivityInfo, count: usize, situation: DiagnosisInput<'_>) -> Wait {
     let now = situation.now;
     let mut text = format!("Waiting for activity {}", activity(info.activity_type.as_ref()));
-    let mut severity = Severity::Well;
+    let mut severity = DiagnosisLevel::Well;
     if info.attempt > 1 {
         text += &format!(", attempt {}", info.attempt);
         if info.maximum_attempts > 0 {
@@ -186,18 +191,18 @@ fn on_activity(info: &PendingActivityInfo, count: usize, situation: Situation<'_
     }
     if let Some(failure) = &info.last_failure {
         text += &format!(", last failure: {}", failure_in_sentence(failure));
-        severity = Severity::Troubled;
+        severity = DiagnosisLevel::Troubled;
     }
     let next = timestamp(info.next_attempt_schedule_time.as_ref()).filter(|next| *next > now);
     if info.paused || info.state() == PendingActivityState::Paused {
         text += ", which is paused";
-        severity = Severity::Stuck;
+        severity = DiagnosisLevel::Stuck;
     } else if let Some(next) = next {
         text += &format!(", next retry {}", relative(next, now));
     } else if info.state() == PendingActivityState::Scheduled {
         if situation.activities.has_no_pollers(now) {
             text += &format!(", and no worker polls task queue {} for activities", situation.activities.name);
-            severity = Severity::Stuck;
+            severity = DiagnosisLevel::Stuck;
         } else {
             text += ", which no worker has started yet";
         }
@@ -240,7 +245,9 @@ fn ended(status: WorkflowExecutionStatus, took: Option<String>, events: &[Histor
     };
     let because = failure.map(|failure| format!(": {failure}")).unwrap_or_default();
     match status {
-        WorkflowExecutionStatus::Completed => Wait { text: format!("Completed{after}."), severity: Severity::Done },
+        WorkflowExecutionStatus::Completed => {
+            Wait { text: format!("Completed{after}."), severity: DiagnosisLevel::Done }
+        }
         WorkflowExecutionStatus::Failed => stuck(format!("Failed{after}{because}.")),
         WorkflowExecutionStatus::Canceled => well(format!("Canceled{after}.")),
         WorkflowExecutionStatus::Terminated => stuck(format!("Terminated{after}{because}.")),

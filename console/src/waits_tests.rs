@@ -10,7 +10,7 @@ use perdure_proto::api::{
 };
 
 use super::*;
-use crate::events::Kind;
+use crate::events::EventCategory;
 
 const NOW: Timestamp = Timestamp::from_nanos(1_000_000_000_000);
 
@@ -39,24 +39,24 @@ fn charge(attempt: i32, state: PendingActivityState) -> PendingActivityInfo {
 }
 
 /// A queue that a worker has polled so many seconds ago; `None`: no worker.
-fn polled(name: &str, ago: Option<u64>) -> Queue {
+fn polled(name: &str, ago: Option<u64>) -> QueueStatus {
     let poller = |ago| PollerInfo {
         identity: "worker".to_owned(),
         last_access_time: Some((NOW - Duration::from_secs(ago)).to_proto()),
         ..Default::default()
     };
-    Queue { name: name.to_owned(), pollers: Some(ago.map(poller).into_iter().collect()) }
+    QueueStatus { name: name.to_owned(), pollers: Some(ago.map(poller).into_iter().collect()) }
 }
 
 struct Case<'a> {
     described: DescribeWorkflowExecutionResponse,
     events: &'a [HistoryEvent],
-    spans: &'a [Span],
-    queue: Queue,
+    spans: &'a [TimelineSpan],
+    queue: QueueStatus,
 }
 
-fn said(case: &Case<'_>) -> (String, Severity) {
-    let situation = Situation {
+fn said(case: &Case<'_>) -> (String, DiagnosisLevel) {
+    let situation = DiagnosisInput {
         described: &case.described,
         events: case.events,
         spans: case.spans,
@@ -68,7 +68,7 @@ fn said(case: &Case<'_>) -> (String, Severity) {
     (text, severity)
 }
 
-fn of(described: DescribeWorkflowExecutionResponse, queue: Queue) -> (String, Severity) {
+fn of(described: DescribeWorkflowExecutionResponse, queue: QueueStatus) -> (String, DiagnosisLevel) {
     said(&Case { described, events: &[], spans: &[], queue })
 }
 
@@ -86,7 +86,7 @@ fn a_failing_activity_shows_its_next_retry() {
     let (text, severity) = of(described, polled("orders", Some(3)));
     let expected = "Waiting for activity Charge, attempt 7, last failure: card declined, next retry in 12 s; \
      and for 1 other activity.";
-    assert_eq!((text.as_str(), severity), (expected, Severity::Troubled));
+    assert_eq!((text.as_str(), severity), (expected, DiagnosisLevel::Troubled));
 }
 
 #[test]
@@ -96,13 +96,13 @@ fn a_queue_that_nobody_polls_is_named() {
     for ago in [None, Some(300)] {
         let (text, severity) = of(described.clone(), polled("orders", ago));
         assert_eq!(text, "Waiting for activity Charge, and no worker polls task queue orders for activities.");
-        assert_eq!(severity, Severity::Stuck);
+        assert_eq!(severity, DiagnosisLevel::Stuck);
     }
     assert_eq!(
         of(described.clone(), polled("orders", Some(30))).0,
         "Waiting for activity Charge, which no worker has started yet."
     );
-    let unknown = Queue { name: "orders".to_owned(), pollers: None };
+    let unknown = QueueStatus { name: "orders".to_owned(), pollers: None };
     assert_eq!(of(described, unknown).0, "Waiting for activity Charge, which no worker has started yet.");
 
     let mut described = running();
@@ -115,7 +115,7 @@ fn a_queue_that_nobody_polls_is_named() {
     described.pending_workflow_task = Some(task);
     let (text, severity) = of(described.clone(), polled("orders", None));
     assert_eq!(text, "No worker polls task queue orders, so the workflow cannot make progress.");
-    assert_eq!(severity, Severity::Stuck);
+    assert_eq!(severity, DiagnosisLevel::Stuck);
     assert_eq!(
         of(described, polled("orders", Some(1))).0,
         "A workflow task has waited 20 s for a worker on task queue orders."
@@ -133,31 +133,36 @@ fn a_failing_workflow_task_shows_its_failure() {
     };
     let attributes = Some(Attributes::WorkflowTaskFailedEventAttributes(attributes.into()));
     let events = [HistoryEvent { attributes, ..Default::default() }];
-    let case = Case { described, events: &events, spans: &[], queue: Queue::default() };
-    assert_eq!(said(&case), ("Workflow task failing, attempt 4: Nondeterminism error.".to_owned(), Severity::Stuck));
+    let case = Case { described, events: &events, spans: &[], queue: QueueStatus::default() };
+    assert_eq!(
+        said(&case),
+        ("Workflow task failing, attempt 4: Nondeterminism error.".to_owned(), DiagnosisLevel::Stuck)
+    );
 }
 
 #[test]
 fn children_timers_and_messages_are_waited_for() {
     let mut described = running();
     assert_eq!(
-        of(described.clone(), Queue::default()).0,
+        of(described.clone(), QueueStatus::default()).0,
         "Waiting for a signal or an update: nothing else is pending."
     );
 
-    let mut timer = Span {
-        kind: Kind::Timer,
+    let mut timer = TimelineSpan {
+        kind: EventCategory::Timer,
         label: String::new(),
         event: 5,
         from: NOW,
         until: None,
-        end: End::Open,
+        end: OperationOutcome::Open,
         due: Some(NOW + Duration::from_secs(3 * 3600)),
         attempt: 1,
     };
-    let case = |spans: &[Span]| said(&Case { described: running(), events: &[], spans, queue: Queue::default() }).0;
+    let case = |spans: &[TimelineSpan]| {
+        said(&Case { described: running(), events: &[], spans, queue: QueueStatus::default() }).0
+    };
     assert_eq!(case(std::slice::from_ref(&timer)), "Sleeping: the next timer fires in 3 h.");
-    timer.end = End::GivenUp;
+    timer.end = OperationOutcome::GivenUp;
     assert!(case(&[timer]).starts_with("Waiting for a signal"));
 
     let child = PendingChildExecutionInfo {
@@ -166,7 +171,7 @@ fn children_timers_and_messages_are_waited_for() {
         ..Default::default()
     };
     described.pending_children = vec![child.clone(), child];
-    assert_eq!(of(described, Queue::default()).0, "Waiting for child workflow ship-7 (Ship), and 1 more.");
+    assert_eq!(of(described, QueueStatus::default()).0, "Waiting for child workflow ship-7 (Ship), and 1 more.");
 }
 
 #[test]
@@ -175,9 +180,9 @@ fn closed_and_paused_workflows_show_the_reason() {
     let attributes = Some(Attributes::WorkflowExecutionFailedEventAttributes(attributes));
     let events = [HistoryEvent { attributes, ..Default::default() }];
     let described = closed(WorkflowExecutionStatus::Failed);
-    let case = Case { described, events: &events, spans: &[], queue: Queue::default() };
-    assert_eq!(said(&case), ("Failed: no stock.".to_owned(), Severity::Stuck));
-    assert_eq!(of(closed(WorkflowExecutionStatus::Completed), Queue::default()).0, "Completed.");
+    let case = Case { described, events: &events, spans: &[], queue: QueueStatus::default() };
+    assert_eq!(said(&case), ("Failed: no stock.".to_owned(), DiagnosisLevel::Stuck));
+    assert_eq!(of(closed(WorkflowExecutionStatus::Completed), QueueStatus::default()).0, "Completed.");
 
     let mut described = running();
     let pause_info = WorkflowExecutionPauseInfo {
@@ -187,7 +192,7 @@ fn closed_and_paused_workflows_show_the_reason() {
     };
     described.workflow_extended_info =
         Some(WorkflowExecutionExtendedInfo { pause_info: Some(pause_info), ..Default::default() });
-    assert_eq!(of(described, Queue::default()).0, "Paused by ann: the bank is down.");
+    assert_eq!(of(described, QueueStatus::default()).0, "Paused by ann: the bank is down.");
 }
 
 #[test]
@@ -200,7 +205,7 @@ fn a_started_activity_shows_its_worker() {
         current_retry_interval: Some(span_to_proto(Duration::from_secs(1))),
         ..charge(2, PendingActivityState::Started)
     }];
-    let (text, severity) = of(described, Queue::default());
+    let (text, severity) = of(described, QueueStatus::default());
     assert_eq!(text, "Waiting for activity Charge, attempt 2 of 3, started 3 min ago by 7@host.");
-    assert_eq!(severity, Severity::Well);
+    assert_eq!(severity, DiagnosisLevel::Well);
 }

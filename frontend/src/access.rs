@@ -27,14 +27,14 @@ const PLUGIN_FAILED: &str = "Authorization failed with an internal error.";
 
 /// The remote end of a connection.
 #[derive(Debug, Default)]
-pub(crate) struct Peer {
+pub(crate) struct RemoteClient {
     pub(crate) visitor: Visitor,
     pub(crate) address: Option<IpAddr>,
 }
 
 /// The result of a successful authorization.
 #[derive(Clone, Debug, Default)]
-pub(crate) enum Pass {
+pub(crate) enum Authorized {
     /// Authorization is off, or the caller is exempt.
     #[default]
     Everything,
@@ -43,7 +43,7 @@ pub(crate) enum Pass {
 }
 
 /// Consults the guard, if there is one.
-pub(crate) struct Access {
+pub(crate) struct AccessControl {
     guard: Option<Arc<Guard>>,
     clock: Arc<dyn Clock>,
     refusals: RejectionLog,
@@ -51,7 +51,7 @@ pub(crate) struct Access {
     pub(crate) handshakes: RejectionLog,
 }
 
-impl Access {
+impl AccessControl {
     pub(crate) fn new(guard: Option<Arc<Guard>>, clock: Arc<dyn Clock>) -> Self {
         Self { guard, clock, refusals: RejectionLog::default(), handshakes: RejectionLog::default() }
     }
@@ -68,12 +68,12 @@ impl Access {
         api: &'static str,
         namespace: impl FnOnce() -> String,
         request: &(dyn Any + Send + Sync),
-    ) -> Result<Pass, Status> {
-        let Some(guard) = &self.guard else { return Ok(Pass::Everything) };
-        let stranger = Peer::default();
-        let peer = extensions.get::<Arc<Peer>>().map_or(&stranger, |peer| &**peer);
+    ) -> Result<Authorized, Status> {
+        let Some(guard) = &self.guard else { return Ok(Authorized::Everything) };
+        let stranger = RemoteClient::default();
+        let peer = extensions.get::<Arc<RemoteClient>>().map_or(&stranger, |peer| &**peer);
         if peer.visitor.is_trusted() {
-            return Ok(Pass::Everything);
+            return Ok(Authorized::Everything);
         }
         let started = self.clock.now();
         let namespace = namespace();
@@ -84,8 +84,8 @@ impl Access {
             let context = context(guard, peer, headers.as_ref());
             match guard.decide_in_context(claims.as_deref(), &target, &context).await {
                 // The handler filters the list to the namespaces that the caller may read.
-                Err(refusal) if api == LIST_NAMESPACES && !refusal.failed => Ok(Pass::Claims(claims, context)),
-                decision => decision.map(|()| Pass::Claims(claims, context)),
+                Err(refusal) if api == LIST_NAMESPACES && !refusal.failed => Ok(Authorized::Claims(claims, context)),
+                decision => decision.map(|()| Authorized::Claims(claims, context)),
             }
         };
         let decided = contained(api, decided).await.ok_or_else(|| Status::internal(PLUGIN_FAILED))?;
@@ -95,7 +95,7 @@ impl Access {
     }
 
     /// Authorizes a call to a service without namespaces, before its body is read.
-    pub(crate) async fn of_path(&self, path: &str, headers: &HeaderMap, peer: &Peer) -> Result<(), Status> {
+    pub(crate) async fn of_path(&self, path: &str, headers: &HeaderMap, peer: &RemoteClient) -> Result<(), Status> {
         let Some(guard) = self.guard.as_ref().filter(|_| !path.starts_with(READ_FIRST) && !peer.visitor.is_trusted())
         else {
             return Ok(());
@@ -115,13 +115,13 @@ impl Access {
     }
 
     /// Whether the caller may read a namespace.
-    pub(crate) async fn may_read(&self, pass: &Pass, namespace: &str) -> ServiceResult<bool> {
+    pub(crate) async fn may_read(&self, pass: &Authorized, namespace: &str) -> ServiceResult<bool> {
         self.may(pass, DESCRIBE_NAMESPACE, namespace).await
     }
 
     /// Authorizes a worker's commands that target other namespaces.
-    pub(crate) async fn of_commands(&self, pass: &Pass, own: &str, commands: &[Command]) -> ServiceResult<()> {
-        if matches!(pass, Pass::Everything) {
+    pub(crate) async fn of_commands(&self, pass: &Authorized, own: &str, commands: &[Command]) -> ServiceResult<()> {
+        if matches!(pass, Authorized::Everything) {
             return Ok(());
         }
         for (api, namespace) in commands.iter().filter_map(elsewhere) {
@@ -132,8 +132,8 @@ impl Access {
         Ok(())
     }
 
-    async fn may(&self, pass: &Pass, api: &str, namespace: &str) -> ServiceResult<bool> {
-        let (Some(guard), Pass::Claims(claims, context)) = (&self.guard, pass) else { return Ok(true) };
+    async fn may(&self, pass: &Authorized, api: &str, namespace: &str) -> ServiceResult<bool> {
+        let (Some(guard), Authorized::Claims(claims, context)) = (&self.guard, pass) else { return Ok(true) };
         let target = CallTarget { api, namespace, request: &() };
         let decided = contained(api, guard.decide_in_context(claims.as_deref(), &target, context)).await;
         match decided.ok_or_else(|| ServiceError::internal(PLUGIN_FAILED))? {
@@ -160,7 +160,7 @@ impl Access {
     }
 }
 
-fn context(guard: &Guard, peer: &Peer, headers: &HeaderMap) -> CallContext {
+fn context(guard: &Guard, peer: &RemoteClient, headers: &HeaderMap) -> CallContext {
     guard.context(peer.address, headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes())))
 }
 

@@ -59,7 +59,7 @@ pub(crate) struct OperationMetrics {
 }
 
 /// A namespace's admission state and metrics.
-pub(crate) struct Gate {
+pub(crate) struct NamespaceGate {
     namespace: String,
     pub(crate) rate: TokenBucket,
     pub(crate) visibility_rate: TokenBucket,
@@ -67,7 +67,7 @@ pub(crate) struct Gate {
     long_polls: [AtomicU32; Operation::COUNT],
 }
 
-impl Gate {
+impl NamespaceGate {
     fn new(namespace: &str) -> Self {
         Self {
             namespace: namespace.to_owned(),
@@ -101,7 +101,7 @@ impl Gate {
         })
     }
 
-    /// Acquires a long poll slot; `false` if all `max` are in use. Release it with [`Gate::end_long_poll`].
+    /// Acquires a long poll slot; `false` if all `max` are in use. Release it with [`NamespaceGate::end_long_poll`].
     pub(crate) fn begin_long_poll(&self, operation: Operation, max: u32) -> bool {
         self.long_polls[operation.index()]
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| (count < max).then(|| count + 1))
@@ -138,29 +138,30 @@ impl Gate {
 
 /// Every namespace's gate.
 pub(crate) struct Gates {
-    by_id: RwLock<HashMap<NamespaceId, Arc<Gate>>>,
-    none: Arc<Gate>,
+    by_id: RwLock<HashMap<NamespaceId, Arc<NamespaceGate>>>,
+    none: Arc<NamespaceGate>,
 }
 
 impl Gates {
     pub(crate) fn new() -> Self {
-        Self { by_id: RwLock::default(), none: Arc::new(Gate::new(NO_NAMESPACE)) }
+        Self { by_id: RwLock::default(), none: Arc::new(NamespaceGate::new(NO_NAMESPACE)) }
     }
 
     /// The gate of calls without a namespace.
-    pub(crate) fn none(&self) -> Arc<Gate> {
+    pub(crate) fn none(&self) -> Arc<NamespaceGate> {
         Arc::clone(&self.none)
     }
 
     /// The gate of a namespace.
-    pub(crate) fn of(&self, namespace: &Namespace) -> Arc<Gate> {
+    pub(crate) fn of(&self, namespace: &Namespace) -> Arc<NamespaceGate> {
         let known = self.by_id.read().unwrap_or_else(PoisonError::into_inner).get(&namespace.id).cloned();
         known.unwrap_or_else(|| {
             let mut gates = self.by_id.write().unwrap_or_else(PoisonError::into_inner);
             if gates.len() >= GATES_MAX {
                 gates.clear();
             }
-            let gate = gates.entry(namespace.id.clone()).or_insert_with(|| Arc::new(Gate::new(&namespace.name)));
+            let gate =
+                gates.entry(namespace.id.clone()).or_insert_with(|| Arc::new(NamespaceGate::new(&namespace.name)));
             Arc::clone(gate)
         })
     }
@@ -196,7 +197,7 @@ mod tests {
 
     #[test]
     fn long_polls_are_counted_by_operation() {
-        let gate = Gate::new("ns");
+        let gate = NamespaceGate::new("ns");
         let poll = Operation::PollWorkflowTaskQueue;
         assert!(gate.begin_long_poll(poll, 2));
         assert!(gate.begin_long_poll(poll, 2));

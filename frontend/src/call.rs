@@ -32,16 +32,16 @@ use tonic::{Request, Response, Status, metadata::MetadataMap};
 
 use crate::{
     ClusterInfo, FrontendSettings, NamespaceService, SettingsSource,
-    access::{Access, Pass},
-    admission::{Gate, Gates, TokenBucket},
+    access::{AccessControl, Authorized},
+    admission::{Gates, NamespaceGate, TokenBucket},
     client_version::{self, CheckError, ClientNames},
     connections::Drain,
     operations::Operation,
-    scope::{Scope, Scoped},
+    scope::{NamespaceRef, Scoped},
     status,
     test_service::{TEST_ATTRIBUTES, TestTime},
-    unread::Unread,
-    waits::Outcome,
+    unread::DelayedConfirmations,
+    waits::HandlerResponse,
 };
 
 /// Nanoseconds in a second.
@@ -69,12 +69,12 @@ pub(crate) struct Shared {
     pub(crate) host_rate: TokenBucket,
     pub(crate) client_names: ClientNames,
     pub(crate) leaving: Drain,
-    pub(crate) unread: Option<Unread>,
+    pub(crate) unread: Option<DelayedConfirmations>,
     /// Set on a test server.
     pub(crate) test: Option<TestTime>,
     /// The namespaces in which a test server has registered its search attributes.
     pub(crate) prepared_for_tests: Mutex<HashSet<NamespaceId>>,
-    pub(crate) access: Arc<Access>,
+    pub(crate) access: Arc<AccessControl>,
     /// Stands in for the namespace of calls that have none.
     pub(crate) no_namespace: Arc<Namespace>,
 }
@@ -109,7 +109,7 @@ pub(crate) struct Call<T> {
     /// Whether the client follows a run chain from any close event.
     pub(crate) follows_runs: bool,
     /// The result of authorization.
-    pub(crate) pass: Pass,
+    pub(crate) pass: Authorized,
     /// The request's task token.
     pub(crate) token: T,
     /// The in-flight permit, to be passed on with the request.
@@ -137,18 +137,18 @@ impl Call<()> {
 
 /// What admission needs of a request. It is not generic, so admission is compiled once and not for each RPC.
 #[derive(Clone, Copy)]
-struct Envelope<'a> {
+struct RequestInfo<'a> {
     /// `/package.Service/Method`
     api: &'static str,
     headers: &'a MetadataMap,
     extensions: &'a Extensions,
-    scope: Scope<'a>,
+    scope: NamespaceRef<'a>,
     /// The namespace id in its task token; empty if it has no token.
     token_namespace: Result<&'a str, &'a ServiceError>,
     request: &'a (dyn Any + Send + Sync),
 }
 
-impl<'a> Envelope<'a> {
+impl<'a> RequestInfo<'a> {
     fn of<Q: Scoped>(
         api: &'static str,
         (headers, extensions): (&'a MetadataMap, &'a Extensions),
@@ -162,17 +162,17 @@ impl<'a> Envelope<'a> {
 
 impl Shared {
     /// Admits a request: authorizes it, resolves its namespace, then checks the namespace state, rate limits, client
-    /// version and in-flight limit. Also returns a [`Measure`], which records metrics and converts the result to a
+    /// version and in-flight limit. Also returns a [`CallTimer`], which records metrics and converts the result to a
     /// response.
     pub(crate) async fn enter<Q: Scoped>(
         &self,
         rpc: Operation,
         api: &'static str,
         request: Request<Q>,
-    ) -> Result<(Measure, Call<Q::Token>, Q), Status> {
+    ) -> Result<(CallTimer, Call<Q::Token>, Q), Status> {
         let (headers, extensions, request) = request.into_parts();
         let token = request.token();
-        let envelope = Envelope::of(api, (&headers, &extensions), &request, &token);
+        let envelope = RequestInfo::of(api, (&headers, &extensions), &request, &token);
         let (measure, call) = self.admit(request.operation(rpc), envelope).await?;
         match token {
             Ok(token) => Ok((measure, call.with_token(token), request)),
@@ -180,11 +180,11 @@ impl Shared {
         }
     }
 
-    async fn admit(&self, operation: Operation, envelope: Envelope<'_>) -> Result<(Measure, Call<()>), Status> {
-        let Envelope { api, headers, .. } = envelope;
+    async fn admit(&self, operation: Operation, envelope: RequestInfo<'_>) -> Result<(CallTimer, Call<()>), Status> {
+        let RequestInfo { api, headers, .. } = envelope;
         let now = self.clock.now();
         let settings = (self.settings)();
-        let mut measure = Measure {
+        let mut measure = CallTimer {
             gate: self.gates.none(),
             operation,
             recording: trace::enter(api.trim_start_matches('/'), || parent(headers)),
@@ -233,56 +233,61 @@ impl Shared {
     pub(crate) async fn unserved<Q: Scoped>(&self, rpc: &str, api: &'static str, request: Request<Q>) -> Status {
         let (headers, extensions, request) = request.into_parts();
         let token = request.token();
-        let pass = self.authorize(Envelope::of(api, (&headers, &extensions), &request, &token)).await;
+        let pass = self.authorize(RequestInfo::of(api, (&headers, &extensions), &request, &token)).await;
         pass.err().unwrap_or_else(|| status::to_status(ServiceError::unimplemented(rpc), usize::MAX))
     }
 
-    async fn authorize(&self, envelope: Envelope<'_>) -> Result<Pass, Status> {
-        let Envelope { api, headers, extensions, request, .. } = envelope;
+    async fn authorize(&self, envelope: RequestInfo<'_>) -> Result<Authorized, Status> {
+        let RequestInfo { api, headers, extensions, request, .. } = envelope;
         self.access.of_call((headers, extensions), api, || self.named(envelope), request).await
     }
 
     /// The request's namespace name, if it can be determined; empty for a cluster-level call.
-    fn named(&self, envelope: Envelope<'_>) -> String {
+    fn named(&self, envelope: RequestInfo<'_>) -> String {
         match envelope.scope {
-            Scope::Cluster => String::new(),
-            Scope::ByToken("") => {
+            NamespaceRef::Cluster => String::new(),
+            NamespaceRef::ByToken("") => {
                 let id = envelope.token_namespace.unwrap_or_default();
                 self.namespaces.by_id(&NamespaceId::from(id)).map(|found| found.name.clone()).unwrap_or_default()
             }
-            Scope::Unresolved(name)
-            | Scope::Optional(name)
-            | Scope::Administered(name)
-            | Scope::Named(name)
-            | Scope::ByToken(name) => name.to_owned(),
+            NamespaceRef::Unresolved(name)
+            | NamespaceRef::Optional(name)
+            | NamespaceRef::Administered(name)
+            | NamespaceRef::Named(name)
+            | NamespaceRef::ByToken(name) => name.to_owned(),
         }
     }
 
     async fn place(
         &self,
-        envelope: Envelope<'_>,
+        envelope: RequestInfo<'_>,
         settings: &FrontendSettings,
     ) -> ServiceResult<Option<Arc<Namespace>>> {
         let scope = envelope.scope;
         let named = match scope {
-            Scope::Cluster | Scope::Optional("") | Scope::ByToken("") => None,
-            Scope::Unresolved("") | Scope::Administered("") => return Err(name_not_set()),
-            Scope::Named("") => return Err(ServiceError::invalid_argument("Namespace is empty.")),
-            Scope::Unresolved(name) => {
+            NamespaceRef::Cluster | NamespaceRef::Optional("") | NamespaceRef::ByToken("") => None,
+            NamespaceRef::Unresolved("") | NamespaceRef::Administered("") => return Err(name_not_set()),
+            NamespaceRef::Named("") => return Err(ServiceError::invalid_argument("Namespace is empty.")),
+            NamespaceRef::Unresolved(name) => {
                 check_length(name, settings)?;
                 None
             }
-            Scope::Optional(name) | Scope::Administered(name) | Scope::Named(name) | Scope::ByToken(name) => {
+            NamespaceRef::Optional(name)
+            | NamespaceRef::Administered(name)
+            | NamespaceRef::Named(name)
+            | NamespaceRef::ByToken(name) => {
                 check_length(name, settings)?;
                 Some(self.by_name(name).await?)
             }
         };
         let token_namespace = envelope.token_namespace.map_err(Clone::clone)?;
         match scope {
-            Scope::ByToken(_) => self.by_token(named, token_namespace).map(Some),
-            Scope::Cluster | Scope::Unresolved(_) | Scope::Optional(_) | Scope::Administered(_) | Scope::Named(_) => {
-                Ok(named)
-            }
+            NamespaceRef::ByToken(_) => self.by_token(named, token_namespace).map(Some),
+            NamespaceRef::Cluster
+            | NamespaceRef::Unresolved(_)
+            | NamespaceRef::Optional(_)
+            | NamespaceRef::Administered(_)
+            | NamespaceRef::Named(_) => Ok(named),
         }
     }
 
@@ -371,8 +376,8 @@ pub(crate) fn too_many_requests() -> ServiceError {
 }
 
 /// Measures a call until dropped, and holds its long poll slot.
-pub(crate) struct Measure {
-    gate: Arc<Gate>,
+pub(crate) struct CallTimer {
+    gate: Arc<NamespaceGate>,
     operation: Operation,
     recording: Recording,
     started: Timestamp,
@@ -381,7 +386,7 @@ pub(crate) struct Measure {
     waits: bool,
 }
 
-impl Measure {
+impl CallTimer {
     fn admit(
         &mut self,
         namespace: Option<&Namespace>,
@@ -422,7 +427,7 @@ impl Measure {
     }
 
     /// Converts the handler's result to the client's response.
-    pub(crate) fn finish<R>(self, result: ServiceResult<impl Outcome<R>>) -> Result<Response<R>, Status> {
+    pub(crate) fn finish<R>(self, result: ServiceResult<impl HandlerResponse<R>>) -> Result<Response<R>, Status> {
         match result {
             Ok(outcome) => Ok(outcome.into_response()),
             Err(error) => Err(self.refuse(error)),
@@ -460,7 +465,7 @@ impl Measure {
     }
 }
 
-impl Drop for Measure {
+impl Drop for CallTimer {
     fn drop(&mut self) {
         let metrics = self.gate.metrics(self.operation);
         metrics.requests.increment(1);

@@ -11,7 +11,7 @@ use crate::status;
 /// The Temporal server version whose API and behaviour this server follows; clients see it as the server's
 /// version.
 pub const SERVER_VERSION: &str = "1.32.0";
-const SERVER_VERSION_PARSED: Version<'static> = Version { numbers: [1, 32, 0], pre_release: "" };
+const SERVER_VERSION_PARSED: SemVer<'static> = SemVer { numbers: [1, 32, 0], pre_release: "" };
 
 // Prebuilt header names cost a request a third of what string lookups do.
 static CLIENT_NAME: HeaderName = HeaderName::from_static("client-name");
@@ -60,8 +60,8 @@ pub(crate) fn check(headers: &MetadataMap) -> Result<(), CheckError> {
     }
     if let Some((_, range, major)) = SUPPORTED_CLIENTS.iter().find(|(known, _, _)| *known == name) {
         let parsed =
-            Version::parse(version).map_err(|reason| invalid(format!("Unable to parse client version: {reason}")))?;
-        let end = Version { numbers: [*major, 0, 0], pre_release: "" };
+            SemVer::parse(version).map_err(|reason| invalid(format!("Unable to parse client version: {reason}")))?;
+        let end = SemVer { numbers: [*major, 0, 0], pre_release: "" };
         if parsed.compare(&end) != Ordering::Less {
             return Err(CheckError::Status(Box::new(status::client_version_not_supported(name, version, range))));
         }
@@ -102,12 +102,12 @@ fn text<'a>(headers: &'a MetadataMap, key: &HeaderName) -> &'a str {
 
 /// A semantic version (semver.org 2.0), without its build tail.
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Version<'a> {
+struct SemVer<'a> {
     numbers: [u64; 3],
     pre_release: &'a str,
 }
 
-impl<'a> Version<'a> {
+impl<'a> SemVer<'a> {
     fn parse(text: &'a str) -> Result<Self, String> {
         if text.is_empty() {
             return Err("Version string empty".into());
@@ -123,7 +123,7 @@ impl<'a> Version<'a> {
         Ok(Self { numbers, pre_release })
     }
 
-    fn compare(&self, other: &Version<'_>) -> Ordering {
+    fn compare(&self, other: &SemVer<'_>) -> Ordering {
         self.numbers.cmp(&other.numbers).then_with(|| compare_pre_releases(self.pre_release, other.pre_release))
     }
 }
@@ -168,7 +168,7 @@ fn compare_pre_releases(left: &str, right: &str) -> Ordering {
 
 /// Whether `version` satisfies `range`: alternatives joined by `||`, each a list of comparisons that must
 /// all hold.
-fn in_range(version: &Version<'_>, range: &str) -> Result<bool, String> {
+fn in_range(version: &SemVer<'_>, range: &str) -> Result<bool, String> {
     let mut any = false;
     for alternative in range.split("||") {
         let mut all = true;
@@ -185,10 +185,10 @@ fn in_range(version: &Version<'_>, range: &str) -> Result<bool, String> {
     Ok(any)
 }
 
-fn holds(version: &Version<'_>, comparison: &str) -> Result<bool, String> {
+fn holds(version: &SemVer<'_>, comparison: &str) -> Result<bool, String> {
     let digits = comparison.find(|letter: char| letter.is_ascii_digit());
     let (operator, operand) = comparison.split_at(digits.unwrap_or(comparison.len()));
-    let order = version.compare(&Version::parse(operand)?);
+    let order = version.compare(&SemVer::parse(operand)?);
     match operator {
         "" | "=" | "==" => Ok(order == Ordering::Equal),
         "!" | "!=" => Ok(order != Ordering::Equal),
@@ -208,7 +208,7 @@ mod tests {
 
     #[test]
     fn the_server_version_is_the_one_that_is_compared() {
-        assert_eq!(Version::parse(SERVER_VERSION).unwrap(), SERVER_VERSION_PARSED);
+        assert_eq!(SemVer::parse(SERVER_VERSION).unwrap(), SERVER_VERSION_PARSED);
     }
 
     #[test]
@@ -242,11 +242,11 @@ mod tests {
             "2.0.0-rc.1",
         ];
         for pair in ascending.windows(2) {
-            let [earlier, later] = [Version::parse(pair[0]).unwrap(), Version::parse(pair[1]).unwrap()];
+            let [earlier, later] = [SemVer::parse(pair[0]).unwrap(), SemVer::parse(pair[1]).unwrap()];
             assert_eq!(earlier.compare(&later), Ordering::Less, "{pair:?}");
         }
-        assert_eq!(Version::parse("1.2"), Err("No Major.Minor.Patch elements found".into()));
-        assert_eq!(Version::parse("1.a.2"), Err("Invalid character(s) found in minor number \"a\"".into()));
-        assert_eq!(Version::parse("1.2.03"), Err("Patch number must not contain leading zeroes \"03\"".into()));
+        assert_eq!(SemVer::parse("1.2"), Err("No Major.Minor.Patch elements found".into()));
+        assert_eq!(SemVer::parse("1.a.2"), Err("Invalid character(s) found in minor number \"a\"".into()));
+        assert_eq!(SemVer::parse("1.2.03"), Err("Patch number must not contain leading zeroes \"03\"".into()));
     }
 }

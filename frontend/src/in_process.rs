@@ -16,7 +16,7 @@ use tower::Service;
 
 use crate::{
     Frontend,
-    access::{Access, Peer},
+    access::{AccessControl, RemoteClient},
 };
 
 /// A gRPC client transport without a socket, bound to one visitor. Cheap to clone; clones share the visitor's cached
@@ -24,8 +24,8 @@ use crate::{
 #[derive(Clone)]
 pub struct InProcessChannel {
     routes: Routes,
-    access: Arc<Access>,
-    peer: Arc<Peer>,
+    access: Arc<AccessControl>,
+    peer: Arc<RemoteClient>,
 }
 
 impl fmt::Debug for InProcessChannel {
@@ -41,7 +41,7 @@ impl Frontend {
         InProcessChannel {
             routes: self.routes(),
             access: Arc::clone(self.access()),
-            peer: Arc::new(Peer { visitor, address }),
+            peer: Arc::new(RemoteClient { visitor, address }),
         }
     }
 }

@@ -43,5 +43,5 @@ pub use operator::{SERVED as OPERATOR_SERVED, UNSERVED as OPERATOR_UNSERVED};
 pub use server::{Frontend, FrontendParts, REQUEST_SIZE_MAX};
 pub use settings::{ClusterInfo, ConnectionSettings, FrontendSettings, SettingsSource};
 pub use test_service::TestTime;
-pub use unread::Unread;
+pub use unread::DelayedConfirmations;
 pub use workflow::service::{SERVED as WORKFLOW_SERVED, UNSERVED as WORKFLOW_UNSERVED};

@@ -21,7 +21,7 @@ macro_rules! operations {
                 match self { $(Self::$name => $label,)* }
             }
 
-            fn class(self) -> Class {
+            fn class(self) -> OperationClass {
                 match self { $(Self::$name => class!($($trait)?),)* }
             }
         }
@@ -30,15 +30,15 @@ macro_rules! operations {
 
 macro_rules! class {
     () => {
-        Class::Short
+        OperationClass::Short
     };
     ($class:ident) => {
-        Class::$class
+        OperationClass::$class
     };
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Class {
+enum OperationClass {
     /// Answered at once.
     Short,
     /// Starts executions, which deprecated namespaces do not allow.
@@ -157,12 +157,12 @@ impl Operation {
 
     /// Whether the number in flight is bounded per namespace.
     pub(crate) fn waits(self) -> bool {
-        self.class() == Class::Waits
+        self.class() == OperationClass::Waits
     }
 
     /// Whether it queries the visibility store.
     pub(crate) fn reads_visibility(self) -> bool {
-        self.class() == Class::Visibility
+        self.class() == OperationClass::Visibility
     }
 
     /// Whether a worker calls it to report on a task, and should keep retrying.
@@ -189,8 +189,8 @@ impl Operation {
     /// States of a namespace in which the RPC is allowed.
     pub(crate) fn namespace_states(self) -> &'static [NamespaceState] {
         match self.class() {
-            Class::Starts => &[NamespaceState::Registered],
-            Class::Short | Class::Waits | Class::Visibility => {
+            OperationClass::Starts => &[NamespaceState::Registered],
+            OperationClass::Short | OperationClass::Waits | OperationClass::Visibility => {
                 &[NamespaceState::Registered, NamespaceState::Deprecated]
             }
         }

@@ -19,7 +19,7 @@ use crate::{
 
 /// The service's server side.
 #[derive(Clone)]
-pub(crate) struct Operator(pub(crate) Arc<Shared>);
+pub(crate) struct OperatorHandler(pub(crate) Arc<Shared>);
 
 async fn list_search_attributes(
     _shared: &Shared,
@@ -106,7 +106,7 @@ async fn list_clusters(
 }
 
 service! {
-    impl OperatorService for Operator in "temporal.api.operatorservice.v1" {
+    impl OperatorService for OperatorHandler in "temporal.api.operatorservice.v1" {
         served {
             ListSearchAttributes: list_search_attributes(os::ListSearchAttributesRequest) -> os::ListSearchAttributesResponse = list_search_attributes;
             AddSearchAttributes: add_search_attributes(os::AddSearchAttributesRequest) -> os::AddSearchAttributesResponse = add_search_attributes;

@@ -26,18 +26,18 @@ const LISTED: &[&str] = &[
 /// Prefix of internal packages, which are hidden from clients.
 const HIDDEN_PACKAGE: &str = "perdure.";
 
-type Built = Arc<OnceLock<Option<Routes>>>;
+type LazyRoutes = Arc<OnceLock<Option<Routes>>>;
 
 /// Version `V` of the reflection protocol (see [`VERSION_1`], [`VERSION_1_ALPHA`]).
 #[derive(Clone, Debug)]
-pub(crate) struct Reflection<const V: u8>(Built);
+pub(crate) struct Reflection<const V: u8>(LazyRoutes);
 
 pub(crate) const VERSION_1: u8 = 1;
 pub(crate) const VERSION_1_ALPHA: u8 = 0;
 
 /// Both versions. They share what is built.
 pub(crate) fn services() -> (Reflection<VERSION_1>, Reflection<VERSION_1_ALPHA>) {
-    let built = Built::default();
+    let built = LazyRoutes::default();
     (Reflection(Arc::clone(&built)), Reflection(built))
 }
 

@@ -13,10 +13,10 @@ const ADDRESSES_MAX: usize = 1_000;
 
 /// Records when each address was last logged.
 #[derive(Debug, Default)]
-pub(crate) struct RejectionLog(Mutex<HashMap<Option<IpAddr>, Named>>);
+pub(crate) struct RejectionLog(Mutex<HashMap<Option<IpAddr>, LastLine>>);
 
 #[derive(Debug)]
-struct Named {
+struct LastLine {
     at: Instant,
     /// Rejections since the last line.
     more: u32,
@@ -41,7 +41,7 @@ impl RejectionLog {
         if named.len() >= ADDRESSES_MAX {
             return None;
         }
-        named.insert(address, Named { at: now, more: 0 });
+        named.insert(address, LastLine { at: now, more: 0 });
         Some(0)
     }
 }

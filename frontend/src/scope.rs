@@ -11,7 +11,7 @@ use crate::operations::Operation;
 
 /// What a request says about its namespace.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Scope<'a> {
+pub(crate) enum NamespaceRef<'a> {
     /// A cluster-level request.
     Cluster,
     /// It names a namespace that is not looked up: one about to be created, or read without the cache.
@@ -32,7 +32,7 @@ pub(crate) trait Scoped: Send + Sync + 'static {
     type Token;
 
     /// The namespace as the request has it.
-    fn scope(&self) -> Scope<'_>;
+    fn scope(&self) -> NamespaceRef<'_>;
 
     /// Decodes the task token.
     fn token(&self) -> ServiceResult<Self::Token>;
@@ -65,8 +65,8 @@ macro_rules! scoped {
         $(impl Scoped for $request {
             without_token!();
 
-            fn scope(&self) -> Scope<'_> {
-                let scope: fn(&Self) -> Scope<'_> = $scope;
+            fn scope(&self) -> NamespaceRef<'_> {
+                let scope: fn(&Self) -> NamespaceRef<'_> = $scope;
                 scope(self)
             }
         })*
@@ -78,8 +78,8 @@ macro_rules! scoped_by_token {
         $(impl Scoped for $request {
             type Token = $token;
 
-            fn scope(&self) -> Scope<'_> {
-                Scope::ByToken(&self.namespace)
+            fn scope(&self) -> NamespaceRef<'_> {
+                NamespaceRef::ByToken(&self.namespace)
             }
 
             fn token(&self) -> ServiceResult<$token> {
@@ -93,7 +93,7 @@ macro_rules! scoped_by_token {
     };
 }
 
-scoped! { |_request| Scope::Cluster =>
+scoped! { |_request| NamespaceRef::Cluster =>
     ws::ListNamespacesRequest,
     ws::GetSearchAttributesRequest,
     ws::GetClusterInfoRequest,
@@ -101,20 +101,20 @@ scoped! { |_request| Scope::Cluster =>
     os::ListClustersRequest,
 }
 
-scoped! { |request| Scope::Unresolved(&request.namespace) => ws::RegisterNamespaceRequest }
+scoped! { |request| NamespaceRef::Unresolved(&request.namespace) => ws::RegisterNamespaceRequest }
 
-scoped! { |request| Scope::Optional(&request.namespace) =>
+scoped! { |request| NamespaceRef::Optional(&request.namespace) =>
     os::ListSearchAttributesRequest,
     os::AddSearchAttributesRequest,
     os::RemoveSearchAttributesRequest,
 }
 
-scoped! { |request| Scope::Administered(&request.namespace) =>
+scoped! { |request| NamespaceRef::Administered(&request.namespace) =>
     ws::UpdateNamespaceRequest,
     ws::DeprecateNamespaceRequest,
 }
 
-scoped! { |request| Scope::Named(&request.namespace) =>
+scoped! { |request| NamespaceRef::Named(&request.namespace) =>
     ws::StartWorkflowExecutionRequest,
     ws::SignalWithStartWorkflowExecutionRequest,
     ws::SignalWorkflowExecutionRequest,
@@ -190,7 +190,7 @@ scoped! { |request| Scope::Named(&request.namespace) =>
 }
 
 // Not implemented yet, but authorization needs their namespace.
-scoped! { |request| Scope::Named(&request.namespace) =>
+scoped! { |request| NamespaceRef::Named(&request.namespace) =>
     ws::UpdateWorkerBuildIdCompatibilityRequest,
     ws::GetWorkerBuildIdCompatibilityRequest,
     ws::UpdateWorkerVersioningRulesRequest,
@@ -227,7 +227,7 @@ scoped! { |request| Scope::Named(&request.namespace) =>
     ws::PollWorkflowExecutionTimeSkippingRequest,
 }
 
-scoped! { |_request| Scope::Cluster =>
+scoped! { |_request| NamespaceRef::Cluster =>
     os::AddOrUpdateRemoteClusterRequest,
     os::RemoveRemoteClusterRequest,
     os::GetNexusEndpointRequest,
@@ -254,24 +254,24 @@ scoped_by_token! { tokens::QueryTask: ws::RespondQueryTaskCompletedRequest }
 impl Scoped for ws::DescribeNamespaceRequest {
     without_token!();
 
-    fn scope(&self) -> Scope<'_> {
-        if self.id.is_empty() { Scope::Unresolved(&self.namespace) } else { Scope::Cluster }
+    fn scope(&self) -> NamespaceRef<'_> {
+        if self.id.is_empty() { NamespaceRef::Unresolved(&self.namespace) } else { NamespaceRef::Cluster }
     }
 }
 
 impl Scoped for os::DeleteNamespaceRequest {
     without_token!();
 
-    fn scope(&self) -> Scope<'_> {
-        if self.namespace_id.is_empty() { Scope::Unresolved(&self.namespace) } else { Scope::Cluster }
+    fn scope(&self) -> NamespaceRef<'_> {
+        if self.namespace_id.is_empty() { NamespaceRef::Unresolved(&self.namespace) } else { NamespaceRef::Cluster }
     }
 }
 
 impl Scoped for ws::GetWorkflowExecutionHistoryRequest {
     without_token!();
 
-    fn scope(&self) -> Scope<'_> {
-        Scope::Named(&self.namespace)
+    fn scope(&self) -> NamespaceRef<'_> {
+        NamespaceRef::Named(&self.namespace)
     }
 
     fn operation(&self, rpc: Operation) -> Operation {
@@ -283,8 +283,8 @@ impl Scoped for ws::GetWorkflowExecutionHistoryRequest {
 impl Scoped for ws::DescribeActivityExecutionRequest {
     without_token!();
 
-    fn scope(&self) -> Scope<'_> {
-        Scope::Named(&self.namespace)
+    fn scope(&self) -> NamespaceRef<'_> {
+        NamespaceRef::Named(&self.namespace)
     }
 
     fn operation(&self, rpc: Operation) -> Operation {

@@ -27,19 +27,19 @@ use tonic::{codec::CompressionEncoding, service::Routes};
 
 use crate::{
     ClusterInfo, ClusterSource, NamespaceService, NodeSource, SettingsSource,
-    access::{Access, Peer},
+    access::{AccessControl, RemoteClient},
     admin::Admin,
     admission::{Gates, TokenBucket},
     call::{Ids, Shared, no_namespace},
     client_version::ClientNames,
-    connections::{self, ConnectionGuard, Drain, Served},
+    connections::{self, ConnectionContext, ConnectionGuard, Drain},
     health::Health,
     http::HttpApi,
-    operator::Operator,
+    operator::OperatorHandler,
     reflection,
-    test_service::{Test, TestTime},
-    unread::Unread,
-    workflow::service::Workflow,
+    test_service::{TestHandler, TestTime},
+    unread::DelayedConfirmations,
+    workflow::service::WorkflowHandler,
 };
 
 /// Maximum request size in bytes.
@@ -73,7 +73,7 @@ pub struct FrontendParts {
     pub others: ClusterSource,
     /// Delays delivery confirmation of workflow tasks, so that another node redelivers them if this one is killed;
     /// `None` for a standalone node.
-    pub unread: Option<Unread>,
+    pub unread: Option<DelayedConfirmations>,
     /// Authorizes calls; `None` disables authorization.
     pub guard: Option<Arc<Guard>>,
     /// Test server behaviour; `None` for a normal server.
@@ -87,7 +87,7 @@ pub struct FrontendParts {
 /// Metric handles are taken from the global recorder when an operation is first used: install it before.
 #[derive(Clone)]
 pub struct Frontend {
-    served: Served,
+    served: ConnectionContext,
     health: Health,
     settings: SettingsSource,
     /// Counter that numbers connections.
@@ -105,8 +105,8 @@ impl Frontend {
     /// whole public API.
     fn assemble(parts: FrontendParts, health: Health) -> Self {
         let (leaving, settings) = (Drain::new(), Arc::clone(&parts.settings));
-        let access = Arc::new(Access::new(parts.guard, Arc::clone(&parts.clock)));
-        let test = parts.test.as_ref().map(|test| Test { time: test.time.clone(), leaving: leaving.clone() });
+        let access = Arc::new(AccessControl::new(parts.guard, Arc::clone(&parts.clock)));
+        let test = parts.test.as_ref().map(|test| TestHandler { time: test.time.clone(), leaving: leaving.clone() });
         let shared = Arc::new(Shared {
             access: Arc::clone(&access),
             prepared_for_tests: tokio::sync::Mutex::default(),
@@ -129,11 +129,11 @@ impl Frontend {
             no_namespace: no_namespace(),
         });
         // Go clients compress what they send; answers go out as they are, which costs less on a fast network.
-        let workflow = WorkflowServiceServer::new(Workflow(Arc::clone(&shared)))
+        let workflow = WorkflowServiceServer::new(WorkflowHandler(Arc::clone(&shared)))
             .max_decoding_message_size(REQUEST_SIZE_MAX)
             .accept_compressed(CompressionEncoding::Gzip);
         let admin = Admin { shared: Arc::clone(&shared), jobs: parts.jobs, node: parts.node, others: parts.others };
-        let operator = OperatorServiceServer::new(Operator(shared))
+        let operator = OperatorServiceServer::new(OperatorHandler(shared))
             .max_decoding_message_size(REQUEST_SIZE_MAX)
             .accept_compressed(CompressionEncoding::Gzip);
         let (reflection_v1, reflection_v1_alpha) = reflection::services();
@@ -149,7 +149,7 @@ impl Frontend {
         };
         let routes = routes.prepare();
         let memory_budget = Permits::new("frontend request bytes", settings().request_bytes_max);
-        let served = Served { routes, memory_budget, leaving, access };
+        let served = ConnectionContext { routes, memory_budget, leaving, access };
         Self { served, health, settings, connections: Arc::default() }
     }
 
@@ -177,7 +177,7 @@ impl Frontend {
 
     /// Serves one client connection, over any transport, until it ends.
     pub async fn connection(&self, io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
-        self.serve(io, None, Peer::default(), self.leaving().connection_guard()).await;
+        self.serve(io, None, RemoteClient::default(), self.leaving().connection_guard()).await;
     }
 
     /// Serves a connection of gRPC, or of the HTTP API.
@@ -185,7 +185,7 @@ impl Frontend {
         &self,
         io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         api: Option<HttpApi>,
-        peer: Peer,
+        peer: RemoteClient,
         connection_guard: ConnectionGuard,
     ) {
         let settings = (self.settings)();
@@ -206,7 +206,7 @@ impl Frontend {
         &self.served.leaving
     }
 
-    pub(crate) fn access(&self) -> &Arc<Access> {
+    pub(crate) fn access(&self) -> &Arc<AccessControl> {
         &self.served.access
     }
 

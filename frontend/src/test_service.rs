@@ -35,12 +35,12 @@ pub struct TestTime {
 
 /// The service's server side.
 #[derive(Clone)]
-pub(crate) struct Test {
+pub(crate) struct TestHandler {
     pub(crate) time: TimeSkipper,
     pub(crate) leaving: Drain,
 }
 
-impl Test {
+impl TestHandler {
     /// Waits for a sleep, unless the server stops first.
     async fn unless_leaving<T>(&self, sleep: impl Future<Output = T>) -> Result<T, Status> {
         tokio::select! {
@@ -57,7 +57,7 @@ fn not_locked(error: NotLocked) -> Status {
 }
 
 #[tonic::async_trait]
-impl TestService for Test {
+impl TestService for TestHandler {
     async fn lock_time_skipping(
         &self,
         _request: Request<LockTimeSkippingRequest>,

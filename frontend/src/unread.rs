@@ -24,16 +24,16 @@ const UNREAD_MAX: usize = 50_000;
 
 /// Confirms the delivery of workflow tasks once their workers have had time to read them.
 #[derive(Clone)]
-pub struct Unread(mpsc::Sender<Sent>);
+pub struct DelayedConfirmations(mpsc::Sender<DelayedDelivery>);
 
 /// The time at which a sent task counts as read, and its delivery.
-type Sent = (Instant, Delivery);
+type DelayedDelivery = (Instant, Delivery);
 
-impl Unread {
+impl DelayedConfirmations {
     /// Runs until `system` stops, then confirms all remaining tasks: in a graceful shutdown clients read what they
     /// received.
     pub fn start(system: &ActorSystem) -> Self {
-        let (unread, mut sent) = mpsc::channel::<Sent>(UNREAD_MAX);
+        let (unread, mut sent) = mpsc::channel::<DelayedDelivery>(UNREAD_MAX);
         let stopping = system.stopping();
         system.spawn_task(Placement::Thread(0), "unread workflow tasks", move || async move {
             // Declared outside the wait, which shutdown cancels.
@@ -88,7 +88,7 @@ mod tests {
 
     type DeliveryOutcomes = Arc<Mutex<Vec<DeliveryOutcome>>>;
 
-    fn sent(unread: &Unread, delivery_outcomes: &DeliveryOutcomes) -> Delivery {
+    fn sent(unread: &DelayedConfirmations, delivery_outcomes: &DeliveryOutcomes) -> Delivery {
         let delivery_outcomes = Arc::clone(delivery_outcomes);
         unread.delay(Delivery::telling(move |delivery_outcome| lock(&delivery_outcomes).push(delivery_outcome)))
     }
@@ -98,7 +98,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         tokio::task::LocalSet::new().block_on(&runtime, async {
             let system = ActorSystem::local(Arc::new(TokioClock::new(Timestamp::EPOCH)));
-            let (unread, delivery_outcomes) = (Unread::start(&system), DeliveryOutcomes::default());
+            let (unread, delivery_outcomes) = (DelayedConfirmations::start(&system), DeliveryOutcomes::default());
             drop(sent(&unread, &delivery_outcomes));
             assert_eq!(std::mem::take(&mut *lock(&delivery_outcomes)), [DeliveryOutcome::Lost]);
             sent(&unread, &delivery_outcomes).arrived();

@@ -10,38 +10,38 @@ use tonic::Response;
 use crate::{
     call::{Call, Shared},
     connections::hand_over,
-    unread::Unread,
+    unread::DelayedConfirmations,
 };
 
 /// How long a task queue may take to answer a cancelled poll.
 const CALLED_OFF_WAIT: Duration = Duration::from_secs(1);
 
 /// A handler's result: a plain message, or one that needs delivery confirmation.
-pub(crate) trait Outcome<R> {
+pub(crate) trait HandlerResponse<R> {
     fn into_response(self) -> Response<R>;
 }
 
-impl<R> Outcome<R> for R {
+impl<R> HandlerResponse<R> for R {
     fn into_response(self) -> Response<R> {
         Response::new(self)
     }
 }
 
 /// A task for a worker. If it is not delivered, it goes to another worker.
-pub(crate) struct Task<R> {
+pub(crate) struct PolledTask<R> {
     task: Box<R>,
     delivery: Delivery,
 }
 
-impl<R> Task<R> {
+impl<R> PolledTask<R> {
     /// Delays the delivery confirmation until the worker has had time to read the task.
-    pub(crate) fn unread(self, unread: &Unread) -> Self {
+    pub(crate) fn unread(self, unread: &DelayedConfirmations) -> Self {
         let delivery = if self.delivery.matters() { unread.delay(self.delivery) } else { self.delivery };
         Self { delivery, ..self }
     }
 }
 
-impl<R> Outcome<R> for Task<R> {
+impl<R> HandlerResponse<R> for PolledTask<R> {
     fn into_response(self) -> Response<R> {
         let mut response = Response::new(*self.task);
         hand_over(&mut response, self.delivery);
@@ -56,12 +56,12 @@ impl Shared {
         queue: &QueueName,
         call: Call<()>,
         request: Poll<Q>,
-    ) -> ServiceResult<Task<R>>
+    ) -> ServiceResult<PolledTask<R>>
     where
         R: Default + Send + 'static,
         MatchingCall: From<Ask<Poll<Q>, Box<R>>>,
     {
-        let nothing = || Task { task: Box::default(), delivery: Delivery::untracked() };
+        let nothing = || PolledTask { task: Box::default(), delivery: Delivery::untracked() };
         if self.leaving.has_begun() {
             return Ok(nothing());
         }
@@ -81,7 +81,7 @@ impl Shared {
             }
         };
         let gone = |_| Err(ServiceError::unavailable("the task queue went away; poll again"));
-        Ok(Task { task: answer.unwrap_or_else(gone)?, delivery })
+        Ok(PolledTask { task: answer.unwrap_or_else(gone)?, delivery })
     }
 
     /// Waits for a response, or returns `otherwise` when the server starts draining.

@@ -16,7 +16,7 @@ use hyper_util::{
 };
 use perdure_tls::{ClientSide, trust};
 
-use crate::proxy::{Connector, Proxies};
+use crate::proxy::{Proxies, ProxyConnector};
 
 /// Maximum response size in bytes. A longer response is an error.
 const ANSWER_MAX: usize = 2 * 1024 * 1024;
@@ -27,16 +27,16 @@ const IDLE_PER_HOST_MAX: usize = 8;
 /// Sends HTTP requests, through proxies if configured.
 #[derive(Clone, Debug)]
 pub struct Clients {
-    plain: Client<Connector, Full<Bytes>>,
+    plain: Client<ProxyConnector, Full<Bytes>>,
     /// Built on first use: loading the system's CAs takes milliseconds, and most servers never need them.
-    secure: Arc<OnceLock<Secure>>,
+    secure: Arc<OnceLock<HttpsClient>>,
     proxies: Proxies,
     /// Replaces the system's CAs.
     tls: Option<Arc<ClientSide>>,
 }
 
 /// The HTTPS client, or why it could not be built: a machine may have no trusted CAs.
-type Secure = Result<Client<HttpsConnector<Connector>, Full<Bytes>>, String>;
+type HttpsClient = Result<Client<HttpsConnector<ProxyConnector>, Full<Bytes>>, String>;
 
 impl Clients {
     /// Like [`Self::new`], with these CAs and this client certificate.
@@ -46,10 +46,10 @@ impl Clients {
 
     /// Trusts the certificates that the system trusts.
     pub fn new(proxies: Proxies) -> Self {
-        Self { plain: client().build(Connector::new(proxies.clone())), secure: Arc::default(), proxies, tls: None }
+        Self { plain: client().build(ProxyConnector::new(proxies.clone())), secure: Arc::default(), proxies, tls: None }
     }
 
-    fn secure(&self) -> &Secure {
+    fn secure(&self) -> &HttpsClient {
         self.secure.get_or_init(|| {
             let config = self
                 .tls
@@ -58,7 +58,7 @@ impl Clients {
                 .map_err(|error| format!("tls: the system's trusted certificates cannot be read: {error}"))?;
             let connector = HttpsConnectorBuilder::new().with_tls_config(config).https_only();
             let connector =
-                connector.enable_http1().enable_http2().wrap_connector(Connector::new(self.proxies.clone()));
+                connector.enable_http1().enable_http2().wrap_connector(ProxyConnector::new(self.proxies.clone()));
             Ok(client().build(connector))
         })
     }

@@ -30,10 +30,10 @@ const ANSWER_MAX: usize = 8 * 1024;
 
 /// Proxies for HTTP requests, by scheme and host of their destination. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct Proxies(Arc<Known>);
+pub struct Proxies(Arc<ProxyEntry>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct ProxyEntry {
     http: Option<Proxy>,
     https: Option<Proxy>,
     without: Vec<Exempt>,
@@ -49,12 +49,12 @@ struct Proxy {
 /// Destinations that need no proxy, on one port or on all.
 #[derive(Debug)]
 struct Exempt {
-    hosts: Hosts,
+    hosts: HostPattern,
     port: Option<u16>,
 }
 
 #[derive(Debug)]
-enum Hosts {
+enum HostPattern {
     All,
     /// An IP network and its prefix length.
     Network(IpAddr, u32),
@@ -74,7 +74,7 @@ impl Proxies {
         };
         let without =
             given("NO_PROXY").split(',').filter_map(|part| Exempt::read(&part.trim().to_lowercase())).collect();
-        Self(Arc::new(Known {
+        Self(Arc::new(ProxyEntry {
             http: Proxy::read(&given("HTTP_PROXY")),
             https: Proxy::read(&given("HTTPS_PROXY")),
             without,
@@ -140,12 +140,12 @@ impl Proxy {
 impl Exempt {
     fn read(text: &str) -> Option<Self> {
         if text == "*" {
-            return Some(Self { hosts: Hosts::All, port: None });
+            return Some(Self { hosts: HostPattern::All, port: None });
         }
         if let Some((address, bits)) = text.split_once('/') {
-            return Some(Self { hosts: Hosts::Network(address.parse().ok()?, bits.parse().ok()?), port: None });
+            return Some(Self { hosts: HostPattern::Network(address.parse().ok()?, bits.parse().ok()?), port: None });
         }
-        let whole = |address: IpAddr| Hosts::Network(address, if address.is_ipv4() { 32 } else { 128 });
+        let whole = |address: IpAddr| HostPattern::Network(address, if address.is_ipv4() { 32 } else { 128 });
         if let Ok(address) = text.parse() {
             return Some(Self { hosts: whole(address), port: None });
         }
@@ -153,16 +153,16 @@ impl Exempt {
         let (host, port) = (place.host().trim_matches(['[', ']']), place.port_u16());
         let hosts = match host.parse() {
             Ok(address) => whole(address),
-            Err(_) if host.starts_with('.') => Hosts::Domain { end: host.to_owned(), itself: false },
-            Err(_) => Hosts::Domain { end: format!(".{host}"), itself: true },
+            Err(_) if host.starts_with('.') => HostPattern::Domain { end: host.to_owned(), itself: false },
+            Err(_) => HostPattern::Domain { end: format!(".{host}"), itself: true },
         };
         Some(Self { hosts, port })
     }
 
     fn has(&self, host: &str, port: u16) -> bool {
         let is_host = match &self.hosts {
-            Hosts::All => true,
-            Hosts::Network(network, bits) => match (network, host.parse()) {
+            HostPattern::All => true,
+            HostPattern::Network(network, bits) => match (network, host.parse()) {
                 (IpAddr::V4(network), Ok(IpAddr::V4(address))) => {
                     (network.to_bits() ^ address.to_bits()).checked_shr(32_u32.saturating_sub(*bits)).unwrap_or(0) == 0
                 }
@@ -171,7 +171,7 @@ impl Exempt {
                 }
                 _ => false,
             },
-            Hosts::Domain { end, itself } => host.ends_with(end.as_str()) || (*itself && host == &end[1..]),
+            HostPattern::Domain { end, itself } => host.ends_with(end.as_str()) || (*itself && host == &end[1..]),
         };
         is_host && self.port.is_none_or(|own| own == port)
     }
@@ -179,12 +179,12 @@ impl Exempt {
 
 /// Connects to destinations.
 #[derive(Clone, Debug)]
-pub(crate) struct Connector {
+pub(crate) struct ProxyConnector {
     straight: HttpConnector,
     proxies: Proxies,
 }
 
-impl Connector {
+impl ProxyConnector {
     pub(crate) fn new(proxies: Proxies) -> Self {
         let mut straight = HttpConnector::new();
         // An outer connector handles TLS.
@@ -193,14 +193,14 @@ impl Connector {
     }
 }
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type ConnectError = Box<dyn std::error::Error + Send + Sync>;
 
-impl Service<Uri> for Connector {
+impl Service<Uri> for ProxyConnector {
     type Response = ProxyStream;
-    type Error = Failure;
-    type Future = Pin<Box<dyn Future<Output = Result<ProxyStream, Failure>> + Send>>;
+    type Error = ConnectError;
+    type Future = Pin<Box<dyn Future<Output = Result<ProxyStream, ConnectError>> + Send>>;
 
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Failure>> {
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), ConnectError>> {
         self.straight.poll_ready(context).map_err(Into::into)
     }
 
@@ -329,7 +329,8 @@ mod tests {
         let (address, mut heads) = proxy("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n").await;
         // Without a scheme, and in lower case.
         let proxies = Proxies::from_environment(&|name| (name == "https_proxy").then(|| address.clone()));
-        let refused = Connector::new(proxies).call(format!("https://{FAR}/done").parse().unwrap()).await.unwrap_err();
+        let refused =
+            ProxyConnector::new(proxies).call(format!("https://{FAR}/done").parse().unwrap()).await.unwrap_err();
         assert_eq!(refused.to_string(), "Forbidden");
         let head = heads.recv().await.unwrap();
         assert!(head.starts_with(&format!("CONNECT {FAR}:443 HTTP/1.1\r\n")), "{head}");

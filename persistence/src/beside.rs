@@ -57,12 +57,12 @@ pub struct ListsBeside {
     map: ShardMap,
     owner: String,
     clock: Arc<dyn Clock>,
-    shards: Mutex<HashMap<ShardId, Arc<Turn<Held>>>>,
+    shards: Mutex<HashMap<ShardId, Arc<Turn<VisibilityShard>>>>,
 }
 
 /// How a write treats existing rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mode {
+enum WriteMode {
     /// Replaces older rows.
     Write,
     /// Also replaces rows of the same version.
@@ -73,34 +73,34 @@ enum Mode {
 
 /// This node's state for one visibility shard.
 #[derive(Debug, Default)]
-struct Held {
+struct VisibilityShard {
     /// The lease. `None` if it is not held, or if the outcome of the last write is unknown.
     range_id: Option<i64>,
     /// When tombstones are next purged.
     forgets_at: Timestamp,
-    known: Known,
+    known: VersionCache,
 }
 
 /// Cached versions of the rows that this node wrote under its lease.
 #[derive(Debug, Default)]
-struct Known {
+struct VersionCache {
     /// The cache is complete for runs that started after this time.
     since: Timestamp,
     versions: HashMap<ExecutionKey, i64>,
 }
 
-impl Known {
+impl VersionCache {
     fn new(since: Timestamp) -> Self {
         Self { since, versions: HashMap::new() }
     }
 
     /// The cached version of a run's row: `Some(None)` if there is no row, `None` on a cache miss.
-    fn version(&self, key: &ExecutionKey, newest: Newest<'_>) -> Option<Option<i64>> {
+    fn version(&self, key: &ExecutionKey, newest: LatestChange<'_>) -> Option<Option<i64>> {
         let is_new = || newest.record().is_some_and(|record| record.start_time > self.since);
         self.versions.get(key).map(|version| Some(*version)).or_else(|| is_new().then_some(None))
     }
 
-    fn learn(&mut self, changes: &BTreeMap<&ExecutionKey, Newest<'_>>, now: Timestamp) {
+    fn learn(&mut self, changes: &BTreeMap<&ExecutionKey, LatestChange<'_>>, now: Timestamp) {
         for (key, newest) in changes {
             let version = self.versions.entry((*key).clone()).or_insert(i64::MIN);
             *version = newest.version().max(*version);
@@ -124,11 +124,11 @@ impl ListsBeside {
         Self { store, map: ShardMap::uniform(shards), owner: owner.into(), clock, shards: Mutex::default() }
     }
 
-    async fn write_all(&self, changes: &[VisibilityChange], mode: Mode) -> StoreResult<()> {
-        let mut shards: BTreeMap<ShardId, BTreeMap<&ExecutionKey, Newest<'_>>> = BTreeMap::new();
+    async fn write_all(&self, changes: &[VisibilityChange], mode: WriteMode) -> StoreResult<()> {
+        let mut shards: BTreeMap<ShardId, BTreeMap<&ExecutionKey, LatestChange<'_>>> = BTreeMap::new();
         for change in changes {
             let of_shard = shards.entry(self.map.shard_of(&change.key().business)).or_default();
-            let (newest, change) = (of_shard.entry(change.key()), Newest::of(change));
+            let (newest, change) = (of_shard.entry(change.key()), LatestChange::of(change));
             let newest = newest.or_insert(change);
             if change.version() > newest.version() {
                 *newest = change;
@@ -140,7 +140,12 @@ impl ListsBeside {
         Ok(())
     }
 
-    async fn write(&self, id: ShardId, changes: &BTreeMap<&ExecutionKey, Newest<'_>>, mode: Mode) -> StoreResult<()> {
+    async fn write(
+        &self,
+        id: ShardId,
+        changes: &BTreeMap<&ExecutionKey, LatestChange<'_>>,
+        mode: WriteMode,
+    ) -> StoreResult<()> {
         let held = {
             let mut shards = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(shards.entry(id).or_default())
@@ -153,7 +158,7 @@ impl ListsBeside {
                 Some(range_id) => range_id,
                 None => {
                     let range_id = self.store.acquire_shard(id, &self.owner).await?.range_id;
-                    held.known = Known::new(self.clock.now());
+                    held.known = VersionCache::new(self.clock.now());
                     range_id
                 }
             };
@@ -168,8 +173,8 @@ impl ListsBeside {
                 Ok(()) => {
                     held.range_id = Some(range_id);
                     match mode {
-                        Mode::Write | Mode::Rewrite => held.known.learn(changes, now),
-                        Mode::Forget => held.known = Known::new(now),
+                        WriteMode::Write | WriteMode::Rewrite => held.known.learn(changes, now),
+                        WriteMode::Forget => held.known = VersionCache::new(now),
                     }
                     if forgets {
                         held.forgets_at = now + REMOVED_KEPT / 10;
@@ -192,12 +197,12 @@ impl ListsBeside {
     async fn commit(
         &self,
         mut commit: ShardCommit,
-        changes: &BTreeMap<&ExecutionKey, Newest<'_>>,
-        (known, mode): (Option<&Known>, Mode),
+        changes: &BTreeMap<&ExecutionKey, LatestChange<'_>>,
+        (known, mode): (Option<&VersionCache>, WriteMode),
         now: Timestamp,
     ) -> StoreResult<ShardCommit> {
         for (key, newest) in changes {
-            if mode == Mode::Forget {
+            if mode == WriteMode::Forget {
                 commit.executions.push(ExecutionWrite { key: (*key).clone(), op: ExecutionOp::Delete, current: None });
                 continue;
             }
@@ -206,7 +211,7 @@ impl ListsBeside {
                 None => self.store.load_execution(commit.shard, key).await?.map(|run| run.version),
             };
             let version = newest.version();
-            let rewrites = mode == Mode::Rewrite && newest.record().is_some();
+            let rewrites = mode == WriteMode::Rewrite && newest.record().is_some();
             if there.is_some_and(|there| there > version || (there == version && !rewrites)) {
                 continue;
             }
@@ -237,7 +242,7 @@ impl ListsBeside {
     async fn forget(
         &self,
         commit: &mut ShardCommit,
-        changes: &BTreeMap<&ExecutionKey, Newest<'_>>,
+        changes: &BTreeMap<&ExecutionKey, LatestChange<'_>>,
         now: Timestamp,
     ) -> StoreResult<()> {
         let from = (Timestamp::EPOCH, 0);
@@ -256,7 +261,7 @@ impl ListsBeside {
     }
 
     /// Deletes the visibility rows of removed runs. Their tombstones prevent further writes.
-    async fn remove_rows(&self, changes: &BTreeMap<&ExecutionKey, Newest<'_>>) -> StoreResult<()> {
+    async fn remove_rows(&self, changes: &BTreeMap<&ExecutionKey, LatestChange<'_>>) -> StoreResult<()> {
         let removed = changes.iter().filter(|(_, newest)| newest.record().is_none());
         let removed: Vec<ExecutionKey> = removed.map(|(key, _)| (*key).clone()).collect();
         if removed.is_empty() { Ok(()) } else { self.store.remove_visibility(&removed).await }
@@ -265,12 +270,12 @@ impl ListsBeside {
 
 /// The latest of several changes to one run.
 #[derive(Clone, Copy)]
-enum Newest<'a> {
+enum LatestChange<'a> {
     Put(&'a VisibilityRecord, i64),
     Remove,
 }
 
-impl<'a> Newest<'a> {
+impl<'a> LatestChange<'a> {
     fn of(change: &'a VisibilityChange) -> Self {
         match change {
             VisibilityChange::Put { record, version } => Self::Put(record, *version),
@@ -301,16 +306,16 @@ impl VisibilityWriter for ListsBeside {
             let left = beat - self.clock.now().as_nanos().rem_euclid(beat);
             tokio::time::sleep(Duration::from_nanos(left.unsigned_abs())).await;
         }
-        self.write_all(&changes, Mode::Write).await
+        self.write_all(&changes, WriteMode::Write).await
     }
 
     async fn rewrite_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
-        self.write_all(&changes, Mode::Rewrite).await
+        self.write_all(&changes, WriteMode::Rewrite).await
     }
 
     async fn forget_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<Duration> {
         let removals: Vec<_> = runs.iter().map(|key| VisibilityChange::Remove { key: key.clone() }).collect();
-        self.write_all(&removals, Mode::Forget).await.map(|()| Duration::ZERO)
+        self.write_all(&removals, WriteMode::Forget).await.map(|()| Duration::ZERO)
     }
 
     async fn visibility_versions(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<i64>>> {

@@ -75,11 +75,11 @@ pub enum Operation {
 }
 
 /// (operation, its name here, Temporal's data store, its method there, its `operation` label in metrics).
-type Names = (Operation, &'static str, &'static str, &'static str, &'static str);
+type OperationNames = (Operation, &'static str, &'static str, &'static str, &'static str);
 
 /// One entry per operation, in index order. Where Temporal has several calls for one of ours, the entry uses the one
 /// that represents it on dashboards.
-const NAMES: [Names; 34] = {
+const NAMES: [OperationNames; 34] = {
     use Operation as O;
     [
         (O::AcquireShard, "acquire_shard", "ShardStore", "UpdateShard", "UpdateShard"),

@@ -10,7 +10,7 @@ use std::{
 
 use clap::Args;
 use perdure_chaos::{
-    cluster::{Cluster, Ended, Options, Plan, SAMPLES, enter, run as follow},
+    cluster::{Options, Plan, RunResult, SAMPLES, TargetCluster, enter, run as follow},
     summary::{Impact, Summary, violation_json},
 };
 use perdure_proto::{
@@ -133,7 +133,7 @@ pub fn run(options: &ChaosOptions) -> Result<(), StartError> {
     let progress: fn(&str) = if options.json { say_on_stderr } else { say };
     let (ended, summary) = LocalSet::new().block_on(&runtime, async {
         let cluster = match hosts {
-            Some(hosts) => Cluster::Own { program: std::env::current_exe().map_err(failed)?, hosts },
+            Some(hosts) => TargetCluster::Own { program: std::env::current_exe().map_err(failed)?, hosts },
             None => users(options).await?,
         };
         let stop = signals::stop_requested().map_err(failed)?;
@@ -153,7 +153,7 @@ pub fn run(options: &ChaosOptions) -> Result<(), StartError> {
 }
 
 /// The impact of each fault, the files that were written, the checked invariants and the verdict.
-fn result_text(ended: &Ended, summary: &Summary, report: &Path) -> String {
+fn result_text(ended: &RunResult, summary: &Summary, report: &Path) -> String {
     let mut lines = vec![String::new()];
     if !summary.faults.is_empty() {
         lines.push("     START  FAILED CALLS  LONGEST OUTAGE  FAULT".to_owned());
@@ -170,7 +170,7 @@ fn result_text(ended: &Ended, summary: &Summary, report: &Path) -> String {
     lines.join("\n")
 }
 
-fn result_json(ended: &Ended, summary: &Summary, seed: u64, report: &Path) -> Value {
+fn result_json(ended: &RunResult, summary: &Summary, seed: u64, report: &Path) -> Value {
     let violations = &ended.page.broken;
     json!({
         "plan": ended.page.title,
@@ -228,7 +228,7 @@ fn invalid(path: &Path, problems: &str) -> StartError {
 }
 
 /// Connects to an existing cluster and checks that each address responds.
-async fn users(options: &ChaosOptions) -> Result<Cluster, StartError> {
+async fn users(options: &ChaosOptions) -> Result<TargetCluster, StartError> {
     let tls = options.credentials.tls()?.map(Arc::new);
     let token: Option<MetadataValue<Ascii>> = options
         .credentials
@@ -255,7 +255,7 @@ async fn users(options: &ChaosOptions) -> Result<Cluster, StartError> {
         }
         channels.push(channel);
     }
-    Ok(Cluster::Users { channels, token })
+    Ok(TargetCluster::Users { channels, token })
 }
 
 /// A channel to `address` that connects lazily.

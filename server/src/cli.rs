@@ -84,7 +84,7 @@ where
                 let (log, allowed) = ((global.log_level, global.log_format), before.allow_no_auth);
                 flags.into_options(before.into(), allowed, log, environment).map(Command::Start)
             }
-            _ if before != BeforeFlags::default() => {
+            _ if before != LeadingFlags::default() => {
                 Err(StartError::Usage(format!("{} applies only to perdure start", before.given().join(", "))))
             }
             TopCommand::Server { command: ServerCommand::StartDev(flags) } => flags.into_command(&global),
@@ -264,7 +264,7 @@ struct Cli {
     #[command(flatten)]
     global: GlobalFlags,
     #[command(flatten)]
-    before: BeforeFlags,
+    before: LeadingFlags,
 }
 
 impl Cli {
@@ -275,7 +275,7 @@ impl Cli {
 
 /// Flags of `start` that may precede it, as with `temporal-server start`. Its other flags of that kind are global.
 #[derive(Args, Debug, Default, PartialEq)]
-struct BeforeFlags {
+struct LeadingFlags {
     #[arg(long, short, hide = true)]
     root: Option<String>,
     #[arg(long, short, hide = true)]
@@ -516,13 +516,13 @@ struct StartDevFlags {
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value_t = false, hide_default_value = true, hide_possible_values = true, value_name = "BOOL")]
     headless: bool,
     #[command(flatten)]
-    unbuilt: UnbuiltFlags,
+    unbuilt: IgnoredUiFlags,
 }
 
 /// Flags of Temporal's Web UI that do not apply to the console. They are accepted, and one log line lists them.
 #[derive(Args)]
 #[command(next_help_heading = "Accepted for compatibility, without effect")]
-struct UnbuiltFlags {
+struct IgnoredUiFlags {
     /// Base path of the Web UI.
     #[arg(long, value_name = "PATH")]
     ui_public_path: Option<String>,
@@ -583,7 +583,7 @@ impl StartDevFlags {
     }
 }
 
-impl BeforeFlags {
+impl LeadingFlags {
     fn given(&self) -> Vec<&'static str> {
         given(&[
             ("--root", self.root.is_some()),
@@ -594,14 +594,14 @@ impl BeforeFlags {
     }
 }
 
-impl From<BeforeFlags> for ConfigFlags {
-    fn from(flags: BeforeFlags) -> Self {
-        let BeforeFlags { root, config, zone, allow_no_auth: _ } = flags;
+impl From<LeadingFlags> for ConfigFlags {
+    fn from(flags: LeadingFlags) -> Self {
+        let LeadingFlags { root, config, zone, allow_no_auth: _ } = flags;
         Self { root, config, zone, ..Self::default() }
     }
 }
 
-impl UnbuiltFlags {
+impl IgnoredUiFlags {
     fn given(&self) -> Vec<&'static str> {
         given(&[
             ("--ui-public-path", self.ui_public_path.is_some()),

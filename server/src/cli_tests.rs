@@ -5,7 +5,7 @@ use perdure_config::Value;
 use super::*;
 use crate::{
     ConfigSource,
-    operator::flags::{CheckOptions, Checked, DatabaseSource, MigrateOptions, Server},
+    operator::flags::{CheckOptions, CheckTarget, DatabaseSource, MigrateOptions, Server},
 };
 
 fn start_dev(flags: &[&str]) -> Result<StartDevOptions, String> {
@@ -295,7 +295,7 @@ fn commands_for_operators() {
     let check =
         |of, without_histories, rate, json| Ok(Operate::Check(CheckOptions { of, without_histories, rate, json }));
     let server = Server { address: "h:1".to_owned(), credentials: Default::default() };
-    let there = Checked::There { server, namespace: "orders".to_owned(), repair: true };
+    let there = CheckTarget::There { server, namespace: "orders".to_owned(), repair: true };
     let migrate = |database, user: Option<&str>, dry_run| {
         let user = user.map(str::to_owned);
         Ok(Operate::Migrate(MigrateOptions { database, datastore: None, create: None, user, dry_run }))
@@ -307,8 +307,8 @@ fn commands_for_operators() {
     };
     let config = || DatabaseSource::Config(ConfigSource::File("a.yaml".into()));
     for (line, expected) in [
-        ("db check -f a.db --without-histories --rate 5", check(Checked::Here(file()), true, 5, false)),
-        ("db check --config-file a.yaml", check(Checked::Here(config()), false, 0, false)),
+        ("db check -f a.db --without-histories --rate 5", check(CheckTarget::Here(file()), true, 5, false)),
+        ("db check --config-file a.yaml", check(CheckTarget::Here(config()), false, 0, false)),
         ("db check --address h:1 -n orders --repair -o json", check(there, false, 0, true)),
         ("db migrate -f a.db --dry-run", migrate(file(), None, true)),
         ("db migrate --config-file a.yaml --user admin", migrate(config(), Some("admin"), false)),

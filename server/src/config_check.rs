@@ -86,7 +86,7 @@ pub fn run_with(options: &CheckOptions, json: bool) -> Result<(), StartError> {
     if options.merge && options.kind == Some(Kind::Dynamic) {
         return Err(StartError::Usage("--merge takes static files; check dynamic ones without it".to_owned()));
     }
-    let Report { text, configurations, errors } = report(options);
+    let CheckReport { text, configurations, errors } = report(options);
     let text = if json { format!("{}\n", json!({ "errors": errors, "configurations": configurations })) } else { text };
     // A closed pipe (`perdure config check x.yaml | head -1`) is not an error.
     let _ = io::stdout().write_all(text.as_bytes());
@@ -98,7 +98,7 @@ pub fn run_with(options: &CheckOptions, json: bool) -> Result<(), StartError> {
 
 /// The result of a check, in both output formats.
 #[derive(Default)]
-struct Report {
+struct CheckReport {
     text: String,
     /// One JSON object per file, or per merged configuration.
     configurations: Vec<Value>,
@@ -106,8 +106,8 @@ struct Report {
 }
 
 /// Checks the files.
-fn report(options: &CheckOptions) -> Report {
-    let mut report = Report::default();
+fn report(options: &CheckOptions) -> CheckReport {
+    let mut report = CheckReport::default();
     let mut files: Vec<(&str, String)> = Vec::new();
     for name in &options.files {
         match read(name) {
@@ -138,7 +138,7 @@ fn report(options: &CheckOptions) -> Report {
 }
 
 /// Checks files that are merged into one configuration.
-fn merged(files: &[(&str, String)], environment: Environment<'_>, mut report: Report) -> Report {
+fn merged(files: &[(&str, String)], environment: Environment<'_>, mut report: CheckReport) -> CheckReport {
     let mut rendered = Vec::new();
     for (name, content) in files {
         match render(content, environment) {
@@ -185,7 +185,7 @@ fn of_credentials(texts: &[&str]) -> Vec<Problem> {
     problems
 }
 
-fn add_unreadable(report: &mut Report, name: &str, error: &io::Error) {
+fn add_unreadable(report: &mut CheckReport, name: &str, error: &io::Error) {
     let message = format!("cannot be read: {error}");
     line(&mut report.text, format_args!("{name}: error: {message}"));
     let problem = json!({ "file": name, "line": null, "column": null, "severity": "error", "message": message });
@@ -194,7 +194,7 @@ fn add_unreadable(report: &mut Report, name: &str, error: &io::Error) {
 }
 
 /// Adds a configuration's problems and verdict. `names` are its files, and `all` is the name of the whole.
-fn add(report: &mut Report, names: &[&str], all: &str, checked: Checked) {
+fn add(report: &mut CheckReport, names: &[&str], all: &str, checked: Checked) {
     let (text, mut problems) = (&mut report.text, Vec::new());
     for problem in &checked.problems {
         let Position { file, line: row, column } = problem.at;

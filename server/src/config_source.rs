@@ -37,12 +37,12 @@ pub struct LoadedConfig {
     pub config: StaticConfig,
     /// A line for each warning.
     pub warnings: Vec<String>,
-    texts: Vec<Text>,
+    texts: Vec<SourceText>,
 }
 
 /// One source text of a configuration.
 #[derive(Clone, Debug)]
-struct Text {
+struct SourceText {
     /// The file's name; `None` for the environment.
     name: Option<String>,
     rendered: Rendered,
@@ -65,7 +65,7 @@ impl ConfigSource {
         Ok(LoadedConfig { config, warnings: lines(others), texts })
     }
 
-    fn texts(&self, environment: Environment<'_>) -> Result<Vec<Text>, StartError> {
+    fn texts(&self, environment: Environment<'_>) -> Result<Vec<SourceText>, StartError> {
         match self {
             Self::File(path) => Ok(vec![text(path, environment)?]),
             Self::Folder { folder, env, zone } => {
@@ -91,7 +91,7 @@ impl ConfigSource {
                     ));
                 }
                 let rendered = from_environment(environment).map_err(|problem| failed("the environment", &problem))?;
-                Ok(vec![Text { name: None, rendered }])
+                Ok(vec![SourceText { name: None, rendered }])
             }
         }
     }
@@ -162,7 +162,7 @@ pub(crate) fn refuse(about: &str, mut lines: Vec<String>) -> Result<(), StartErr
 }
 
 /// Formats a problem with its location: `FILE:LINE:COLUMN`, or the environment variables that caused it.
-fn line(texts: &[Text], problem: Problem) -> String {
+fn line(texts: &[SourceText], problem: Problem) -> String {
     let Some(text) = texts.get(problem.at.file) else { return problem.cause.to_string() };
     let problem = text.rendered.placed(problem);
     match &text.name {
@@ -175,12 +175,12 @@ fn line(texts: &[Text], problem: Problem) -> String {
     }
 }
 
-fn text(path: &Path, environment: Environment<'_>) -> Result<Text, StartError> {
+fn text(path: &Path, environment: Environment<'_>) -> Result<SourceText, StartError> {
     let name = path.display().to_string();
     let content = files::read(path)
         .map_err(|error| StartError::Usage(format!("the configuration {name} cannot be read: {error}")))?;
     let rendered = render(&content, environment).map_err(|problem| failed(&name, &problem))?;
-    Ok(Text { name: Some(name), rendered })
+    Ok(SourceText { name: Some(name), rendered })
 }
 
 fn failed(name: &str, problem: &Problem) -> StartError {

@@ -26,8 +26,8 @@ use crate::{
     http_port::HttpPort,
     listen::listen,
     neighbours,
-    node::{ClusterParts, Entry, Machine, Parts, Security},
-    probes::Probe,
+    node::{ClientEndpoint, ClusterParts, Parts, Platform, Security},
+    probes::HealthPort,
     services::{Frontends, INTERNAL_FRONTEND},
     stores::{self, Opened, OwnStores},
 };
@@ -162,15 +162,15 @@ impl ConfiguredNode {
         let http = HttpPort::listen(&config, opens)?;
         let peers = neighbours::listen(&config, (services, frontends), listener.as_ref())?;
         let entry = match listener {
-            Some(listener) => Entry::Socket(listener),
-            None if internal.is_some() => Entry::InProcess,
+            Some(listener) => ClientEndpoint::Socket(listener),
+            None if internal.is_some() => ClientEndpoint::InProcess,
             None if services == Services::from_iter([Service::Frontend]) => {
                 return Err(StartError::Usage(format!("{INTERNAL_PORT} is missing, so there is nothing to serve")));
             }
-            None if services.contains(Service::Frontend) => Entry::InProcess,
-            None => Entry::None,
+            None if services.contains(Service::Frontend) => ClientEndpoint::InProcess,
+            None => ClientEndpoint::None,
         };
-        let probes = Probe::listen(&config, services)?;
+        let probes = HealthPort::listen(&config, services)?;
         let Opened { stores, name, remarks } = stores::open(&config.persistence, &own, &dynamic).await?;
         remarks.iter().for_each(|line| warn!("{line}"));
         let archives = archives::open(&config, &dynamic).await?;
@@ -188,7 +188,7 @@ impl ConfiguredNode {
             config: dynamic,
             namespaces,
             search_attributes: Vec::new(),
-            machine: Machine::Threads(thread::available_parallelism().map_or(1, NonZeroUsize::get)),
+            machine: Platform::Threads(thread::available_parallelism().map_or(1, NonZeroUsize::get)),
             archetypes,
             time_skipping: None,
             seed: rand::random(),
@@ -220,9 +220,9 @@ fn checked(config: StaticConfig, own: &OwnStores) -> Result<StaticConfig, StartE
     Ok(config)
 }
 
-type Following = Option<(Follower, Duration)>;
+type ConfigWatch = Option<(Follower, Duration)>;
 
-fn dynamic_config(config: &StaticConfig) -> Result<(DynamicConfig, Following), StartError> {
+fn dynamic_config(config: &StaticConfig) -> Result<(DynamicConfig, ConfigWatch), StartError> {
     let client = config.dynamic_config_client.as_ref();
     let file = client.map(|client| PathBuf::from(client.filepath.as_str()));
     let file = file.filter(|path| path.as_os_str() != IMAGE_DYNAMIC_CONFIG || path.exists());

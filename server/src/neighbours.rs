@@ -8,7 +8,7 @@ use perdure_membership::{Service, Services};
 use crate::{
     StartError, bind,
     listen::listen as take,
-    node::{Between, PeerParts},
+    node::{PeerParts, PeerTransport},
     services::{Frontends, INTERNAL_FRONTEND, missing},
 };
 
@@ -55,7 +55,7 @@ pub(crate) fn listen(
     let port = listener.local_addr().map_or(*rpc.membership_port, |address| address.port());
     let public = public.and_then(|listener| Some(SocketAddr::new(told, listener.local_addr().ok()?.port())));
     Ok(Some(PeerParts {
-        network: Between::Tcp(listener),
+        network: PeerTransport::Tcp(listener),
         address: SocketAddr::new(told, port).to_string(),
         public: public.map(|address| address.to_string()).unwrap_or_default(),
         services,

@@ -7,7 +7,7 @@ const ADDRESS: &str = "NOTIFY_SOCKET";
 
 /// The state that is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+pub(crate) enum ServiceState {
     /// Requests are served.
     Ready,
     /// Shutdown has begun.
@@ -15,17 +15,17 @@ pub(crate) enum State {
 }
 
 /// Notifies the service manager, if there is one.
-pub(crate) fn tell(state: State) {
+pub(crate) fn tell(state: ServiceState) {
     let Some(address) = std::env::var_os(ADDRESS).filter(|address| !address.is_empty()) else { return };
     if let Err(error) = send(address, state) {
         tracing::warn!(%error, "the service manager cannot be notified: {state:?}");
     }
 }
 
-fn send(address: OsString, state: State) -> io::Result<()> {
+fn send(address: OsString, state: ServiceState) -> io::Result<()> {
     let text: &[u8] = match state {
-        State::Ready => b"READY=1",
-        State::Stopping => b"STOPPING=1",
+        ServiceState::Ready => b"READY=1",
+        ServiceState::Stopping => b"STOPPING=1",
     };
     let socket = UnixDatagram::unbound()?;
     #[cfg(target_os = "linux")]
@@ -52,12 +52,12 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("notify");
         let manager = UnixDatagram::bind(&path).unwrap();
-        for (state, text) in [(State::Ready, "READY=1"), (State::Stopping, "STOPPING=1")] {
+        for (state, text) in [(ServiceState::Ready, "READY=1"), (ServiceState::Stopping, "STOPPING=1")] {
             send(path.clone().into(), state).unwrap();
             assert_eq!(told(&manager), text);
         }
         drop(manager);
-        assert!(send(path.into(), State::Ready).is_err());
+        assert!(send(path.into(), ServiceState::Ready).is_err());
     }
 
     #[cfg(target_os = "linux")]
@@ -66,7 +66,7 @@ mod tests {
         use std::os::{linux::net::SocketAddrExt, unix::net::SocketAddr};
         let name = format!("perdure-{}", std::process::id());
         let manager = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
-        send(format!("@{name}").into(), State::Ready).unwrap();
+        send(format!("@{name}").into(), ServiceState::Ready).unwrap();
         assert_eq!(told(&manager), "READY=1");
     }
 }

@@ -40,13 +40,13 @@ const SERVICES: [(&str, Service, &str, &str); 3] = [
 const IDLE_MAX: Duration = Duration::from_secs(300);
 
 /// A port that answers health checks.
-pub(crate) struct Probe {
+pub(crate) struct HealthPort {
     service: Service,
     name: &'static str,
     listener: TcpListener,
 }
 
-impl Probe {
+impl HealthPort {
     /// Binds the configured ports of the services that this node runs.
     pub(crate) fn listen(config: &StaticConfig, services: Services) -> Result<Vec<Self>, StartError> {
         let mut probes = Vec::new();
@@ -67,13 +67,13 @@ impl Probe {
     }
 
     /// Answers health checks for the service and the whole server until the system stops. The status is `SERVING` from
-    /// when `ready` resolves until [`Answering::end`].
+    /// when `ready` resolves until [`HealthListener::end`].
     pub(crate) async fn answer(
         self,
         system: &ActorSystem,
         tls: Option<Arc<ServerSide>>,
         ready: impl Future<Output = ()> + Send + 'static,
-    ) -> Answering {
+    ) -> HealthListener {
         let reporter = HealthReporter::new();
         let names = ["", self.name];
         tell(&reporter, names, ServingStatus::NotServing).await;
@@ -96,7 +96,7 @@ impl Probe {
             ready.await;
             tell(&told, names, ServingStatus::Serving).await;
         });
-        Answering { names, reporter, begin }
+        HealthListener { names, reporter, begin }
     }
 }
 
@@ -117,14 +117,14 @@ async fn tell(reporter: &HealthReporter, names: [&str; 2], status: ServingStatus
 
 /// A handle to a running health check port.
 #[derive(Clone, Debug)]
-pub(crate) struct Answering {
+pub(crate) struct HealthListener {
     names: [&'static str; 2],
     reporter: HealthReporter,
     /// The task that sets the status to `SERVING`.
     begin: Task,
 }
 
-impl Answering {
+impl HealthListener {
     /// Sets the status to `NOT_SERVING` for shutdown.
     pub(crate) async fn end(&self) {
         self.begin.abort();

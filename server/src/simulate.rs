@@ -24,7 +24,7 @@ use serde_json::{Value, json};
 use crate::{
     Node, StartError,
     chaos::{say, say_on_stderr},
-    node::{Between, ClusterParts, Entry, Machine, Parts, PeerParts, Security, Stores},
+    node::{ClientEndpoint, ClusterParts, Parts, PeerParts, PeerTransport, Platform, Security, Stores},
 };
 
 /// How many of a seed's last events are printed.
@@ -235,18 +235,18 @@ fn draw(outcome: &Outcome, options: &SimulateOptions, summary: &Summary, file: &
 /// Starts nodes the way `perdure start` does.
 struct ThisProgram;
 
-struct Started(Node);
+struct SimulatedNode(Node);
 
 impl Program for ThisProgram {
     fn start(&self, slot: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
         Box::pin(async move {
             let node = start(slot).await.map_err(|error| error.to_string())?;
-            Ok(Box::new(Started(node)) as _)
+            Ok(Box::new(SimulatedNode(node)) as _)
         })
     }
 }
 
-impl Running for Started {
+impl Running for SimulatedNode {
     fn stop(self: Box<Self>, limit: Duration) -> LocalBoxFuture<'static, ()> {
         Box::pin(async move { drop(self.0.stop(limit).await) })
     }
@@ -257,11 +257,11 @@ async fn start(slot: NodeSlot) -> Result<Node, StartError> {
     let mut incoming = clients.listen().map_err(|error| StartError::Failed(error.to_string()))?;
     let node = Node::assemble(Parts {
         stores: Stores { main: store, lists: None },
-        entry: Entry::InProcess,
+        entry: ClientEndpoint::InProcess,
         internal: None,
         security: Security::default(),
         peers: Some(PeerParts {
-            network: Between::Simulated(peers),
+            network: PeerTransport::Simulated(peers),
             address: internal,
             public,
             services: Services::all(),
@@ -271,7 +271,7 @@ async fn start(slot: NodeSlot) -> Result<Node, StartError> {
         config: served::config()?,
         namespaces: vec![(NAMESPACE.to_owned(), None)],
         search_attributes: Vec::new(),
-        machine: Machine::Simulated(system.clone()),
+        machine: Platform::Simulated(system.clone()),
         archetypes: Registry::default(),
         time_skipping: None,
         seed,

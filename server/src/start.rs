@@ -13,7 +13,7 @@ use crate::{
     configured::ConfiguredNode,
     default_namespace, logging,
     metrics::{self, MetricsOptions},
-    notify::{self, State},
+    notify::{self, ServiceState},
     signals, traces,
 };
 
@@ -97,10 +97,10 @@ async fn run(options: &StartOptions, frontends: Frontends, loaded: LoadedConfig)
         }
     };
     info!(address = %node.address(), services = %options.services, "serving");
-    notify::tell(State::Ready);
+    notify::tell(ServiceState::Ready);
     let asked = stop.await;
     info!(signal = ?asked, "stopping");
-    notify::tell(State::Stopping);
+    notify::tell(ServiceState::Stopping);
     let report = node.stop(STOP_DEADLINE).await;
     if !report.abandoned.is_empty() {
         warn!(abandoned = ?report.abandoned, "the shutdown timed out; remaining work was aborted");

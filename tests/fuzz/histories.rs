@@ -10,7 +10,7 @@ use std::{
 
 use perdure_archive::{ArchiveErrorKind, ArchivedRun, Archives, HistoryPlace};
 use perdure_config::{DynamicConfig, static_config::StaticConfig};
-use perdure_json::Takes;
+use perdure_json::Leniency;
 use perdure_kernel::settings::ArchiveSettings;
 use perdure_persistence::memory::MemoryStore;
 use perdure_proto::api::history::History;
@@ -22,7 +22,7 @@ use tokio::runtime::Runtime;
 use crate::json::{Json, WORDS};
 
 fn json() -> Json<History> {
-    Json::of("temporal.api.history.v1.History", Takes::default())
+    Json::of("temporal.api.history.v1.History", Leniency::default())
 }
 
 /// Runs `steps` JSON histories of each sort: mutated text, which rarely parses, and mutated events, which are passed

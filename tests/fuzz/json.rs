@@ -2,7 +2,7 @@
 
 use std::{marker::PhantomData, sync::LazyLock};
 
-use perdure_json::{Schema, Takes, indent, schema::MessageId};
+use perdure_json::{Leniency, Schema, indent, schema::MessageId};
 use perdure_proto::api::workflowservice::StartWorkflowExecutionRequest;
 use perdure_tests::fuzz::Fuzz;
 use prost::Message;
@@ -29,12 +29,12 @@ static SCHEMA: LazyLock<Schema> = LazyLock::new(|| Schema::new().unwrap());
 /// The JSON codec of one message type.
 pub(crate) struct Json<M> {
     message: MessageId,
-    takes: Takes,
+    takes: Leniency,
     of: PhantomData<M>,
 }
 
 impl<M: Message + Default> Json<M> {
-    pub(crate) fn of(name: &str, takes: Takes) -> Self {
+    pub(crate) fn of(name: &str, takes: Leniency) -> Self {
         Self { message: SCHEMA.find(name).unwrap(), takes, of: PhantomData }
     }
 
@@ -52,7 +52,7 @@ impl<M: Message + Default> Json<M> {
 #[test]
 fn requests() {
     let name = "temporal.api.workflowservice.v1.StartWorkflowExecutionRequest";
-    let json = Json::<StartWorkflowExecutionRequest>::of(name, Takes { shorthand: true, unknown_fields: false });
+    let json = Json::<StartWorkflowExecutionRequest>::of(name, Leniency { shorthand: true, unknown_fields: false });
     let corpus = include_str!("corpus/requests.txt");
     Fuzz { name: "requests", corpus, words: WORDS, message_at: None, steps: 20_000 }.run(|input| {
         let written = match json.read(input) {

@@ -14,7 +14,7 @@ use rustls::{
 use webpki::{EndEntityCert, ExtendedKeyUsageValidator, KeyPurposeId, KeyPurposeIdIter, VerifiedPath};
 
 use crate::{
-    masked::{Masked, Role},
+    masked::{ChainPosition, Masked},
     provider,
 };
 
@@ -27,7 +27,7 @@ const ANY_USAGE: &[u8] = &[0x55, 0x1d, 0x25, 0x00];
 
 /// What a chain must be good for.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Usage {
+pub(crate) enum KeyUsage {
     Client,
     Server,
     /// A server that is identified by its common name. Name constraints do not cover that name, so a CA that has any
@@ -46,7 +46,7 @@ pub(crate) struct Chains {
 impl Chains {
     pub(crate) fn new(roots: &[CertificateDer<'_>]) -> Self {
         let usable = roots.iter().filter_map(|root| {
-            let root = Masked::new(root, Role::Issuer)?;
+            let root = Masked::new(root, ChainPosition::Issuer)?;
             let anchor = webpki::anchor_from_trusted_cert(&root.der).ok()?.to_owned();
             Some((anchor, root))
         });
@@ -59,7 +59,7 @@ impl Chains {
         &self,
         error: Error,
         chain: (&CertificateDer<'_>, &[CertificateDer<'_>]),
-        usage: Usage,
+        usage: KeyUsage,
         now: UnixTime,
     ) -> Result<(), Error> {
         use CertificateError::{InvalidPurpose, InvalidPurposeContext, Other};
@@ -72,13 +72,15 @@ impl Chains {
     pub(crate) fn verify(
         &self,
         (leaf, intermediates): (&CertificateDer<'_>, &[CertificateDer<'_>]),
-        usage: Usage,
+        usage: KeyUsage,
         now: UnixTime,
     ) -> Result<(), Error> {
-        let leaf = Masked::new(leaf, Role::Leaf).ok_or(CertificateError::BadEncoding)?;
+        let leaf = Masked::new(leaf, ChainPosition::Leaf).ok_or(CertificateError::BadEncoding)?;
         let leaf_der = leaf.der.clone();
         let mut chain = vec![leaf];
-        for issuer in intermediates.iter().take(INTERMEDIATES_MAX).filter_map(|der| Masked::new(der, Role::Issuer)) {
+        for issuer in
+            intermediates.iter().take(INTERMEDIATES_MAX).filter_map(|der| Masked::new(der, ChainPosition::Issuer))
+        {
             // Each copy must have one original. Otherwise a forgery without URI constraints could borrow the signature
             // of the certificate that has them.
             if chain.iter().all(|earlier| earlier.signed_in_copy() != issuer.signed_in_copy()) {
@@ -87,7 +89,8 @@ impl Chains {
         }
         let issuers: Vec<_> = chain.iter().skip(1).map(|issuer| CertificateDer::from(&*issuer.der)).collect();
         let algorithms = provider().signature_verification_algorithms.all;
-        let algorithms: Vec<_> = algorithms.iter().map(|&inner| OverOriginal { inner, chain: &chain }).collect();
+        let algorithms: Vec<_> =
+            algorithms.iter().map(|&inner| OriginalBytesVerifier { inner, chain: &chain }).collect();
         let algorithms: Vec<_> = algorithms.iter().map(|it| it as &dyn SignatureVerificationAlgorithm).collect();
         let check_names = |path: &VerifiedPath<'_>| {
             let allowed = self.path(path, &chain).is_some_and(|path| names_are_allowed(&path, usage));
@@ -107,15 +110,15 @@ impl Chains {
 }
 
 /// The constraints of each issuer apply to all certificates below it.
-fn names_are_allowed(path: &[&Masked], usage: Usage) -> bool {
+fn names_are_allowed(path: &[&Masked], usage: KeyUsage) -> bool {
     path.iter().enumerate().skip(1).all(|(depth, issuer)| {
-        !(usage == Usage::ServerByCommonName && issuer.is_constrained)
+        !(usage == KeyUsage::ServerByCommonName && issuer.is_constrained)
             && path.iter().take(depth).all(|below| issuer.uri_constraints.allow(below.uris.as_deref()))
     })
 }
 
 /// A certificate without `extendedKeyUsage`, or with `anyExtendedKeyUsage`, is good for both sides.
-impl ExtendedKeyUsageValidator for Usage {
+impl ExtendedKeyUsageValidator for KeyUsage {
     fn validate(&self, purposes: KeyPurposeIdIter<'_, '_>) -> Result<(), webpki::Error> {
         let purposes = purposes.collect::<Result<Vec<_>, _>>()?;
         let needed = match self {
@@ -132,12 +135,12 @@ impl ExtendedKeyUsageValidator for Usage {
 
 /// Verifies the signature of a masked copy over the bytes of its original.
 #[derive(Debug)]
-struct OverOriginal<'a> {
+struct OriginalBytesVerifier<'a> {
     inner: &'static dyn SignatureVerificationAlgorithm,
     chain: &'a [Masked],
 }
 
-impl SignatureVerificationAlgorithm for OverOriginal<'_> {
+impl SignatureVerificationAlgorithm for OriginalBytesVerifier<'_> {
     fn verify_signature(&self, key: &[u8], message: &[u8], signature: &[u8]) -> Result<(), InvalidSignature> {
         let certificate = self.chain.iter().find(|it| it.signed_in_copy() == message).ok_or(InvalidSignature)?;
         self.inner.verify_signature(key, &certificate.signed, signature)

@@ -15,7 +15,7 @@ use crate::{
     Certificate, Renewed, Stream,
     material::Material,
     provider,
-    trust::{NoVerifier, Servers},
+    trust::{NoVerifier, ServerVerifier},
 };
 
 /// A TLS client, configured by a `client` section of `global.tls`.
@@ -23,10 +23,10 @@ pub struct ClientSide {
     client: ClientTls,
     /// The section whose certificate is presented to servers that request one.
     shown: ServerTls,
-    policy: ArcSwap<Policy>,
+    policy: ArcSwap<ClientPolicy>,
 }
 
-struct Policy {
+struct ClientPolicy {
     connector: TlsConnector,
     /// Overrides the server name taken from the address.
     name: Option<ServerName<'static>>,
@@ -44,7 +44,7 @@ impl ClientSide {
         if !client.is_on() {
             return Ok(None);
         }
-        let policy = ArcSwap::from_pointee(Policy::read(client, shown)?);
+        let policy = ArcSwap::from_pointee(ClientPolicy::read(client, shown)?);
         Ok(Some(Self { client: client.clone(), shown: shown.clone(), policy }))
     }
 
@@ -54,7 +54,7 @@ impl ClientSide {
     ///
     /// A file is unusable. The previous configuration stays in effect.
     pub fn renew(&self) -> Result<Renewed, Problem> {
-        let policy = Policy::read(&self.client, &self.shown)?;
+        let policy = ClientPolicy::read(&self.client, &self.shown)?;
         if policy.fingerprint == self.policy.load().fingerprint {
             return Ok(Renewed::Unchanged);
         }
@@ -96,7 +96,7 @@ impl fmt::Debug for ClientSide {
     }
 }
 
-impl Policy {
+impl ClientPolicy {
     fn read(client: &ClientTls, shown: &ServerTls) -> Result<Self, Problem> {
         let mut material = Material::default();
         let identity = material.identity(shown)?;
@@ -106,9 +106,9 @@ impl Policy {
         let verifier: Arc<dyn ServerCertVerifier> = if *client.disable_host_verification {
             Arc::new(NoVerifier(provider()))
         } else if authorities.is_empty() {
-            Arc::new(Servers::of_system().map_err(unusable)?)
+            Arc::new(ServerVerifier::of_system().map_err(unusable)?)
         } else {
-            Arc::new(Servers::new(authorities, !client.server_name.is_empty()).map_err(unusable)?)
+            Arc::new(ServerVerifier::new(authorities, !client.server_name.is_empty()).map_err(unusable)?)
         };
         let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let builder = builder.map_err(|error| unusable(error.to_string()))?;

@@ -11,7 +11,7 @@ use rustls::{
 use crate::{
     client::name,
     provider,
-    trust::{NoVerifier, Servers, is_wrong_name, verify_signatures_with},
+    trust::{NoVerifier, ServerVerifier, is_wrong_name, verify_signatures_with},
 };
 
 /// TLS options for a database client. Certificates and keys are PEM text.
@@ -50,11 +50,11 @@ impl DatabaseTls {
             authorities => {
                 let given = self.server_name.as_deref().filter(|given| !given.is_empty());
                 let servers = match authorities {
-                    Some(text) => Servers::new(certificates(text, "the authorities")?, given.is_some())?,
-                    None => Servers::of_system()?,
+                    Some(text) => ServerVerifier::new(certificates(text, "the authorities")?, given.is_some())?,
+                    None => ServerVerifier::of_system()?,
                 };
                 let named = given.map(name).transpose().map_err(|error| format!("the server's name {error}"))?;
-                Arc::new(Hosts { servers, named, verify: self.verify_host })
+                Arc::new(DatabaseVerifier { servers, named, verify: self.verify_host })
             }
         };
         let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
@@ -76,14 +76,14 @@ fn certificates(text: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>,
 
 /// Verifies the certificates of database hosts.
 #[derive(Debug)]
-struct Hosts {
-    servers: Servers,
+struct DatabaseVerifier {
+    servers: ServerVerifier,
     named: Option<ServerName<'static>>,
     /// Whether the host name is verified.
     verify: bool,
 }
 
-impl ServerCertVerifier for Hosts {
+impl ServerCertVerifier for DatabaseVerifier {
     fn verify_server_cert(
         &self,
         server: &CertificateDer<'_>,

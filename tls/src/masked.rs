@@ -31,7 +31,7 @@ const REGISTERED_ID_TAG: u8 = 0x88;
 
 /// Where a certificate stands in a chain.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
+pub(crate) enum ChainPosition {
     Leaf,
     Issuer,
 }
@@ -52,7 +52,7 @@ pub(crate) struct Masked {
 
 impl Masked {
     /// `None` if `original` is not a certificate.
-    pub(crate) fn new(original: &[u8], role: Role) -> Option<Self> {
+    pub(crate) fn new(original: &[u8], role: ChainPosition) -> Option<Self> {
         let (_, parsed) = X509Certificate::from_der(original).ok()?;
         let signed: &[u8] = parsed.tbs_certificate.as_ref();
         let start = offset(original, signed)?;
@@ -67,7 +67,7 @@ impl Masked {
                     }
                 }
                 ParsedExtension::BasicConstraints(_)
-                    if role == Role::Leaf && extension.value.get(CA_TRUE.0) == Some(CA_TRUE.1) =>
+                    if role == ChainPosition::Leaf && extension.value.get(CA_TRUE.0) == Some(CA_TRUE.1) =>
                 {
                     *der.get_mut(offset(original, extension.value)? + CA_TRUE.0.end - 1)? = FALSE;
                 }
@@ -97,7 +97,7 @@ impl Masked {
 
 /// A leaf in a form from which rustls can read the key and the names.
 pub(crate) fn readable<'a>(leaf: &'a CertificateDer<'a>) -> Cow<'a, CertificateDer<'a>> {
-    let masked = ParsedCertificate::try_from(leaf).is_err().then(|| Masked::new(leaf, Role::Leaf)).flatten();
+    let masked = ParsedCertificate::try_from(leaf).is_err().then(|| Masked::new(leaf, ChainPosition::Leaf)).flatten();
     masked.map_or(Cow::Borrowed(leaf), |masked| Cow::Owned(masked.der))
 }
 

@@ -24,13 +24,13 @@ use crate::{Certificate, masked::readable, provider};
 const SIZE_MAX: u64 = 4 * 1024 * 1024;
 
 /// A key of the configuration that gives PEM text.
-struct Given<'a> {
+struct PemKey<'a> {
     key: String,
     at: Position,
-    source: Source<'a>,
+    source: PemSource<'a>,
 }
 
-enum Source<'a> {
+enum PemSource<'a> {
     File(&'a str),
     Data(&'a str),
 }
@@ -97,10 +97,10 @@ impl Material {
         data: (&[Item<String>], &str),
     ) -> Result<Vec<CertificateDer<'static>>, Problem> {
         let mut authorities = Vec::new();
-        let files = files.0.iter().map(|item| (item, files.1, Source::File(item)));
-        let data = data.0.iter().map(|item| (item, data.1, Source::Data(item)));
+        let files = files.0.iter().map(|item| (item, files.1, PemSource::File(item)));
+        let data = data.0.iter().map(|item| (item, data.1, PemSource::Data(item)));
         for (item, key, source) in files.chain(data).filter(|(item, ..)| !item.is_empty()) {
-            let given = Given { key: origin.key(key), at: item.place(origin), source };
+            let given = PemKey { key: origin.key(key), at: item.place(origin), source };
             let chain = self.chain(&given)?;
             let mut usable = RootCertStore::empty();
             if usable.add_parsable_certificates(chain.iter().cloned()).0 == 0 {
@@ -112,7 +112,7 @@ impl Material {
         Ok(authorities)
     }
 
-    fn chain(&mut self, given: &Given<'_>) -> Result<Vec<CertificateDer<'static>>, Problem> {
+    fn chain(&mut self, given: &PemKey<'_>) -> Result<Vec<CertificateDer<'static>>, Problem> {
         let text = self.text(given)?;
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
         match chain {
@@ -123,12 +123,12 @@ impl Material {
         }
     }
 
-    fn text(&mut self, given: &Given<'_>) -> Result<String, Problem> {
+    fn text(&mut self, given: &PemKey<'_>) -> Result<String, Problem> {
         let bytes = match given.source {
-            Source::File(path) => {
+            PemSource::File(path) => {
                 read(path).map_err(|error| given.wrong(format!("names {path}, which cannot be read: {error}")))?
             }
-            Source::Data(text) => {
+            PemSource::Data(text) => {
                 let plain: String = text.split_whitespace().collect();
                 STANDARD.decode(plain).map_err(|error| given.wrong(format!("is not base64: {error}")))?
             }
@@ -175,23 +175,23 @@ fn keys_match(identity: &CertifiedKey, index: usize) -> Result<(), Error> {
 }
 
 /// Diagnoses a key mismatch. The most common cause is a bundle that begins with the CA.
-fn mismatch(identity: &CertifiedKey, certificate: &Given<'_>, key: &Given<'_>) -> Problem {
+fn mismatch(identity: &CertifiedKey, certificate: &PemKey<'_>, key: &PemKey<'_>) -> Problem {
     if (1..identity.cert.len()).any(|later| keys_match(identity, later).is_ok()) {
         return certificate.wrong("begins with another certificate than that of the key; put the key's own first");
     }
     certificate.wrong(format!("and {} do not belong together: the key is that of another certificate", key.key))
 }
 
-fn one<'a>(origin: &Origin, file: (&'a Item<String>, &str), data: (&'a Item<String>, &str)) -> Option<Given<'a>> {
-    let given = [(file, Source::File as fn(&'a str) -> Source<'a>), (data, Source::Data)];
-    given.into_iter().find(|((item, _), _)| !item.is_empty()).map(|((item, key), source)| Given {
+fn one<'a>(origin: &Origin, file: (&'a Item<String>, &str), data: (&'a Item<String>, &str)) -> Option<PemKey<'a>> {
+    let given = [(file, PemSource::File as fn(&'a str) -> PemSource<'a>), (data, PemSource::Data)];
+    given.into_iter().find(|((item, _), _)| !item.is_empty()).map(|((item, key), source)| PemKey {
         key: origin.key(key),
         at: item.place(origin),
         source: source(item),
     })
 }
 
-impl Given<'_> {
+impl PemKey<'_> {
     fn wrong(&self, what: impl AsRef<str>) -> Problem {
         Problem { at: self.at, cause: Cause::Contradiction(format!("{} {}", self.key, what.as_ref())) }
     }

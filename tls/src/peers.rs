@@ -21,7 +21,7 @@ use crate::{
     Certificate,
     client::name,
     material::Material,
-    trust::{Clients, Servers, is_wrong_name},
+    trust::{ClientVerifier, ServerVerifier, is_wrong_name},
     words::rejection,
 };
 
@@ -66,7 +66,7 @@ pub fn check_client(server: &ServerTls, shown: &ServerTls, now: Timestamp) -> Re
 /// Why `server` rejects a client with this chain.
 fn as_client(server: &ServerTls, chain: &[CertificateDer<'_>], now: Timestamp) -> Option<String> {
     let (leaf, intermediates) = chain.split_first().filter(|_| *server.require_client_auth)?;
-    let verifier = Clients::new(Material::default().client_authorities(server).ok()?).ok()?;
+    let verifier = ClientVerifier::new(Material::default().client_authorities(server).ok()?).ok()?;
     verifier.verify_client_cert(leaf, intermediates, unix_time(now)).err().map(describe)
 }
 
@@ -80,7 +80,8 @@ fn as_server(
 ) -> Option<String> {
     let intermediates = chain.get(1..).filter(|_| !*client.disable_host_verification)?;
     let configured = name(&client.server_name).ok();
-    let verifier = Servers::new(Material::default().server_authorities(client).ok()?, configured.is_some()).ok()?;
+    let verifier =
+        ServerVerifier::new(Material::default().server_authorities(client).ok()?, configured.is_some()).ok()?;
     // Where the node's address is not known, any address in the certificate may be the right one.
     let likely = address.or_else(|| leaf.names.iter().find_map(|name| name.parse().ok()));
     let wanted = configured.clone().unwrap_or(ServerName::from(likely.unwrap_or(Ipv4Addr::UNSPECIFIED.into())));

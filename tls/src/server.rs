@@ -11,7 +11,7 @@ use rustls::{ServerConfig, server::Acceptor, sign::SingleCertAndKey};
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::LazyConfigAcceptor;
 
-use crate::{Certificate, Renewed, Stream, material::Material, provider, trust::Clients, words::reason};
+use crate::{Certificate, Renewed, Stream, material::Material, provider, trust::ClientVerifier, words::reason};
 
 /// How long a client may take for its part of a handshake.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
@@ -33,10 +33,10 @@ pub enum Speaks {
 /// A listener's TLS, configured by `server`, `hostOverrides` and `allowPlaintext` in a section of `global.tls`.
 pub struct ServerSide {
     group: GroupTls,
-    policy: ArcSwap<Policy>,
+    policy: ArcSwap<ServerPolicy>,
 }
 
-struct Policy {
+struct ServerPolicy {
     /// Plaintext connections are also accepted.
     plain_too: bool,
     usual: Arc<ServerConfig>,
@@ -73,7 +73,7 @@ impl ServerSide {
     ///
     /// A certificate, key or CA is unusable.
     pub fn new(group: &GroupTls) -> Result<Option<Self>, Problem> {
-        let Some(policy) = Policy::read(group)? else { return Ok(None) };
+        let Some(policy) = ServerPolicy::read(group)? else { return Ok(None) };
         Ok(Some(Self { group: group.clone(), policy: ArcSwap::from_pointee(policy) }))
     }
 
@@ -83,7 +83,7 @@ impl ServerSide {
     ///
     /// A file is unusable. The previous configuration stays in effect.
     pub fn renew(&self) -> Result<Renewed, Problem> {
-        let Some(policy) = Policy::read(&self.group)? else { return Ok(Renewed::Unchanged) };
+        let Some(policy) = ServerPolicy::read(&self.group)? else { return Ok(Renewed::Unchanged) };
         if policy.fingerprint == self.policy.load().fingerprint {
             return Ok(Renewed::Unchanged);
         }
@@ -130,7 +130,7 @@ impl fmt::Debug for ServerSide {
     }
 }
 
-impl Policy {
+impl ServerPolicy {
     fn read(group: &GroupTls) -> Result<Option<Self>, Problem> {
         let mut material = Material::default();
         let Some(usual) = config(&group.server, &mut material)? else { return Ok(None) };
@@ -181,7 +181,7 @@ fn config(server: &ServerTls, material: &mut Material) -> Result<Option<Arc<Serv
     let builder = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| unusable(error.to_string()))?;
     let builder = if *server.require_client_auth {
-        builder.with_client_cert_verifier(Arc::new(Clients::new(authorities).map_err(unusable)?))
+        builder.with_client_cert_verifier(Arc::new(ClientVerifier::new(authorities).map_err(unusable)?))
     } else {
         builder.with_no_client_auth()
     };

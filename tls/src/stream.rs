@@ -77,9 +77,9 @@ type Handshake = Pin<Box<dyn Future<Output = io::Result<Stream>> + Send>>;
 
 /// A connection that performs its handshake on the first read or write, so a stalled client does not block the accept
 /// loop.
-pub struct Opening(State);
+pub struct Opening(StreamState);
 
-enum State {
+enum StreamState {
     Shaking(Handshake),
     Open(Stream),
     Failed(io::ErrorKind),
@@ -88,23 +88,23 @@ enum State {
 impl Opening {
     /// Wraps a pending handshake.
     pub fn new(handshake: impl Future<Output = io::Result<Stream>> + Send + 'static) -> Self {
-        Self(State::Shaking(Box::pin(handshake)))
+        Self(StreamState::Shaking(Box::pin(handshake)))
     }
 
     fn open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut Stream>>> {
-        if let State::Shaking(handshake) = &mut self.0 {
+        if let StreamState::Shaking(handshake) = &mut self.0 {
             match ready!(handshake.as_mut().poll(cx)) {
-                Ok(stream) => self.0 = State::Open(stream),
+                Ok(stream) => self.0 = StreamState::Open(stream),
                 Err(error) => {
-                    self.0 = State::Failed(error.kind());
+                    self.0 = StreamState::Failed(error.kind());
                     return Poll::Ready(Err(error));
                 }
             }
         }
         match &mut self.0 {
-            State::Open(stream) => Poll::Ready(Ok(Pin::new(stream))),
-            State::Failed(kind) => Poll::Ready(Err((*kind).into())),
-            State::Shaking(_) => Poll::Pending,
+            StreamState::Open(stream) => Poll::Ready(Ok(Pin::new(stream))),
+            StreamState::Failed(kind) => Poll::Ready(Err((*kind).into())),
+            StreamState::Shaking(_) => Poll::Pending,
         }
     }
 }

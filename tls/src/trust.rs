@@ -18,7 +18,7 @@ use rustls::{
 
 use crate::{
     certificate::is_named_by_common_name,
-    chain::{Chains, Usage},
+    chain::{Chains, KeyUsage},
     masked::readable,
     provider,
 };
@@ -61,7 +61,7 @@ const MARKED_AS_AUTHORITY: &str = "CaUsedAsEndEntity";
 ///
 /// The system has no certificates that can be read.
 pub fn by_system() -> Result<ClientConfig, String> {
-    let servers = Servers::of_system()?;
+    let servers = ServerVerifier::of_system()?;
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let config = config.map_err(|error| error.to_string())?;
     // As strict as the default verifier, except for the case in `is_trusted_itself`.
@@ -96,7 +96,7 @@ fn roots(certificates: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
 
 /// Verifies server certificates.
 #[derive(Debug)]
-pub(crate) struct Servers {
+pub(crate) struct ServerVerifier {
     pub(crate) usual: Arc<WebPkiServerVerifier>,
     trusted: Trusted,
     /// Empty for the system's CAs, whose certificates all meet the rules of rustls.
@@ -104,7 +104,7 @@ pub(crate) struct Servers {
     by_common_name: bool,
 }
 
-impl Servers {
+impl ServerVerifier {
     /// Trusts servers signed by these CAs.
     ///
     /// With `by_common_name`, a certificate without subject alternative names is valid for its common name. That is for
@@ -133,7 +133,7 @@ impl Servers {
     }
 }
 
-impl ServerCertVerifier for Servers {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         server: &CertificateDer<'_>,
@@ -145,12 +145,12 @@ impl ServerCertVerifier for Servers {
         match self.usual.verify_server_cert(server, others, name, ocsp, now) {
             Ok(verified) => return Ok(verified),
             Err(error) if is_wrong_name(&error) || is_trusted_itself(&error, server, &self.trusted) => {}
-            Err(error) => self.chains.reconsider(error, (server, others), Usage::Server, now)?,
+            Err(error) => self.chains.reconsider(error, (server, others), KeyUsage::Server, now)?,
         }
         let by_common_name = || {
             self.by_common_name
                 && is_named_by_common_name(server, name)
-                && self.chains.verify((server, others), Usage::ServerByCommonName, now).is_ok()
+                && self.chains.verify((server, others), KeyUsage::ServerByCommonName, now).is_ok()
         };
         match verify_name(server, name) {
             Err(error) if !by_common_name() => Err(error),
@@ -202,13 +202,13 @@ impl ServerCertVerifier for NoVerifier {
 
 /// Verifies client certificates, and requires one from every client.
 #[derive(Debug)]
-pub(crate) struct Clients {
+pub(crate) struct ClientVerifier {
     usual: Arc<dyn ClientCertVerifier>,
     trusted: Trusted,
     chains: Chains,
 }
 
-impl Clients {
+impl ClientVerifier {
     /// Trusts clients signed by these CAs.
     pub(crate) fn new(authorities: Vec<CertificateDer<'static>>) -> Result<Self, String> {
         let usual = WebPkiClientVerifier::builder_with_provider(roots(&authorities), provider()).build();
@@ -217,7 +217,7 @@ impl Clients {
     }
 }
 
-impl ClientCertVerifier for Clients {
+impl ClientCertVerifier for ClientVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         self.usual.root_hint_subjects()
     }
@@ -231,7 +231,7 @@ impl ClientCertVerifier for Clients {
         match self.usual.verify_client_cert(client, others, now) {
             Ok(verified) => return Ok(verified),
             Err(error) if is_trusted_itself(&error, client, &self.trusted) => {}
-            Err(error) => self.chains.reconsider(error, (client, others), Usage::Client, now)?,
+            Err(error) => self.chains.reconsider(error, (client, others), KeyUsage::Client, now)?,
         }
         Ok(ClientCertVerified::assertion())
     }
@@ -285,7 +285,7 @@ eiLabxUKjwgCIH6ArGdYoP6y1hEZ3XJQry9IqrC4Z5QUzo0dObKIGvte
 
     fn shows(trusted: &str, name: &str, now: UnixTime) -> Result<(), Error> {
         let read = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
-        let verifier = Servers::new(vec![read(trusted)], false).unwrap();
+        let verifier = ServerVerifier::new(vec![read(trusted)], false).unwrap();
         let name = ServerName::try_from(name).unwrap();
         verifier.verify_server_cert(&read(SELF_SIGNED), &[], &name, &[], now).map(drop)
     }

@@ -18,20 +18,20 @@ const CALLS_MAX: usize = 100;
 const DESTINATIONS_MAX: usize = 10_000;
 
 /// The calling namespace and the target as `scheme://host:port`.
-pub(crate) type Destination = (NamespaceId, String);
+pub(crate) type CallbackDestination = (NamespaceId, String);
 
 /// The destinations of a node, shared by its shards.
 #[derive(Default)]
-pub(crate) struct Destinations(Mutex<BTreeMap<Destination, Health>>);
+pub(crate) struct Destinations(Mutex<BTreeMap<CallbackDestination, DestinationHealth>>);
 
 #[derive(Default)]
-struct Health {
+struct DestinationHealth {
     breaker: CircuitBreaker,
     calls: usize,
 }
 
 /// Whether a call may be made now.
-pub(crate) enum Admission {
+pub(crate) enum CallAdmission {
     /// The call is admitted.
     Go(Ticket),
     /// A concurrency limit is reached.
@@ -43,45 +43,45 @@ pub(crate) enum Admission {
 /// A call in flight. If it is dropped without an outcome, it counts as neither success nor failure.
 pub(crate) struct Ticket {
     destinations: Arc<Destinations>,
-    destination: Destination,
+    destination: CallbackDestination,
     pass: Option<Pass>,
 }
 
 impl Destinations {
     /// Admits a call, or returns why it cannot start.
-    pub(crate) fn enter(self: &Arc<Self>, destination: &Destination, now: Timestamp) -> Admission {
+    pub(crate) fn enter(self: &Arc<Self>, destination: &CallbackDestination, now: Timestamp) -> CallAdmission {
         let mut all = self.lock();
         if all.len() >= DESTINATIONS_MAX && !all.contains_key(destination) {
             all.retain(|_, health| health.calls > 0 || !health.breaker.is_closed());
             if all.len() >= DESTINATIONS_MAX {
-                return Admission::Full;
+                return CallAdmission::Full;
             }
         }
         let health = all.entry(destination.clone()).or_default();
         if health.calls >= CALLS_MAX {
-            return Admission::Full;
+            return CallAdmission::Full;
         }
         match health.breaker.enter(now) {
             Ok(pass) => {
                 health.calls += 1;
                 let (destinations, destination) = (Arc::clone(self), destination.clone());
-                Admission::Go(Ticket { destinations, destination, pass: Some(pass) })
+                CallAdmission::Go(Ticket { destinations, destination, pass: Some(pass) })
             }
-            Err(Blocked::Until(until)) => Admission::Blocked(Some(until)),
-            Err(Blocked::Trying) => Admission::Blocked(None),
+            Err(Blocked::Until(until)) => CallAdmission::Blocked(Some(until)),
+            Err(Blocked::Trying) => CallAdmission::Blocked(None),
         }
     }
 
     /// Whether a destination's circuit breaker is not closed.
-    pub(crate) fn is_blocked(&self, destination: &Destination) -> bool {
+    pub(crate) fn is_blocked(&self, destination: &CallbackDestination) -> bool {
         self.lock().get(destination).is_some_and(|health| !health.breaker.is_closed())
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Destination, Health>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<CallbackDestination, DestinationHealth>> {
         lock(&self.0)
     }
 
-    fn leave(&self, destination: &Destination, end: impl FnOnce(&mut CircuitBreaker)) {
+    fn leave(&self, destination: &CallbackDestination, end: impl FnOnce(&mut CircuitBreaker)) {
         let mut all = self.lock();
         let Some(health) = all.get_mut(destination) else { return };
         health.calls = health.calls.saturating_sub(1);
@@ -117,8 +117,8 @@ mod tests {
 
     fn enter(destinations: &Arc<Destinations>, name: &str) -> Option<Ticket> {
         match destinations.enter(&(NamespaceId::from("n"), name.to_owned()), NOW) {
-            Admission::Go(ticket) => Some(ticket),
-            Admission::Full | Admission::Blocked(_) => None,
+            CallAdmission::Go(ticket) => Some(ticket),
+            CallAdmission::Full | CallAdmission::Blocked(_) => None,
         }
     }
 

@@ -17,17 +17,17 @@ pub(crate) struct Leases {
 
 /// A guard that marks a shard as holding its lease until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Serving {
+pub(crate) struct LeaseGuard {
     leases: Leases,
     shard: ShardId,
 }
 
 impl Leases {
     /// Marks the shard as holding its lease.
-    pub(crate) fn serve(&self, shard: ShardId) -> Serving {
+    pub(crate) fn serve(&self, shard: ShardId) -> LeaseGuard {
         metrics::counter!("sharditem_created_count").increment(1);
         self.change(|shards| shards.insert(shard));
-        Serving { leases: self.clone(), shard }
+        LeaseGuard { leases: self.clone(), shard }
     }
 
     pub(crate) fn holds(&self, shard: ShardId) -> bool {
@@ -48,7 +48,7 @@ impl Leases {
     }
 }
 
-impl Drop for Serving {
+impl Drop for LeaseGuard {
     fn drop(&mut self) {
         metrics::counter!("sharditem_removed_count").increment(1);
         self.leases.change(|shards| shards.remove(&self.shard));

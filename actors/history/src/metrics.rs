@@ -12,7 +12,7 @@ use perdure_proto::api::{
 use perdure_rpc::{NamespaceSnapshots, TaskType};
 use perdure_runtime::lock;
 
-use crate::timeouts::{Late, Timeout};
+use crate::timeouts::{Timeout, TimeoutKind};
 
 /// Cardinality limit. Workflow completions are labelled by namespace, type and task queue, and commands and timeouts by
 /// namespace and type. Combinations beyond the limit are counted without those labels.
@@ -22,7 +22,7 @@ const KINDS_MAX: usize = 5_000;
 const OMITTED: &str = "__omitted__";
 
 /// How a workflow ended, and its namespace, type and task queue.
-type Kind = (EventType, NamespaceId, String, String);
+type CloseLabels = (EventType, NamespaceId, String, String);
 
 /// Cached metric handles.
 pub(crate) struct WorkflowMetrics {
@@ -30,7 +30,7 @@ pub(crate) struct WorkflowMetrics {
     pub(crate) transitions: Histogram,
     /// Executions per commit.
     pub(crate) commits: Histogram,
-    ends: Mutex<BTreeMap<Kind, Counter>>,
+    ends: Mutex<BTreeMap<CloseLabels, Counter>>,
     commands: Mutex<BTreeMap<(NamespaceId, CommandType), Counter>>,
     timeouts: Mutex<BTreeMap<(NamespaceId, Timeout), Counter>>,
     starts: Mutex<BTreeMap<(NamespaceId, &'static str), Counter>>,
@@ -91,8 +91,8 @@ impl WorkflowMetrics {
         for timeout in timeouts {
             let counter = |namespace: &str| {
                 let operation = match timeout.of {
-                    Late::Activity => "TimerActiveTaskActivityTimeout",
-                    Late::WorkflowTask => "TimerActiveTaskWorkflowTaskTimeout",
+                    TimeoutKind::Activity => "TimerActiveTaskActivityTimeout",
+                    TimeoutKind::WorkflowTask => "TimerActiveTaskWorkflowTaskTimeout",
                 };
                 let labels = [
                     ("service_name", "history".to_owned()),

@@ -12,16 +12,16 @@ const SAID_AGAIN: Duration = Duration::from_secs(5 * 60);
 /// The shards that cannot acquire their lease because the store is failing.
 #[derive(Debug, Default)]
 pub(crate) struct Outage {
-    state: Mutex<State>,
+    state: Mutex<OutageState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct OutageState {
     shards: BTreeSet<ShardId>,
     said: Option<(StoreErrorKind, Timestamp)>,
 }
 
-impl State {
+impl OutageState {
     /// Records a failure. Returns true if it should be logged.
     fn fails(&mut self, shard: ShardId, kind: StoreErrorKind, now: Timestamp) -> bool {
         self.shards.insert(shard);
@@ -69,7 +69,7 @@ mod tests {
     fn an_outage_is_logged_once_for_all_shards_and_then_rarely() {
         use StoreErrorKind::{ReadOnly, Unavailable};
         let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
-        let mut state = State::default();
+        let mut state = OutageState::default();
         assert!(!state.works(ShardId(1)), "nothing was wrong");
         assert!(state.fails(ShardId(1), ReadOnly, now));
         for second in 0..299 {

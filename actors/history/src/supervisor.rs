@@ -13,8 +13,8 @@ use perdure_membership::View;
 use perdure_outbound::CallbackSender;
 use perdure_persistence::{SharedStore, VisibilityWriter, visibility::VisibilityStore};
 use perdure_rpc::{
-    Addressed, HistoryClient, HistoryDirectory, MatchingClient, NamespaceSnapshots, PeerClient, Place, Route, Views,
-    routes::shard_place,
+    Addressed, Assignment, HistoryClient, HistoryDirectory, MatchingClient, NamespaceSnapshots, PeerClient, Route,
+    Views, routes::shard_place,
 };
 use perdure_runtime::{Actor, ActorRef, ActorSystem, Ctx, Placement, Recipient, Supervision, TimeSkipper, lock};
 use tokio::sync::Semaphore;
@@ -79,20 +79,20 @@ struct RunningShards {
     peer_client: Option<PeerClient>,
     budget: Arc<Budget>,
     leases: Leases,
-    slots: BTreeMap<ShardId, Slot>,
+    slots: BTreeMap<ShardId, ShardSlot>,
 }
 
 /// A shard's slot on this node.
 #[derive(Default)]
-struct Slot {
+struct ShardSlot {
     /// Receives the shard's calls while the shard runs here and is not leaving.
     open: ArcSwapOption<Recipient<Addressed>>,
-    held: Mutex<Held>,
+    held: Mutex<ShardState>,
 }
 
 /// A shard's state on this node.
 #[derive(Debug, Default)]
-enum Held {
+enum ShardState {
     /// The shard is not running here.
     #[default]
     Not,
@@ -124,7 +124,7 @@ impl History {
                 peer_client: parts.peer_client.clone(),
                 budget: Arc::new(Budget::new(parts.settings.cache_bytes)),
                 leases: Leases::default(),
-                slots: self.shard_map.shards().map(|id| (id, Slot::default())).collect(),
+                slots: self.shard_map.shards().map(|id| (id, ShardSlot::default())).collect(),
             }
         });
         if !began {
@@ -207,26 +207,26 @@ impl History {
         for (thread, (id, slot)) in running_shards.slots.iter().enumerate() {
             let wanted = belongs_here(view.as_deref(), *id);
             let mut held = lock(&slot.held);
-            if let Held::Leaving(shard) = &*held {
+            if let ShardState::Leaving(shard) = &*held {
                 if !shard.has_ended() {
                     if all {
                         leaving.push(shard.clone());
                     }
                     continue;
                 }
-                *held = Held::Not;
+                *held = ShardState::Not;
             }
             match (std::mem::take(&mut *held), wanted) {
-                (Held::Not, true) => {
+                (ShardState::Not, true) => {
                     let shard = spawn(thread, *id);
                     slot.open.store(Some(Arc::new(shard.recipient())));
-                    *held = Held::Here(shard);
+                    *held = ShardState::Here(shard);
                 }
-                (Held::Here(shard), false) => {
+                (ShardState::Here(shard), false) => {
                     slot.open.store(None);
                     shard.tell_last(ShardMsg::Release);
                     leaving.push(shard.clone());
-                    *held = Held::Leaving(shard);
+                    *held = ShardState::Leaving(shard);
                 }
                 (as_it_is, _) => *held = as_it_is,
             }
@@ -246,7 +246,7 @@ impl History {
 
     fn tell_all(&self, message: impl Fn() -> ShardMsg) {
         for slot in self.running_shards.get().into_iter().flat_map(|running_shards| running_shards.slots.values()) {
-            if let Held::Here(shard) = &*lock(&slot.held) {
+            if let ShardState::Here(shard) = &*lock(&slot.held) {
                 // A restarting shard has nothing in memory.
                 let _ = shard.tell(message());
             }
@@ -287,8 +287,8 @@ impl History {
     pub async fn emptied(&self) {
         for slot in self.running_shards.get().into_iter().flat_map(|running_shards| running_shards.slots.values()) {
             let shard = match &*lock(&slot.held) {
-                Held::Not => None,
-                Held::Here(shard) | Held::Leaving(shard) => Some(shard.clone()),
+                ShardState::Not => None,
+                ShardState::Here(shard) | ShardState::Leaving(shard) => Some(shard.clone()),
             };
             if let Some(shard) = shard {
                 shard.ended().await;
@@ -305,7 +305,7 @@ impl RunningShards {
 }
 
 fn belongs_here(view: Option<&View>, shard: ShardId) -> bool {
-    view.is_none_or(|view| shard_place(view, shard) == Place::Here)
+    view.is_none_or(|view| shard_place(view, shard) == Assignment::Here)
 }
 
 impl HistoryDirectory for History {

@@ -9,14 +9,14 @@ use perdure_proto::api::enums::TimeoutType;
 /// A timeout that fired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Timeout {
-    pub(crate) of: Late,
+    pub(crate) of: TimeoutKind,
     pub(crate) kind: TimeoutType,
     pub(crate) first_attempt: bool,
 }
 
 /// What timed out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Late {
+pub(crate) enum TimeoutKind {
     /// An activity's final attempt. Attempts that are retried do not count.
     Activity,
     /// Any attempt of a workflow task. Only the first one leaves an event.
@@ -34,7 +34,7 @@ pub(crate) fn between(before: &WorkflowState, after: &WorkflowState, now: Timest
             let attempt = before.attempt(*id)?;
             // The earliest of an activity's deadlines is the one that ended it.
             (seen.insert(*id) && after.attempt(*id).is_none()).then(|| Timeout {
-                of: Late::Activity,
+                of: TimeoutKind::Activity,
                 kind: kind.timeout_type(),
                 first_attempt: attempt.attempt == 1,
             })
@@ -47,7 +47,7 @@ pub(crate) fn between(before: &WorkflowState, after: &WorkflowState, now: Timest
             (TimeoutType::StartToClose, task.started_time.saturating_add(task.timeout))
         };
         if at != 0 && at <= now.as_nanos() {
-            timeouts.push(Timeout { of: Late::WorkflowTask, kind, first_attempt: task.attempt == 1 });
+            timeouts.push(Timeout { of: TimeoutKind::WorkflowTask, kind, first_attempt: task.attempt == 1 });
         }
     }
     timeouts

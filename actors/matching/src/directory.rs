@@ -9,15 +9,15 @@ use perdure_kernel::{NamespaceId, Random, random::SplitMix, shard_map::Fnv};
 use perdure_membership::View;
 use perdure_persistence::TaskQueueStore;
 use perdure_rpc::{
-    HistoryClient, MatchingCall, MatchingClient, MatchingDirectory, PeerClient, Place, QueueKind, QueueName, Route,
-    WorkersCall, routes,
+    Assignment, HistoryClient, MatchingCall, MatchingClient, MatchingDirectory, PeerClient, QueueKind, QueueName,
+    Route, WorkersCall, routes,
 };
 use perdure_runtime::{ActorRef, ActorSystem, Placement, Recipient, Registry, Supervision, lock};
 use perdure_task_queue::fairness;
 
 use crate::{
     poller_counts::PollerCounts,
-    queue::{Msg, TaskQueue},
+    queue::{QueueMsg, TaskQueue},
     settings::{Partitions, SettingsSource},
     workers::Workers,
 };
@@ -68,13 +68,13 @@ impl Shared {
 
 /// All task queues of this node. Clones are cheap and share the same queues.
 #[derive(Clone)]
-pub struct Matching(Arc<Inner>);
+pub struct Matching(Arc<MatchingInner>);
 
-struct Inner {
+struct MatchingInner {
     system: ActorSystem,
     stage: u32,
     shared: Arc<Shared>,
-    segments: Vec<Mutex<Registry<QueueName, Msg>>>,
+    segments: Vec<Mutex<Registry<QueueName, QueueMsg>>>,
     calls: AtomicU64,
     /// How often other nodes have declared this node dead, as of the last view.
     deaths: AtomicU64,
@@ -91,7 +91,7 @@ impl Matching {
         let settings = Arc::clone(&parts.settings);
         let supervision = Supervision::new("workers", parts.stage);
         let workers = parts.system.spawn(Placement::Hash(0), supervision, move || Workers::new(Arc::clone(&settings)));
-        let inner = Arc::new_cyclic(|inner: &Weak<Inner>| Inner {
+        let inner = Arc::new_cyclic(|inner: &Weak<MatchingInner>| MatchingInner {
             workers,
             peer_client: parts.peer_client,
             system: parts.system,
@@ -147,8 +147,8 @@ impl MatchingDirectory for Matching {
 
     fn workers(&self, namespace_id: &NamespaceId) -> Route<WorkersCall> {
         match self.0.place(|view| routes::workers_place(view, namespace_id)) {
-            Place::Here => Route::Here(self.0.workers.recipient()),
-            elsewhere @ (Place::There(_) | Place::Nowhere) => PeerClient::elsewhere(elsewhere),
+            Assignment::Here => Route::Here(self.0.workers.recipient()),
+            elsewhere @ (Assignment::There(_) | Assignment::Nowhere) => PeerClient::elsewhere(elsewhere),
         }
     }
 
@@ -157,7 +157,7 @@ impl MatchingDirectory for Matching {
     }
 }
 
-impl Inner {
+impl MatchingInner {
     /// Stops the partitions that now belong to other nodes. Polls get empty responses, so workers poll the new owners.
     /// Tasks are in the backlog, or their shards offer them again.
     ///
@@ -166,25 +166,25 @@ impl Inner {
         let was_dead = self.deaths.swap(view.deaths(), Ordering::Relaxed) != view.deaths();
         for segment in &self.segments {
             for (queue, actor) in lock(segment).iter() {
-                if was_dead || routes::queue_place(view, queue) != Place::Here {
+                if was_dead || routes::queue_place(view, queue) != Assignment::Here {
                     actor.drain();
                 } else if queue.partition == 0 && queue.kind == QueueKind::Normal {
                     // A root that was just unloaded has no polls that wait for its children.
-                    let _ = actor.tell(Msg::ClusterChanged);
+                    let _ = actor.tell(QueueMsg::ClusterChanged);
                 }
             }
         }
     }
 
     /// Resolves an owner from the view. On a single node the owner is always this node.
-    fn place(&self, place: impl FnOnce(&View) -> Place) -> Place {
-        self.peer_client.as_ref().map_or(Place::Here, |peer_client| place(&peer_client.views().current()))
+    fn place(&self, place: impl FnOnce(&View) -> Assignment) -> Assignment {
+        self.peer_client.as_ref().map_or(Assignment::Here, |peer_client| place(&peer_client.views().current()))
     }
 
     fn route(&self, queue: &QueueName) -> Route<MatchingCall> {
         match self.place(|view| routes::queue_place(view, queue)) {
-            Place::Here => self.queue(queue).into(),
-            elsewhere @ (Place::There(_) | Place::Nowhere) => PeerClient::elsewhere(elsewhere),
+            Assignment::Here => self.queue(queue).into(),
+            elsewhere @ (Assignment::There(_) | Assignment::Nowhere) => PeerClient::elsewhere(elsewhere),
         }
     }
 
@@ -249,7 +249,7 @@ impl Inner {
 }
 
 /// The actors' weak reference to the directory.
-struct Directory(Weak<Inner>);
+struct Directory(Weak<MatchingInner>);
 
 impl MatchingDirectory for Directory {
     fn queue(&self, queue: &QueueName) -> Route<MatchingCall> {

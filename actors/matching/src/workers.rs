@@ -10,7 +10,7 @@ use perdure_proto::api::{
 };
 use perdure_rpc::WorkersCall;
 use perdure_runtime::{Actor, Ctx};
-use perdure_task_queue::workers::{Filter, WorkerRegistry};
+use perdure_task_queue::workers::{WorkerFilter, WorkerRegistry};
 
 use crate::settings::SettingsSource;
 
@@ -99,8 +99,8 @@ impl Actor for Workers {
     }
 }
 
-fn filter(query: &str) -> ServiceResult<Filter> {
-    Filter::parse(query).map_err(|error| ServiceError::invalid_argument(error.to_string()))
+fn filter(query: &str) -> ServiceResult<WorkerFilter> {
+    WorkerFilter::parse(query).map_err(|error| ServiceError::invalid_argument(error.to_string()))
 }
 
 fn write_token(key: &str) -> Vec<u8> {

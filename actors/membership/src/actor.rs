@@ -21,11 +21,11 @@ use perdure_rpc::ViewsSender;
 use perdure_runtime::{Actor, Ctx, Drained, Reply};
 
 use crate::{
-    Options, Problem, TlsProbe,
-    admission::{Admission, Held},
-    joining::{Joining, Probes, Verdict},
-    problems::Problems,
-    table::{self, Own, Reading, Row, Table},
+    ClusterProblem, Options, TlsProbe,
+    admission::{HeldPacket, PeerAdmission},
+    joining::{JoinStep, Joining, TlsProbes},
+    problems::ClusterProblems,
+    table::{self, MemberRow, OwnRow, Table, TableRead},
 };
 
 /// Interval and jitter of a round, in which a node rewrites its own row (its heartbeat) and reads the others.
@@ -48,7 +48,7 @@ pub(crate) struct Shared {
     options: Options,
     probe: Option<TlsProbe>,
     views: ViewsSender,
-    problems: Arc<ArcSwap<Vec<Problem>>>,
+    problems: Arc<ArcSwap<Vec<ClusterProblem>>>,
     /// True if the node has joined and not left. A restarted actor then rejoins.
     takes_part: AtomicBool,
     incarnations: AtomicU64,
@@ -59,26 +59,26 @@ impl Shared {
         options: Options,
         probe: Option<TlsProbe>,
         views: ViewsSender,
-        problems: Arc<ArcSwap<Vec<Problem>>>,
+        problems: Arc<ArcSwap<Vec<ClusterProblem>>>,
     ) -> Self {
         Self { options, probe, views, problems, takes_part: false.into(), incarnations: 0.into() }
     }
 }
 
-pub(crate) enum Msg {
+pub(crate) enum MemberMsg {
     Join(Reply<ServiceResult<()>>),
     /// The node has written its row and read the table.
-    Entered(StoreResult<(Member, Reading)>),
+    Entered(StoreResult<(Member, TableRead)>),
     Packet(Bytes),
     /// The table was read to verify the unknown senders of these packets.
-    Checked(Vec<Held>, StoreResult<Vec<Row>>),
+    Checked(Vec<HeldPacket>, StoreResult<Vec<MemberRow>>),
     ConnectionBroken(Arc<str>),
     /// The TLS probe of an address finished.
     Probed(Arc<str>, Option<String>),
     /// The table was read while joining.
-    Watched(StoreResult<Vec<Row>>),
+    Watched(StoreResult<Vec<MemberRow>>),
     /// A round finished.
-    Read(StoreResult<Reading>),
+    Read(StoreResult<TableRead>),
     Leave(Reply<()>),
     /// The attempt to delete this node's row finished.
     Removed,
@@ -87,17 +87,17 @@ pub(crate) enum Msg {
 pub(crate) struct MemberActor {
     shared: Arc<Shared>,
     random: SplitMix,
-    problems: Problems,
+    problems: ClusterProblems,
     /// Callers waiting for the join to complete.
     joining: Vec<Reply<ServiceResult<()>>>,
     entering: bool,
     /// Set once the node has written its row.
-    inside: Option<Inside>,
+    inside: Option<JoinedState>,
     ending: bool,
 }
 
 /// The state of a node that has a row in the table.
-struct Inside {
+struct JoinedState {
     me: Arc<Member>,
     gossip: Gossip,
     /// How many times this node may have lost its leases unnoticed: it was declared dead, or the database changed.
@@ -105,9 +105,9 @@ struct Inside {
     /// The database server's identity, as last read.
     server: Option<String>,
     table: Table,
-    admission: Admission,
-    own: Own,
-    stage: Stage,
+    admission: PeerAdmission,
+    own: OwnRow,
+    stage: MemberStage,
     /// A store call is in flight.
     busy: bool,
     /// When the next regular round is due, and the next early one.
@@ -120,10 +120,10 @@ struct Inside {
     /// Nodes to which connections broke or were refused since the last regular round.
     refused: BTreeSet<Arc<str>>,
     /// TLS probes of the nodes in `refused`.
-    probes: Probes,
+    probes: TlsProbes,
 }
 
-enum Stage {
+enum MemberStage {
     Joining(Joining),
     Joined,
     /// The node owns nothing. Its row has been or will be deleted.
@@ -137,7 +137,7 @@ impl MemberActor {
         let incarnation = shared.incarnations.fetch_add(1, Ordering::AcqRel);
         Self {
             random: SplitMix::new(shared.options.seed.wrapping_add(incarnation)),
-            problems: Problems::new(Arc::clone(&shared.problems)),
+            problems: ClusterProblems::new(Arc::clone(&shared.problems)),
             shared,
             joining: Vec::new(),
             entering: false,
@@ -153,9 +153,9 @@ impl MemberActor {
 
     fn join(&mut self, reply: Reply<ServiceResult<()>>, ctx: &mut Ctx<Self>) {
         match self.inside.as_ref().map(|inside| &inside.stage) {
-            None | Some(Stage::Joining(_)) => self.joining.push(reply),
-            Some(Stage::Joined) => return reply.send(Ok(())),
-            Some(Stage::Left { .. }) => {
+            None | Some(MemberStage::Joining(_)) => self.joining.push(reply),
+            Some(MemberStage::Joined) => return reply.send(Ok(())),
+            Some(MemberStage::Left { .. }) => {
                 return reply.send(Err(ServiceError::failed_precondition("this node has left its cluster")));
             }
         }
@@ -166,11 +166,11 @@ impl MemberActor {
         if !self.entering && self.inside.is_none() {
             self.entering = true;
             let (store, me) = (Arc::clone(&self.shared.options.store), self.shared.options.me.clone());
-            ctx.spawn_io(table::enter(store, me), Msg::Entered);
+            ctx.spawn_io(table::enter(store, me), MemberMsg::Entered);
         }
     }
 
-    fn entered(&mut self, result: StoreResult<(Member, Reading)>, ctx: &mut Ctx<Self>) {
+    fn entered(&mut self, result: StoreResult<(Member, TableRead)>, ctx: &mut Ctx<Self>) {
         self.entering = false;
         let (me, reading) = match result {
             Ok(entered) => entered,
@@ -186,22 +186,22 @@ impl MemberActor {
         let gossip = Gossip::new(Arc::clone(&self.shared.options.cluster), me.clone(), self.random.next_u64());
         let others = reading.rows.iter().filter(|row| row.member.address != me.address).cloned().collect();
         let round_at = now + self.jittered(ROUND_EVERY, ROUND_JITTER);
-        self.inside = Some(Inside {
+        self.inside = Some(JoinedState {
             me: Arc::new(me),
             gossip,
             deaths: 0,
             server: reading.server.clone(),
             table: Table::default(),
-            admission: Admission::default(),
-            own: Own::Beat(None),
-            stage: Stage::Joining(Joining::new(others, now)),
+            admission: PeerAdmission::default(),
+            own: OwnRow::Beat(None),
+            stage: MemberStage::Joining(Joining::new(others, now)),
             busy: false,
             round_at,
             look_at: None,
             looks_left: LOOKS_AT_START,
             regular: true,
             refused: BTreeSet::new(),
-            probes: Probes::default(),
+            probes: TlsProbes::default(),
         });
         self.look_after_start(now);
         self.take_in(reading, now);
@@ -226,17 +226,17 @@ impl MemberActor {
     /// Advances the join: keeps waiting, reads the table, completes it or rejects it.
     fn has_joined(&mut self, ctx: &mut Ctx<Self>) {
         let Some(inside) = &mut self.inside else { return };
-        let Stage::Joining(joining) = &mut inside.stage else { return };
+        let MemberStage::Joining(joining) = &mut inside.stage else { return };
         match joining.decide(inside.gossip.members(), &inside.probes, ctx.now()) {
-            Verdict::Wait => {}
-            Verdict::Read => {
+            JoinStep::Wait => {}
+            JoinStep::Read => {
                 let store = Arc::clone(&self.shared.options.store);
-                ctx.spawn_io(async move { table::read(&store).await }, Msg::Watched);
+                ctx.spawn_io(async move { table::read(&store).await }, MemberMsg::Watched);
             }
             // A restarted actor belongs to a running node, so there is no startup to fail.
-            Verdict::Reject(problem) if !self.joining.is_empty() => self.reject(&problem, ctx),
-            Verdict::Join | Verdict::Reject(_) => {
-                inside.stage = Stage::Joined;
+            JoinStep::Reject(problem) if !self.joining.is_empty() => self.reject(&problem, ctx),
+            JoinStep::Join | JoinStep::Reject(_) => {
+                inside.stage = MemberStage::Joined;
                 self.shared.takes_part.store(true, Ordering::Release);
                 self.publish();
                 for waiting in self.joining.drain(..) {
@@ -247,18 +247,20 @@ impl MemberActor {
     }
 
     /// Fails this node's startup.
-    fn reject(&mut self, problem: &Problem, ctx: &mut Ctx<Self>) {
+    fn reject(&mut self, problem: &ClusterProblem, ctx: &mut Ctx<Self>) {
         self.leave(ctx);
         for waiting in self.joining.drain(..) {
             waiting.send(Err(ServiceError::failed_precondition(problem.to_string())));
         }
     }
 
-    fn watched(&mut self, rows: StoreResult<Vec<Row>>, ctx: &mut Ctx<Self>) {
-        let Some(Inside { stage: Stage::Joining(joining), .. }) = &mut self.inside else { return };
+    fn watched(&mut self, rows: StoreResult<Vec<MemberRow>>, ctx: &mut Ctx<Self>) {
+        let Some(JoinedState { stage: MemberStage::Joining(joining), .. }) = &mut self.inside else { return };
         match rows {
             Ok(rows) => joining.read(&rows, ctx.now()),
-            Err(error) if !self.joining.is_empty() => self.reject(&Problem::Database { error: error.to_string() }, ctx),
+            Err(error) if !self.joining.is_empty() => {
+                self.reject(&ClusterProblem::Database { error: error.to_string() }, ctx)
+            }
             Err(_) => joining.read(&[], ctx.now()),
         }
         self.has_joined(ctx);
@@ -266,7 +268,7 @@ impl MemberActor {
 
     fn broken(&mut self, address: Arc<str>, ctx: &mut Ctx<Self>) {
         let Some(inside) = &mut self.inside else { return };
-        if let Stage::Joining(joining) = &mut inside.stage {
+        if let MemberStage::Joining(joining) = &mut inside.stage {
             joining.unreachable(&address);
         }
         // Each address is probed once a round.
@@ -275,14 +277,14 @@ impl MemberActor {
             && inside.probes.in_flight.insert(Arc::clone(&address))
         {
             let address = Arc::clone(&address);
-            ctx.spawn_io(probe(Arc::clone(&address)), |reason| Msg::Probed(address, reason));
+            ctx.spawn_io(probe(Arc::clone(&address)), |reason| MemberMsg::Probed(address, reason));
         }
         self.tell(Input::ConnectionBroken(address), ctx.now());
         self.has_joined(ctx);
     }
 
     fn probed(&mut self, address: Arc<str>, reason: Option<String>, ctx: &mut Ctx<Self>) {
-        let Some(Inside { probes, .. }) = &mut self.inside else { return };
+        let Some(JoinedState { probes, .. }) = &mut self.inside else { return };
         probes.in_flight.remove(&address);
         match reason {
             Some(reason) => probes.mismatches.insert(address, reason),
@@ -307,14 +309,14 @@ impl MemberActor {
     fn check_senders(&mut self, ctx: &mut Ctx<Self>) {
         let Some(packets) = self.inside.as_mut().and_then(|inside| inside.admission.begin_reading()) else { return };
         let store = Arc::clone(&self.shared.options.store);
-        ctx.spawn_io(async move { table::read(&store).await }, |rows| Msg::Checked(packets, rows));
+        ctx.spawn_io(async move { table::read(&store).await }, |rows| MemberMsg::Checked(packets, rows));
     }
 
-    fn senders_checked(&mut self, packets: Vec<Held>, rows: Option<&[Row]>, ctx: &mut Ctx<Self>) {
+    fn senders_checked(&mut self, packets: Vec<HeldPacket>, rows: Option<&[MemberRow]>, ctx: &mut Ctx<Self>) {
         let Some(inside) = &mut self.inside else { return };
         let verdicts = inside.admission.end_reading(packets, rows);
         for address in verdicts.foreign {
-            self.problems.show_for_a_while(Problem::OtherDatabase { address });
+            self.problems.show_for_a_while(ClusterProblem::OtherDatabase { address });
         }
         for packet in verdicts.admitted {
             self.tell(Input::Packet(packet), ctx.now());
@@ -346,7 +348,7 @@ impl MemberActor {
                 let peer = &*member.address;
                 if inside.gossip.has_left(member) {
                     tracing::info!(peer, "a node has left the cluster");
-                } else if !matches!(inside.stage, Stage::Left { .. }) {
+                } else if !matches!(inside.stage, MemberStage::Left { .. }) {
                     // A stopping node closes its port first and then gets no responses, so it does not warn.
                     tracing::warn!(peer, "a node was lost without notice: it was killed, has crashed or is cut off");
                 }
@@ -360,12 +362,13 @@ impl MemberActor {
 
     /// Publishes the membership view to the rest of the node.
     fn publish(&self) {
-        let Some(inside) = self.inside.as_ref().filter(|inside| !matches!(inside.stage, Stage::Joining(_))) else {
+        let Some(inside) = self.inside.as_ref().filter(|inside| !matches!(inside.stage, MemberStage::Joining(_)))
+        else {
             return;
         };
         let heard = inside.gossip.members();
         let mut members = inside.table.larger_side(heard).unwrap_or_else(|| heard.to_vec());
-        if inside.own == Own::Taken {
+        if inside.own == OwnRow::Taken {
             members.retain(|member| member.address != inside.me.address);
         }
         let view = View::new(Arc::clone(&inside.me.address), members, &self.shared.options.shards);
@@ -387,22 +390,22 @@ impl MemberActor {
     }
 
     /// Applies a read of the table.
-    fn take_in(&mut self, reading: Reading, now: Timestamp) {
+    fn take_in(&mut self, reading: TableRead, now: Timestamp) {
         let Some(inside) = &mut self.inside else { return };
-        let Reading { beat, rows, server } = reading;
+        let TableRead { beat, rows, server } = reading;
         if inside.server != server {
-            tracing::error!(before = inside.server, now = server, "{}", Problem::DatabaseChanged);
-            self.problems.show_for_a_while(Problem::DatabaseChanged);
+            tracing::error!(before = inside.server, now = server, "{}", ClusterProblem::DatabaseChanged);
+            self.problems.show_for_a_while(ClusterProblem::DatabaseChanged);
             inside.server = server;
             // The store has revoked all leases. The new view makes shards and queues check their leases and reload.
             inside.deaths += 1;
         }
         let (own, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.member.address == inside.me.address);
         inside.own = match (beat, own.first()) {
-            (Some(version), _) => Own::Beat(Some(version)),
-            (None, None) => Own::Beat(None),
-            (None, Some(row)) if row.member.generation <= inside.me.generation => Own::Beat(Some(row.version)),
-            (None, Some(_)) => Own::Taken,
+            (Some(version), _) => OwnRow::Beat(Some(version)),
+            (None, None) => OwnRow::Beat(None),
+            (None, Some(row)) if row.member.generation <= inside.me.generation => OwnRow::Beat(Some(row.version)),
+            (None, Some(_)) => OwnRow::Taken,
         };
         let heard: BTreeSet<_> = inside.gossip.members().iter().map(|member| Arc::clone(&member.address)).collect();
         inside.table.read(others, |address| heard.contains(address), inside.regular);
@@ -418,7 +421,7 @@ impl MemberActor {
         let Some(inside) = &mut self.inside else { return };
         let regular = inside.round_at <= now;
         let is_due = regular || inside.look_at.is_some_and(|at| at <= now);
-        if inside.busy || !is_due || !matches!(inside.stage, Stage::Joined) {
+        if inside.busy || !is_due || !matches!(inside.stage, MemberStage::Joined) {
             return;
         }
         if regular {
@@ -435,10 +438,10 @@ impl MemberActor {
             inside.own,
             inside.table.gone(),
         );
-        ctx.spawn_io(round, Msg::Read);
+        ctx.spawn_io(round, MemberMsg::Read);
     }
 
-    fn read(&mut self, result: StoreResult<Reading>, now: Timestamp) {
+    fn read(&mut self, result: StoreResult<TableRead>, now: Timestamp) {
         self.look_after_start(now);
         let Some(inside) = &mut self.inside else { return };
         inside.busy = false;
@@ -460,20 +463,20 @@ impl MemberActor {
 
     fn look_for_problems(&mut self, failed: Option<StoreError>) {
         let Some(inside) = &mut self.inside else { return };
-        if matches!(inside.stage, Stage::Left { .. }) {
+        if matches!(inside.stage, MemberStage::Left { .. }) {
             return self.problems.set(Vec::new());
         }
         let mut found: Vec<_> =
-            failed.map(|error| Problem::Database { error: error.to_string() }).into_iter().collect();
+            failed.map(|error| ClusterProblem::Database { error: error.to_string() }).into_iter().collect();
         let address = &inside.me.address;
-        let taken = inside.own == Own::Taken;
+        let taken = inside.own == OwnRow::Taken;
         if taken {
-            found.push(Problem::AddressTaken { address: Arc::clone(address) });
+            found.push(ClusterProblem::AddressTaken { address: Arc::clone(address) });
         }
         let mut apart = Vec::new();
         for address in inside.table.apart().map(|row| Arc::clone(&row.member.address)) {
             match inside.probes.mismatches.get(&address) {
-                Some(reason) => found.push(Problem::Tls { address, reason: reason.clone() }),
+                Some(reason) => found.push(ClusterProblem::Tls { address, reason: reason.clone() }),
                 None => apart.push(address),
             }
         }
@@ -481,17 +484,18 @@ impl MemberActor {
             // Packets for this node go to the other node at its address.
         } else if inside.gossip.members().len() == 1 && !apart.is_empty() {
             let answered = apart.iter().any(|other| !inside.refused.contains(other));
-            found.push(Problem::Alone { address: Arc::clone(address), others: apart, answered });
+            found.push(ClusterProblem::Alone { address: Arc::clone(address), others: apart, answered });
         } else {
-            found.extend(apart.into_iter().map(|address| Problem::Apart { address }));
+            found.extend(apart.into_iter().map(|address| ClusterProblem::Apart { address }));
         }
         let others = inside.gossip.members().iter().map(|member| &member.address);
-        found.extend(others.filter_map(|other| Problem::clock(other, inside.gossip.behind(other)?)));
+        found.extend(others.filter_map(|other| ClusterProblem::clock(other, inside.gossip.behind(other)?)));
         // Check the winning side's view. A partitioned node has reported its own problem above.
         let view = self.shared.views.current();
         let is_missing = |service: &Service| !view.members().iter().any(|member| member.runs(*service));
         if !view.members().is_empty() {
-            found.extend(Service::ALL.into_iter().filter(is_missing).map(|service| Problem::Missing { service }));
+            found
+                .extend(Service::ALL.into_iter().filter(is_missing).map(|service| ClusterProblem::Missing { service }));
         }
         if inside.regular {
             inside.probes.mismatches.retain(|address, _| inside.refused.contains(address));
@@ -504,9 +508,9 @@ impl MemberActor {
         self.shared.takes_part.store(false, Ordering::Release);
         self.tell(Input::Leave, ctx.now());
         if let Some(inside) = &mut self.inside
-            && !matches!(inside.stage, Stage::Left { .. })
+            && !matches!(inside.stage, MemberStage::Left { .. })
         {
-            inside.stage = Stage::Left { removed: false };
+            inside.stage = MemberStage::Left { removed: false };
             self.publish();
         }
         self.take_out(ctx);
@@ -519,24 +523,24 @@ impl MemberActor {
             return;
         }
         match (&mut inside.stage, inside.own) {
-            (Stage::Left { removed }, Own::Beat(Some(version))) if !*removed => {
+            (MemberStage::Left { removed }, OwnRow::Beat(Some(version))) if !*removed => {
                 *removed = true;
                 inside.busy = true;
                 let (store, address) = (Arc::clone(&self.shared.options.store), Arc::clone(&inside.me.address));
-                ctx.spawn_io(table::remove(store, address, version), |()| Msg::Removed);
+                ctx.spawn_io(table::remove(store, address, version), |()| MemberMsg::Removed);
             }
-            (Stage::Left { .. }, _) if self.ending => ctx.stop(),
-            (Stage::Joining(_) | Stage::Joined | Stage::Left { .. }, _) => {}
+            (MemberStage::Left { .. }, _) if self.ending => ctx.stop(),
+            (MemberStage::Joining(_) | MemberStage::Joined | MemberStage::Left { .. }, _) => {}
         }
     }
 
     fn plan(&self, ctx: &mut Ctx<Self>) {
         let Some(inside) = &self.inside else { return };
         let rounds = match &inside.stage {
-            Stage::Joining(joining) => joining.next_wake(),
-            Stage::Joined if inside.busy => None,
-            Stage::Joined => Some(inside.look_at.map_or(inside.round_at, |at| at.min(inside.round_at))),
-            Stage::Left { .. } => None,
+            MemberStage::Joining(joining) => joining.next_wake(),
+            MemberStage::Joined if inside.busy => None,
+            MemberStage::Joined => Some(inside.look_at.map_or(inside.round_at, |at| at.min(inside.round_at))),
+            MemberStage::Left { .. } => None,
         };
         if let Some(at) = rounds.into_iter().chain(inside.gossip.next_wake()).min() {
             ctx.set_timer(at);
@@ -545,7 +549,7 @@ impl MemberActor {
 }
 
 impl Actor for MemberActor {
-    type Msg = Msg;
+    type Msg = MemberMsg;
     const KIND: &'static str = "membership";
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
@@ -554,31 +558,31 @@ impl Actor for MemberActor {
         }
     }
 
-    fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
+    fn handle(&mut self, msg: MemberMsg, ctx: &mut Ctx<Self>) {
         let now = ctx.now();
         match msg {
-            Msg::Join(reply) => self.join(reply, ctx),
-            Msg::Entered(result) => self.entered(result, ctx),
-            Msg::Packet(packet) => {
+            MemberMsg::Join(reply) => self.join(reply, ctx),
+            MemberMsg::Entered(result) => self.entered(result, ctx),
+            MemberMsg::Packet(packet) => {
                 self.receive(packet, ctx);
                 self.has_joined(ctx);
             }
-            Msg::Checked(packets, rows) => {
+            MemberMsg::Checked(packets, rows) => {
                 self.senders_checked(packets, rows.as_deref().ok(), ctx);
                 self.has_joined(ctx);
             }
-            Msg::ConnectionBroken(address) => self.broken(address, ctx),
-            Msg::Probed(address, reason) => self.probed(address, reason, ctx),
-            Msg::Watched(rows) => self.watched(rows, ctx),
-            Msg::Read(result) => {
+            MemberMsg::ConnectionBroken(address) => self.broken(address, ctx),
+            MemberMsg::Probed(address, reason) => self.probed(address, reason, ctx),
+            MemberMsg::Watched(rows) => self.watched(rows, ctx),
+            MemberMsg::Read(result) => {
                 self.read(result, now);
                 self.take_out(ctx);
             }
-            Msg::Leave(reply) => {
+            MemberMsg::Leave(reply) => {
                 self.leave(ctx);
                 reply.send(());
             }
-            Msg::Removed => {
+            MemberMsg::Removed => {
                 if let Some(inside) = &mut self.inside {
                     inside.busy = false;
                 }

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use perdure_membership::Member;
 
-use crate::table::Row;
+use crate::table::MemberRow;
 
 /// Maximum packets held for a table read. Further packets are dropped, and their senders resend them.
 const HELD_MAX: usize = 256;
@@ -18,12 +18,12 @@ const HELD_MAX: usize = 256;
 const MISSING_MAX: usize = 64;
 
 /// A packet and its sender.
-pub(crate) type Held = (Arc<Member>, Bytes);
+pub(crate) type HeldPacket = (Arc<Member>, Bytes);
 
 /// Holds the packets of unknown nodes.
 #[derive(Debug, Default)]
-pub(crate) struct Admission {
-    held: Vec<Held>,
+pub(crate) struct PeerAdmission {
+    held: Vec<HeldPacket>,
     reading: bool,
     /// Generations by address.
     missing: BTreeMap<Arc<str>, u64>,
@@ -31,13 +31,13 @@ pub(crate) struct Admission {
 
 /// The result of a table read for the packets that arrived before it began.
 #[derive(Debug, Default)]
-pub(crate) struct Verdicts {
+pub(crate) struct AdmissionResults {
     pub(crate) admitted: Vec<Bytes>,
     /// Addresses of nodes that use another database.
     pub(crate) foreign: Vec<Arc<str>>,
 }
 
-impl Admission {
+impl PeerAdmission {
     pub(crate) fn hold(&mut self, sender: Arc<Member>, packet: Bytes) {
         if self.held.len() < HELD_MAX {
             self.held.push((sender, packet));
@@ -45,7 +45,7 @@ impl Admission {
     }
 
     /// Returns the packets to verify if a table read should start now.
-    pub(crate) fn begin_reading(&mut self) -> Option<Vec<Held>> {
+    pub(crate) fn begin_reading(&mut self) -> Option<Vec<HeldPacket>> {
         if self.reading || self.held.is_empty() {
             return None;
         }
@@ -54,9 +54,9 @@ impl Admission {
     }
 
     /// `rows` is `None` if the table could not be read.
-    pub(crate) fn end_reading(&mut self, packets: Vec<Held>, rows: Option<&[Row]>) -> Verdicts {
+    pub(crate) fn end_reading(&mut self, packets: Vec<HeldPacket>, rows: Option<&[MemberRow]>) -> AdmissionResults {
         self.reading = false;
-        let (mut verdicts, mut missing) = (Verdicts::default(), BTreeMap::new());
+        let (mut verdicts, mut missing) = (AdmissionResults::default(), BTreeMap::new());
         let Some(rows) = rows else { return verdicts };
         for (sender, packet) in packets {
             match rows.iter().find(|row| row.member.address == sender.address).map(|row| row.member.generation) {

@@ -14,9 +14,9 @@ use perdure_kernel::Timestamp;
 use perdure_membership::Member;
 
 use crate::{
-    Problem,
+    ClusterProblem,
     actor::{ROUND_EVERY, ROUND_JITTER},
-    table::Row,
+    table::MemberRow,
 };
 
 /// How long a starting node waits for a response from the nodes in the table.
@@ -30,7 +30,7 @@ const READ_EVERY: Duration = Duration::from_secs(1);
 
 /// TLS probe results for the addresses to which connections failed.
 #[derive(Debug, Default)]
-pub(crate) struct Probes {
+pub(crate) struct TlsProbes {
     pub(crate) in_flight: BTreeSet<Arc<str>>,
     /// Reasons by address.
     pub(crate) mismatches: BTreeMap<Arc<str>, String>,
@@ -38,12 +38,12 @@ pub(crate) struct Probes {
 
 /// What a joining node does next.
 #[derive(Debug)]
-pub(crate) enum Verdict {
+pub(crate) enum JoinStep {
     Wait,
     /// Read the table, and give it to [`Joining::read`].
     Read,
     Join,
-    Reject(Problem),
+    Reject(ClusterProblem),
 }
 
 /// The state of a node that is waiting to join.
@@ -51,7 +51,7 @@ pub(crate) enum Verdict {
 pub(crate) struct Joining {
     began: Timestamp,
     /// The other nodes' rows as first read.
-    rows: BTreeMap<Arc<str>, Row>,
+    rows: BTreeMap<Arc<str>, MemberRow>,
     /// The nodes that may still respond.
     awaited: BTreeSet<Arc<str>>,
     /// The nodes that have joined and were seen to rewrite their rows.
@@ -67,7 +67,7 @@ pub(crate) struct Joining {
 }
 
 impl Joining {
-    pub(crate) fn new(others: Vec<Row>, now: Timestamp) -> Self {
+    pub(crate) fn new(others: Vec<MemberRow>, now: Timestamp) -> Self {
         // Nodes that do not check their peers are not contacted. They find this node's row in their next round.
         let all_check = others.iter().all(|row| row.checks_peers);
         let awaited = others.iter().filter(|row| all_check || !row.checks_peers);
@@ -90,7 +90,7 @@ impl Joining {
         self.awaited.remove(address);
     }
 
-    pub(crate) fn read(&mut self, rows: &[Row], now: Timestamp) {
+    pub(crate) fn read(&mut self, rows: &[MemberRow], now: Timestamp) {
         self.read_at = Some(now + READ_EVERY);
         self.has_watched_enough = self.read_began >= self.began + ROUND_WITHIN;
         for row in rows.iter().filter(|row| row.has_joined()) {
@@ -101,34 +101,35 @@ impl Joining {
     }
 
     /// `heard`: the members that gossip knows.
-    pub(crate) fn decide(&mut self, heard: &[Arc<Member>], probes: &Probes, now: Timestamp) -> Verdict {
+    pub(crate) fn decide(&mut self, heard: &[Arc<Member>], probes: &TlsProbes, now: Timestamp) -> JoinStep {
         self.decided_at = now;
         let is_heard = |address: &Arc<str>| heard.iter().any(|member| member.address == *address);
         // A response from another new node proves nothing: it may have the same wrong settings.
-        let has_joined =
-            |address: &Arc<str>| self.running.contains(address) || self.rows.get(address).is_some_and(Row::has_joined);
+        let has_joined = |address: &Arc<str>| {
+            self.running.contains(address) || self.rows.get(address).is_some_and(MemberRow::has_joined)
+        };
         if self.awaited.iter().any(|address| is_heard(address) && has_joined(address)) {
-            return Verdict::Join;
+            return JoinStep::Join;
         }
         // If a member of the running cluster is reachable, then the other node has the wrong settings.
         let is_backed = heard.iter().any(|member| has_joined(&member.address));
         let mismatches =
             || probes.mismatches.iter().filter(|(address, _)| !is_backed && self.rows.contains_key(*address));
         if let Some((address, reason)) = mismatches().find(|(address, _)| self.running.contains(*address)) {
-            return Verdict::Reject(Problem::Tls { address: Arc::clone(address), reason: reason.clone() });
+            return JoinStep::Reject(ClusterProblem::Tls { address: Arc::clone(address), reason: reason.clone() });
         }
         if mismatches().next().is_some() && !self.has_watched_enough {
             if self.read_at.take_if(|at| *at <= now).is_none() {
-                return Verdict::Wait;
+                return JoinStep::Wait;
             }
             self.read_began = now;
-            return Verdict::Read;
+            return JoinStep::Read;
         }
         let is_probed = probes.in_flight.iter().any(|address| self.rows.contains_key(address));
         if !is_probed && (self.until <= now || self.awaited.iter().all(is_heard)) {
-            Verdict::Join
+            JoinStep::Join
         } else {
-            Verdict::Wait
+            JoinStep::Wait
         }
     }
 

@@ -17,5 +17,5 @@ mod problems;
 mod service;
 mod table;
 
-pub use problems::Problem;
+pub use problems::ClusterProblem;
 pub use service::{Membership, Options, TlsProbe};

@@ -16,7 +16,7 @@ const REFUSALS_MAX: usize = 64;
 
 /// A problem that an operator should know about. Its message gives the diagnosis and what to check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Problem {
+pub enum ClusterProblem {
     /// Gossip reaches no other node, although the database shows that others are alive.
     Alone {
         /// This node's internal address.
@@ -83,7 +83,7 @@ pub enum Problem {
     },
 }
 
-impl Problem {
+impl ClusterProblem {
     /// The problem for a node whose clock is `behind` nanoseconds behind this node's, if that exceeds the limit.
     pub(crate) fn clock(address: &Arc<str>, behind: i64) -> Option<Self> {
         let off = Duration::from_nanos(behind.unsigned_abs());
@@ -110,7 +110,7 @@ impl Problem {
     }
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for ClusterProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Alone { address, others, answered } => {
@@ -168,14 +168,14 @@ impl fmt::Display for Problem {
 
 /// The current problems. Each is logged once when it appears and once when it is resolved.
 #[derive(Debug, Default)]
-pub(crate) struct Problems {
-    shown: Arc<ArcSwap<Vec<Problem>>>,
+pub(crate) struct ClusterProblems {
+    shown: Arc<ArcSwap<Vec<ClusterProblem>>>,
     /// Problems from one-off events, each with the number of rounds for which it stays listed.
-    refusals: Vec<(Problem, u32)>,
+    refusals: Vec<(ClusterProblem, u32)>,
 }
 
-impl Problems {
-    pub(crate) fn new(shown: Arc<ArcSwap<Vec<Problem>>>) -> Self {
+impl ClusterProblems {
+    pub(crate) fn new(shown: Arc<ArcSwap<Vec<ClusterProblem>>>) -> Self {
         Self { shown, refusals: Vec::new() }
     }
 
@@ -185,15 +185,15 @@ impl Problems {
             Refusal::Unreadable => {
                 return metrics::counter!("membership_unreadable_packets").increment(1);
             }
-            Refusal::OtherCluster { address, cluster } => Problem::OtherCluster { address, cluster },
-            Refusal::OwnAddress => Problem::AddressTaken { address: Arc::clone(me) },
-            Refusal::OutOfReach { address } => Problem::OutOfReach { address },
+            Refusal::OtherCluster { address, cluster } => ClusterProblem::OtherCluster { address, cluster },
+            Refusal::OwnAddress => ClusterProblem::AddressTaken { address: Arc::clone(me) },
+            Refusal::OutOfReach { address } => ClusterProblem::OutOfReach { address },
         };
         self.show_for_a_while(problem);
     }
 
     /// Lists a one-off event for [`SHOWN_FOR`] rounds.
-    pub(crate) fn show_for_a_while(&mut self, problem: Problem) {
+    pub(crate) fn show_for_a_while(&mut self, problem: ClusterProblem) {
         self.refusals.retain(|(shown, _)| !shown.is_same(&problem));
         if self.refusals.len() < REFUSALS_MAX {
             self.refusals.push((problem, SHOWN_FOR));
@@ -201,7 +201,7 @@ impl Problems {
     }
 
     /// Replaces the problems at the end of a round. Unexpired one-off events are added to `now`.
-    pub(crate) fn set(&mut self, mut now: Vec<Problem>) {
+    pub(crate) fn set(&mut self, mut now: Vec<ClusterProblem>) {
         for (problem, rounds) in &mut self.refusals {
             *rounds = rounds.saturating_sub(1);
             if !now.iter().any(|known| known.is_same(problem)) {
@@ -210,7 +210,8 @@ impl Problems {
         }
         self.refusals.retain(|(_, rounds)| *rounds > 0);
         let before = self.shown.load_full();
-        let new = |problem: &&Problem, among: &[Problem]| !among.iter().any(|known| known.is_same(problem));
+        let new =
+            |problem: &&ClusterProblem, among: &[ClusterProblem]| !among.iter().any(|known| known.is_same(problem));
         for problem in now.iter().filter(|problem| new(problem, &before)) {
             tracing::warn!(%problem, "cluster problem detected");
         }
@@ -228,31 +229,33 @@ mod tests {
 
     use super::*;
 
-    fn shown(problems: &Problems) -> Vec<String> {
+    fn shown(problems: &ClusterProblems) -> Vec<String> {
         problems.shown.load().iter().map(ToString::to_string).collect()
     }
 
     #[test]
     fn a_clock_may_be_off_by_a_second() {
         let address = Arc::from("a:1");
-        assert_eq!(Problem::clock(&address, 999_000_000), None);
-        let ahead = Problem::clock(&address, -2_500_000_000).unwrap();
+        assert_eq!(ClusterProblem::clock(&address, 999_000_000), None);
+        let ahead = ClusterProblem::clock(&address, -2_500_000_000).unwrap();
         assert_eq!(ahead.to_string(), "the clock of the node at a:1 is 2.5 s ahead of this node's");
-        let more = Problem::clock(&address, -3_000_000_000).unwrap();
-        assert!(ahead.is_same(&more) && !ahead.is_same(&Problem::Apart { address }));
+        let more = ClusterProblem::clock(&address, -3_000_000_000).unwrap();
+        assert!(ahead.is_same(&more) && !ahead.is_same(&ClusterProblem::Apart { address }));
     }
 
     #[test]
     fn each_missing_service_is_a_problem_of_its_own() {
-        let (history, worker) =
-            (Problem::Missing { service: Service::History }, Problem::Missing { service: Service::Worker });
+        let (history, worker) = (
+            ClusterProblem::Missing { service: Service::History },
+            ClusterProblem::Missing { service: Service::Worker },
+        );
         assert!(history.to_string().starts_with("no node runs the service history, so every workflow"));
         assert!(history.is_same(&history) && !history.is_same(&worker));
     }
 
     #[test]
     fn a_rejection_is_listed_until_it_expires() {
-        let mut problems = Problems::new(Arc::default());
+        let mut problems = ClusterProblems::new(Arc::default());
         problems.refused(&"a:1".into(), Refusal::OtherCluster { address: "b:1".into(), cluster: "two".into() });
         problems.set(Vec::new());
         assert_eq!(shown(&problems).len(), 1);

@@ -7,12 +7,12 @@ use bytes::Bytes;
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, ShardId};
 use perdure_membership::{Member, View};
 use perdure_persistence::ClusterStore;
-use perdure_rpc::{GossipInlet, GossipWire, Views};
+use perdure_rpc::{GossipEvents, GossipWire, Views};
 use perdure_runtime::{ActorRef, ActorSystem, Placement, Reply, Supervision};
 
 use crate::{
-    Problem,
-    actor::{MemberActor, Msg, Shared},
+    ClusterProblem,
+    actor::{MemberActor, MemberMsg, Shared},
 };
 
 /// Maximum packets in the actor's mailbox. Further packets are dropped.
@@ -49,9 +49,9 @@ impl fmt::Debug for Options {
 
 /// This node's cluster membership.
 pub struct Membership {
-    actor: ActorRef<Msg>,
+    actor: ActorRef<MemberMsg>,
     views: Views,
-    problems: Arc<ArcSwap<Vec<Problem>>>,
+    problems: Arc<ArcSwap<Vec<ClusterProblem>>>,
 }
 
 impl fmt::Debug for Membership {
@@ -82,7 +82,7 @@ impl Membership {
         }
         // Nothing has an owner until the members are known.
         let (sender, views) = Views::new(View::new(Arc::clone(&options.me.address), Vec::new(), &[]));
-        let problems = Arc::<ArcSwap<Vec<Problem>>>::default();
+        let problems = Arc::<ArcSwap<Vec<ClusterProblem>>>::default();
         let supervision = Supervision::new("membership", options.stage);
         let shared = Arc::new(Shared::new(options, probe, sender, Arc::clone(&problems)));
         let actor = system.spawn(Placement::Hash(0), supervision, move || MemberActor::new(Arc::clone(&shared)));
@@ -99,7 +99,7 @@ impl Membership {
     pub async fn join(&self) -> ServiceResult<()> {
         let (reply, joined) = Reply::channel();
         let gone = || ServiceError::unavailable("this node's membership has stopped");
-        self.actor.tell(Msg::Join(reply)).map_err(|_| gone())?;
+        self.actor.tell(MemberMsg::Join(reply)).map_err(|_| gone())?;
         joined.await.map_err(|_| gone())?
     }
 
@@ -107,7 +107,7 @@ impl Membership {
     /// The node keeps receiving views, and stays reachable, until its actor is stopped.
     pub async fn leave(&self) {
         let (reply, left) = Reply::channel();
-        if self.actor.tell(Msg::Leave(reply)).is_ok() {
+        if self.actor.tell(MemberMsg::Leave(reply)).is_ok() {
             // If the actor panicked, the node still leaves, at the latest when its connections break.
             let _ = left.await;
         }
@@ -119,30 +119,30 @@ impl Membership {
     }
 
     /// The sink for incoming packets and broken connections.
-    pub fn inlet(&self) -> Arc<dyn GossipInlet> {
-        Arc::new(Inlet(self.actor.clone()))
+    pub fn inlet(&self) -> Arc<dyn GossipEvents> {
+        Arc::new(GossipReceiver(self.actor.clone()))
     }
 
     /// The cluster problems as of the last round.
-    pub fn problems(&self) -> Vec<Problem> {
+    pub fn problems(&self) -> Vec<ClusterProblem> {
         self.problems.load().to_vec()
     }
 }
 
-struct Inlet(ActorRef<Msg>);
+struct GossipReceiver(ActorRef<MemberMsg>);
 
-impl GossipInlet for Inlet {
+impl GossipEvents for GossipReceiver {
     fn packet(&self, packet: Bytes) {
         if self.0.depth() < PACKETS_MAX {
             // Packets may be lost.
-            let _ = self.0.tell(Msg::Packet(packet));
+            let _ = self.0.tell(MemberMsg::Packet(packet));
         }
     }
 
     fn broken(&self, address: &Arc<str>) {
         if self.0.depth() < PACKETS_MAX {
             // If this hint is lost, the failure is only detected later.
-            let _ = self.0.tell(Msg::ConnectionBroken(Arc::clone(address)));
+            let _ = self.0.tell(MemberMsg::ConnectionBroken(Arc::clone(address)));
         }
     }
 }

@@ -22,7 +22,7 @@ const REMOVED_MAX: usize = 16;
 
 /// A node's row.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Row {
+pub(crate) struct MemberRow {
     pub(crate) member: Arc<Member>,
     /// The lowest address among the members that the node sees, which identifies its side of a partition. Empty until
     /// it has joined.
@@ -33,7 +33,7 @@ pub(crate) struct Row {
     pub(crate) checks_peers: bool,
 }
 
-impl Row {
+impl MemberRow {
     /// Whether its node had joined a cluster when it wrote this.
     pub(crate) fn has_joined(&self) -> bool {
         !self.side.is_empty()
@@ -80,11 +80,11 @@ fn name(address: &str) -> String {
 
 /// One read of the table.
 #[derive(Debug)]
-pub(crate) struct Reading {
+pub(crate) struct TableRead {
     /// The new version of this node's row; `None` if it was not written or the write conflicted.
     pub(crate) beat: Option<i64>,
     /// All rows, including this node's.
-    pub(crate) rows: Vec<Row>,
+    pub(crate) rows: Vec<MemberRow>,
     /// The database server's identity, if the store provides one.
     pub(crate) server: Option<String>,
 }
@@ -92,18 +92,18 @@ pub(crate) struct Reading {
 /// Writes a starting node's row, replacing any row at its address. The node gets a higher generation than that row's,
 /// whatever its clock says. The table is read afterwards, so of two nodes that start together at least one sees the
 /// other.
-pub(crate) async fn enter(store: Arc<dyn ClusterStore>, mut me: Member) -> StoreResult<(Member, Reading)> {
+pub(crate) async fn enter(store: Arc<dyn ClusterStore>, mut me: Member) -> StoreResult<(Member, TableRead)> {
     let name = name(&me.address);
     let mut tries = 1;
     let version = loop {
         let stored = store.cluster_record(&name).await?;
         let version = stored.as_ref().map(|(version, _)| *version);
         let before =
-            stored.and_then(|(version, record)| Row::read(ClusterRecord { name: name.clone(), version, record }));
+            stored.and_then(|(version, record)| MemberRow::read(ClusterRecord { name: name.clone(), version, record }));
         if let Some(before) = before {
             me.generation = me.generation.max(before.member.generation.saturating_add(1));
         }
-        match store.put_cluster_record(&name, version, Row::record(&me, "").into()).await {
+        match store.put_cluster_record(&name, version, MemberRow::record(&me, "").into()).await {
             Ok(version) => break version,
             // A concurrent write, by a stopping node or by one with the same address.
             Err(error) if error.kind == StoreErrorKind::Conflict && tries < ENTER_TRIES => tries += 1,
@@ -111,12 +111,12 @@ pub(crate) async fn enter(store: Arc<dyn ClusterStore>, mut me: Member) -> Store
         }
     };
     let rows = read(&store).await?;
-    Ok((me, Reading { beat: Some(version), rows, server: store.server_identity().await? }))
+    Ok((me, TableRead { beat: Some(version), rows, server: store.server_identity().await? }))
 }
 
 /// What a node does with its own row in a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Own {
+pub(crate) enum OwnRow {
     /// Rewrite it. Holds the row's current version, or `None` if there is no row.
     Beat(Option<i64>),
     /// Leave it alone, because another node has taken the address.
@@ -128,26 +128,26 @@ pub(crate) async fn round(
     store: Arc<dyn ClusterStore>,
     me: Arc<Member>,
     side: Arc<str>,
-    own: Own,
+    own: OwnRow,
     gone: Vec<(Arc<str>, i64)>,
-) -> StoreResult<Reading> {
+) -> StoreResult<TableRead> {
     let server = store.server_identity().await?;
     let beat = match own {
-        Own::Beat(version) => {
-            let record = Row::record(&me, &side).into();
+        OwnRow::Beat(version) => {
+            let record = MemberRow::record(&me, &side).into();
             unless_changed(store.put_cluster_record(&name(&me.address), version, record).await)?
         }
-        Own::Taken => None,
+        OwnRow::Taken => None,
     };
     for (address, version) in gone {
         unless_changed(store.delete_cluster_record(&name(&address), version).await)?;
     }
-    Ok(Reading { beat, rows: read(&store).await?, server })
+    Ok(TableRead { beat, rows: read(&store).await?, server })
 }
 
-pub(crate) async fn read(store: &Arc<dyn ClusterStore>) -> StoreResult<Vec<Row>> {
+pub(crate) async fn read(store: &Arc<dyn ClusterStore>) -> StoreResult<Vec<MemberRow>> {
     let rows = store.cluster_records(PREFIX).await?;
-    Ok(rows.into_iter().filter_map(Row::read).collect())
+    Ok(rows.into_iter().filter_map(MemberRow::read).collect())
 }
 
 /// Deletes the row of a leaving node. If that fails, other nodes delete it later.
@@ -169,12 +169,12 @@ fn unless_changed<T>(result: StoreResult<T>) -> StoreResult<Option<T>> {
 /// The observed state of the other nodes' rows.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
-    rows: BTreeMap<Arc<str>, Watched>,
+    rows: BTreeMap<Arc<str>, WatchedMember>,
 }
 
 #[derive(Debug)]
-struct Watched {
-    row: Row,
+struct WatchedMember {
+    row: MemberRow,
     /// Regular reads since the row last changed.
     still: u32,
     /// The row's version at the first read since gossip lost its node, or before gossip found it.
@@ -183,7 +183,7 @@ struct Watched {
     has_moved: bool,
 }
 
-impl Watched {
+impl WatchedMember {
     fn is_dead(&self) -> bool {
         self.still >= DEAD_AFTER
     }
@@ -198,7 +198,7 @@ impl Watched {
 impl Table {
     /// Applies a read of the other nodes' rows. `heard` returns true for nodes that gossip knows. An early read (not
     /// `regular`) does not count against unchanged rows.
-    pub(crate) fn read(&mut self, rows: Vec<Row>, heard: impl Fn(&str) -> bool, regular: bool) {
+    pub(crate) fn read(&mut self, rows: Vec<MemberRow>, heard: impl Fn(&str) -> bool, regular: bool) {
         let mut before = std::mem::take(&mut self.rows);
         for row in rows {
             let address = Arc::clone(&row.member.address);
@@ -210,17 +210,17 @@ impl Table {
             let has_moved = known.as_ref().is_some_and(|known| known.has_moved || known.row.version != row.version);
             let lost_at = match known {
                 _ if heard(&address) => None,
-                Some(Watched { lost_at: Some(version), .. }) => Some(version),
+                Some(WatchedMember { lost_at: Some(version), .. }) => Some(version),
                 Some(_) | None => Some(row.version),
             };
-            self.rows.insert(address, Watched { row, still, lost_at, has_moved });
+            self.rows.insert(address, WatchedMember { row, still, lost_at, has_moved });
         }
     }
 
     /// The gossip seeds: nodes that may be alive and are safe to contact. A node that does not check its peers must
     /// first be seen writing to this database.
     pub(crate) fn seeds(&self) -> Vec<Arc<Member>> {
-        let is_seed = |watched: &&Watched| !watched.is_dead() && (watched.row.checks_peers || watched.has_moved);
+        let is_seed = |watched: &&WatchedMember| !watched.is_dead() && (watched.row.checks_peers || watched.has_moved);
         self.rows.values().filter(is_seed).map(|watched| Arc::clone(&watched.row.member)).collect()
     }
 
@@ -236,7 +236,7 @@ impl Table {
     }
 
     /// Nodes that are alive but that gossip does not reach.
-    pub(crate) fn apart(&self) -> impl Iterator<Item = &Row> {
+    pub(crate) fn apart(&self) -> impl Iterator<Item = &MemberRow> {
         self.rows.values().filter(|watched| watched.is_apart()).map(|watched| &watched.row)
     }
 
@@ -262,9 +262,9 @@ impl Table {
 mod tests {
     use super::*;
 
-    fn row(address: &str, side: &str, version: i64) -> Row {
+    fn row(address: &str, side: &str, version: i64) -> MemberRow {
         let member = Member { address: address.into(), generation: 1, services: Services::all(), public: "".into() };
-        Row { member: Arc::new(member), side: side.into(), version, checks_peers: true }
+        MemberRow { member: Arc::new(member), side: side.into(), version, checks_peers: true }
     }
 
     fn apart(table: &Table) -> Vec<&str> {
@@ -290,7 +290,7 @@ mod tests {
     fn a_node_without_peer_checks_is_a_seed_once_its_row_changes() {
         let mut table = Table::default();
         for (version, seeds) in [(1, 0), (1, 0), (2, 1), (2, 1)] {
-            table.read(vec![Row { checks_peers: false, ..row("a", "a", version) }], |_| false, false);
+            table.read(vec![MemberRow { checks_peers: false, ..row("a", "a", version) }], |_| false, false);
             assert_eq!(table.seeds().len(), seeds);
         }
     }

@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use nodes::{Cluster, Cut, MISMATCH, address, run, secs};
 use perdure_kernel::ShardId;
-use perdure_member::Problem;
+use perdure_member::ClusterProblem;
 use perdure_persistence::{ClusterStore, StoreResult, memory::MemoryStore};
 
 #[test]
@@ -123,9 +123,10 @@ fn a_partitioned_node_yields_and_reports_it() {
         cluster.until(secs(25), |cluster| cluster.sees(0, &[1, 2])).await;
         cluster.run(secs(60)).await;
         assert!(cluster.all_see(&[1, 2]), "and it stays so");
-        let alone = Problem::Alone { address: address(0), others: vec![address(1), address(2)], answered: false };
+        let alone =
+            ClusterProblem::Alone { address: address(0), others: vec![address(1), address(2)], answered: false };
         assert_eq!(cluster.problems(0), [alone]);
-        assert_eq!(cluster.problems(1), [Problem::Apart { address: address(0) }]);
+        assert_eq!(cluster.problems(1), [ClusterProblem::Apart { address: address(0) }]);
 
         cluster.cut(0, Cut::No);
         cluster.until(secs(15), |cluster| cluster.all_see(&[0, 1, 2])).await;
@@ -142,9 +143,10 @@ fn an_unreachable_node_is_reported_on_both_sides() {
         cluster.start(2).await.unwrap();
         cluster.run(secs(60)).await;
         assert!(cluster.all_see(&[0, 1]));
-        let alone = Problem::Alone { address: address(2), others: vec![address(0), address(1)], answered: true };
+        let alone = ClusterProblem::Alone { address: address(2), others: vec![address(0), address(1)], answered: true };
         assert_eq!(cluster.problems(2), [alone]);
-        let (apart, out) = (Problem::Apart { address: address(2) }, Problem::OutOfReach { address: address(2) });
+        let (apart, out) =
+            (ClusterProblem::Apart { address: address(2) }, ClusterProblem::OutOfReach { address: address(2) });
         assert_eq!(cluster.problems(0), [apart, out]);
     });
 }
@@ -170,9 +172,9 @@ fn clock_skew_is_reported_by_all_nodes() {
         let mut cluster = Cluster::started(2).await;
         cluster.start_with_clock(2, 5).await.unwrap();
         cluster.run(secs(60)).await;
-        let ahead = Problem::Clock { address: address(2), off: secs(5), behind: false };
+        let ahead = ClusterProblem::Clock { address: address(2), off: secs(5), behind: false };
         assert_eq!((cluster.problems(0), cluster.problems(1)), (vec![ahead.clone()], vec![ahead]));
-        let behind = |node| Problem::Clock { address: address(node), off: secs(5), behind: true };
+        let behind = |node| ClusterProblem::Clock { address: address(node), off: secs(5), behind: true };
         assert_eq!(cluster.problems(2), [behind(0), behind(1)]);
     });
 }
@@ -185,7 +187,7 @@ fn while_the_database_is_away_members_stay() {
         assert!(cluster.start(3).await.is_err(), "who starts is told");
         cluster.run(secs(600)).await;
         assert!((0..3).all(|node| cluster.sees(node, &[0, 1, 2])));
-        assert!(matches!(cluster.problems(0)[..], [Problem::Database { .. }]));
+        assert!(matches!(cluster.problems(0)[..], [ClusterProblem::Database { .. }]));
         cluster.database(true);
         cluster.run(secs(30)).await;
         assert!((0..3).all(|node| cluster.problems(node).is_empty()));
@@ -226,7 +228,7 @@ fn two_nodes_at_one_address_are_told_apart() {
         cluster.start(1).await.unwrap();
         cluster.run(secs(60)).await;
         assert!(cluster.sees(0, &[0, 1]));
-        assert_eq!(first.problems(), [Problem::AddressTaken { address: address(1) }]);
+        assert_eq!(first.problems(), [ClusterProblem::AddressTaken { address: address(1) }]);
         let view = first.views().current();
         assert!(view.member(view.me()).is_none(), "the older one owns nothing");
     });
@@ -274,7 +276,7 @@ fn a_node_on_a_copy_of_the_database_stays_out() {
                 tokio::time::sleep(secs(1)).await;
             }
             assert!(cluster.sees(0, &[0, 1]) && cluster.sees(1, &[0, 1]));
-            assert!(cluster.problems(0).contains(&Problem::OtherDatabase { address: address(drill) }));
+            assert!(cluster.problems(0).contains(&ClusterProblem::OtherDatabase { address: address(drill) }));
         });
     }
 }
@@ -293,7 +295,7 @@ fn newcomers_with_other_tls_settings_are_rejected_and_take_nothing() {
             }
             let (first, second) = tokio::join!(cluster.join(0), cluster.join(1));
             for (node, joined) in [(0, first), (1, second)] {
-                let problem = Problem::Tls { address: address(5), reason: MISMATCH.to_owned() };
+                let problem = ClusterProblem::Tls { address: address(5), reason: MISMATCH.to_owned() };
                 assert_eq!(joined.unwrap_err().message, problem.to_string());
                 assert_eq!(cluster.view(node).shards_of(&address(node)).count(), 0);
                 cluster.kill(node);
@@ -320,7 +322,7 @@ fn a_member_whose_tls_fails_is_named_and_keeps_nobody_out() {
         let mut cluster = Cluster::started(3).await;
         cluster.give_other_tls(2);
         cluster.run(secs(60)).await;
-        let tls = |node| Problem::Tls { address: address(node), reason: MISMATCH.to_owned() };
+        let tls = |node| ClusterProblem::Tls { address: address(node), reason: MISMATCH.to_owned() };
         assert_eq!((cluster.problems(0), cluster.problems(2)), (vec![tls(2)], vec![tls(0), tls(1)]));
         let began = tokio::time::Instant::now();
         cluster.start(3).await.unwrap();

@@ -8,7 +8,7 @@ use crate::write::Edit;
 
 /// The archival settings in a request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asked<'a> {
+pub(crate) struct ArchivalRequest<'a> {
     pub(crate) subject: Subject,
     /// Enabled, disabled or unspecified.
     pub(crate) state: ArchivalState,
@@ -27,7 +27,11 @@ pub(crate) fn of(record: &records::Namespace, subject: Subject) -> NamespaceArch
 
 /// Applies requested archival settings to a record. Enabling archival is rejected if the cluster has no archive.
 /// Temporal reports success in that case, and users only find out once histories have been deleted.
-pub(crate) fn put(record: &mut records::Namespace, asked: Asked<'_>, archives: &Archives) -> ServiceResult<Edit> {
+pub(crate) fn put(
+    record: &mut records::Namespace,
+    asked: ArchivalRequest<'_>,
+    archives: &Archives,
+) -> ServiceResult<Edit> {
     let before = of(record, asked.subject);
     if !archives.writes(asked.subject) {
         if asked.state != ArchivalState::Enabled || before.enabled {
@@ -54,12 +58,12 @@ pub(crate) fn put(record: &mut records::Namespace, asked: Asked<'_>, archives: &
 /// Applies the default archival settings of a new namespace.
 pub(crate) fn put_defaults(record: &mut records::Namespace, archives: &Archives) -> ServiceResult<()> {
     [Subject::Histories, Subject::Records].into_iter().try_for_each(|subject| {
-        let asked = Asked { subject, state: ArchivalState::Unspecified, uri: "" };
+        let asked = ArchivalRequest { subject, state: ArchivalState::Unspecified, uri: "" };
         put(record, asked.for_new(archives), archives).map(drop)
     })
 }
 
-impl Asked<'_> {
+impl ArchivalRequest<'_> {
     /// For a new namespace: an unspecified state takes the configured default.
     pub(crate) fn for_new(self, archives: &Archives) -> Self {
         match self.state {
@@ -89,7 +93,11 @@ pub(crate) async fn check(
     Ok(())
 }
 
-fn next(before: &NamespaceArchive, asked: Asked<'_>, default: NamespaceDefault<'_>) -> ServiceResult<NamespaceArchive> {
+fn next(
+    before: &NamespaceArchive,
+    asked: ArchivalRequest<'_>,
+    default: NamespaceDefault<'_>,
+) -> ServiceResult<NamespaceArchive> {
     if !before.uri.is_empty() && !asked.uri.is_empty() && before.uri != asked.uri {
         return Err(ServiceError::invalid_argument("Cannot update existing archival URI"));
     }
@@ -113,7 +121,7 @@ mod tests {
         let default = NamespaceDefault { enabled: false, uri: "file:///default" };
         let step = |before: (&str, bool), state, uri| {
             let before = NamespaceArchive { uri: before.0.to_owned(), enabled: before.1 };
-            let after = next(&before, Asked { subject: Subject::Histories, state, uri }, default);
+            let after = next(&before, ArchivalRequest { subject: Subject::Histories, state, uri }, default);
             after.map(|after| (after.uri, after.enabled)).map_err(|error| error.message.into_owned())
         };
         let is = |uri: &str, enabled| Ok((uri.to_owned(), enabled));

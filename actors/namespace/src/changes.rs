@@ -13,17 +13,17 @@ use perdure_rpc::{NamespaceCall, PeerClient};
 
 use crate::{
     DeletionRulesSource, Settings, aliases,
-    archives::{self, Asked},
+    archives::{self, ArchivalRequest},
     delete, deprecate, describe, fault,
     reader::Shared,
     register, rules,
-    snapshots::{Entry, decode},
+    snapshots::{CachedNamespace, decode},
     update,
-    write::{self, Edit, Wanted},
+    write::{self, Edit, NamespaceRef},
 };
 
 /// The dependencies needed to execute changes.
-pub(crate) struct Changes {
+pub(crate) struct ChangeExecutor {
     pub(crate) shared: Arc<Shared>,
     pub(crate) settings: Settings,
     pub(crate) new_id: Arc<dyn Fn() -> String + Send + Sync>,
@@ -33,7 +33,7 @@ pub(crate) struct Changes {
     pub(crate) clock: Arc<dyn Clock>,
 }
 
-impl Changes {
+impl ChangeExecutor {
     /// Executes a request and sends its response.
     pub(crate) async fn carry_out(&self, call: NamespaceCall) {
         match call {
@@ -56,7 +56,7 @@ impl Changes {
         &self,
         name: &str,
         edit: impl FnMut(&mut records::Namespace) -> ServiceResult<write::Edit> + Send,
-    ) -> ServiceResult<Arc<Entry>> {
+    ) -> ServiceResult<Arc<CachedNamespace>> {
         if name.is_empty() {
             return Err(fault::not_set());
         }
@@ -82,12 +82,12 @@ impl Changes {
         let name = request.namespace.clone();
         let archives = &*self.archives;
         let asked = [
-            Asked {
+            ArchivalRequest {
                 subject: Subject::Histories,
                 state: request.history_archival_state(),
                 uri: &request.history_archival_uri.clone(),
             },
-            Asked {
+            ArchivalRequest {
                 subject: Subject::Records,
                 state: request.visibility_archival_state(),
                 uri: &request.visibility_archival_uri.clone(),
@@ -111,8 +111,10 @@ impl Changes {
             let edit = update::merge(record, request, &self.settings, &limits, now)?;
             let Some(config) = &request.config else { return Ok(edit) };
             let (histories, records) = (config.history_archival_state(), config.visibility_archival_state());
-            let histories = Asked { subject: Subject::Histories, state: histories, uri: &config.history_archival_uri };
-            let records = Asked { subject: Subject::Records, state: records, uri: &config.visibility_archival_uri };
+            let histories =
+                ArchivalRequest { subject: Subject::Histories, state: histories, uri: &config.history_archival_uri };
+            let records =
+                ArchivalRequest { subject: Subject::Records, state: records, uri: &config.visibility_archival_uri };
             let edits = [
                 edit,
                 archives::put(record, histories, &self.archives)?,
@@ -121,7 +123,7 @@ impl Changes {
             Ok(if edits.contains(&Edit::Changed) { Edit::Changed } else { Edit::Same })
         };
         if request.config.is_some() && !name.is_empty() {
-            let before = decode(&Wanted::Name(name).read(&self.shared.store).await?)?;
+            let before = decode(&NamespaceRef::Name(name).read(&self.shared.store).await?)?;
             let mut after = before.clone();
             merge(&mut after)?;
             archives::check(&before, &after, &self.archives).await?;
@@ -150,7 +152,7 @@ impl Changes {
                 delete::check(row, &rules.protected)?;
                 Ok(delete::mark(row, record, letters, delay, now))
             };
-            match write::rewrite(store, snapshots, Wanted::Id(id.as_str()), mark).await {
+            match write::rewrite(store, snapshots, NamespaceRef::Id(id.as_str()), mark).await {
                 Ok(entry) => {
                     self.tell_others(&id, entry.version).await;
                     let name = entry.namespace.name.clone();

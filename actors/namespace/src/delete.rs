@@ -12,19 +12,19 @@ use perdure_rpc::namespaces::Deletion;
 
 use crate::{
     SYSTEM_NAMESPACE, fault,
-    snapshots::Entry,
-    write::{Edit, Wanted},
+    snapshots::CachedNamespace,
+    write::{Edit, NamespaceRef},
 };
 
 /// Characters of the id appended to a deleted namespace's name. More are used if that name is taken.
 const SUFFIX_MIN: usize = 5;
 
 /// Validates a request and returns its target namespace.
-pub(crate) fn wanted(request: &DeleteNamespaceRequest) -> ServiceResult<Wanted<'_>> {
+pub(crate) fn wanted(request: &DeleteNamespaceRequest) -> ServiceResult<NamespaceRef<'_>> {
     match (request.namespace.as_str(), request.namespace_id.as_str()) {
         ("", "") => Err(fault::not_set()),
-        (name, "") => Ok(Wanted::Name(name)),
-        ("", id) => Ok(Wanted::Id(id)),
+        (name, "") => Ok(NamespaceRef::Name(name)),
+        ("", id) => Ok(NamespaceRef::Id(id)),
         (_, _) => Err(ServiceError::invalid_argument("Only one of namespace name or Id should be set on request.")),
     }
 }
@@ -77,7 +77,7 @@ pub(crate) fn suffixes(id: &NamespaceId) -> impl Iterator<Item = usize> + use<> 
 }
 
 /// The deletion that a namespace is marked for.
-pub(crate) fn of(entry: &Entry) -> Option<Deletion> {
+pub(crate) fn of(entry: &CachedNamespace) -> Option<Deletion> {
     let deletion = entry.record.deletion.as_ref()?;
     Some(Deletion {
         id: entry.namespace.id.clone(),

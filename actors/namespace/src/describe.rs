@@ -11,9 +11,9 @@ use perdure_proto::api::{
     workflowservice::{DescribeNamespaceResponse, UpdateNamespaceResponse},
 };
 
-use crate::{Settings, snapshots::Entry};
+use crate::{Settings, snapshots::CachedNamespace};
 
-pub(crate) fn described(entry: &Entry, settings: &Settings) -> DescribeNamespaceResponse {
+pub(crate) fn described(entry: &CachedNamespace, settings: &Settings) -> DescribeNamespaceResponse {
     DescribeNamespaceResponse {
         namespace_info: Some(info(entry)),
         config: Some(config(entry)),
@@ -23,7 +23,7 @@ pub(crate) fn described(entry: &Entry, settings: &Settings) -> DescribeNamespace
     }
 }
 
-pub(crate) fn updated(entry: &Entry, settings: &Settings) -> UpdateNamespaceResponse {
+pub(crate) fn updated(entry: &CachedNamespace, settings: &Settings) -> UpdateNamespaceResponse {
     UpdateNamespaceResponse {
         namespace_info: Some(info(entry)),
         config: Some(config(entry)),
@@ -33,7 +33,7 @@ pub(crate) fn updated(entry: &Entry, settings: &Settings) -> UpdateNamespaceResp
     }
 }
 
-fn info(entry: &Entry) -> NamespaceInfo {
+fn info(entry: &CachedNamespace) -> NamespaceInfo {
     let (namespace, record) = (&entry.namespace, &entry.record);
     NamespaceInfo {
         name: namespace.name.clone(),
@@ -74,7 +74,7 @@ fn shown(size: usize) -> i64 {
     i64::try_from(size).unwrap_or(i64::MAX)
 }
 
-fn config(entry: &Entry) -> NamespaceConfig {
+fn config(entry: &CachedNamespace) -> NamespaceConfig {
     let record = &entry.record;
     NamespaceConfig {
         workflow_execution_retention_ttl: Some(span_to_proto(entry.namespace.retention)),

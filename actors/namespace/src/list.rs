@@ -16,13 +16,13 @@ pub(crate) const PAGE_MAX: usize = 1000;
 
 /// The page that a request asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Page {
+pub(crate) struct PageRequest {
     after: Option<NamespaceId>,
     size: usize,
     pub(crate) deleted_too: bool,
 }
 
-impl Page {
+impl PageRequest {
     pub(crate) fn of(request: &ListNamespacesRequest) -> ServiceResult<Self> {
         let size = match usize::try_from(request.page_size) {
             Ok(0) => PAGE_DEFAULT,

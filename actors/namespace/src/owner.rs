@@ -7,10 +7,10 @@ use std::{
 };
 
 use perdure_kernel::{ServiceError, shard_map::Fnv};
-use perdure_rpc::{NamespaceCall, NamespaceDirectory, PeerClient, Place, Route, routes::namespace_place};
+use perdure_rpc::{Assignment, NamespaceCall, NamespaceDirectory, PeerClient, Route, routes::namespace_place};
 use perdure_runtime::{Actor, ActorSystem, Ctx, Drained, Placement, Registry, Supervision, lock};
 
-use crate::changes::Changes;
+use crate::changes::ChangeExecutor;
 
 /// Maximum namespace owners on one node.
 const OWNERS_MAX: usize = 10_000;
@@ -21,20 +21,20 @@ const WAITING_MAX: usize = 1_000;
 /// How long an idle owner stays in memory.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
-pub(crate) enum Msg {
+pub(crate) enum OwnerMsg {
     Call(NamespaceCall),
     /// The change in flight has finished.
     Answered,
 }
 
-impl From<NamespaceCall> for Msg {
+impl From<NamespaceCall> for OwnerMsg {
     fn from(call: NamespaceCall) -> Self {
         Self::Call(call)
     }
 }
 
 struct Owner {
-    changes: Arc<Changes>,
+    changes: Arc<ChangeExecutor>,
     waiting: VecDeque<NamespaceCall>,
     busy: bool,
     stopping: bool,
@@ -50,7 +50,7 @@ impl Owner {
             Some(call) => {
                 self.busy = true;
                 let changes = Arc::clone(&self.changes);
-                ctx.spawn_io(async move { changes.carry_out(call).await }, |()| Msg::Answered);
+                ctx.spawn_io(async move { changes.carry_out(call).await }, |()| OwnerMsg::Answered);
             }
             None if self.stopping => ctx.stop(),
             None => ctx.set_timer(ctx.now() + IDLE_MAX),
@@ -59,16 +59,16 @@ impl Owner {
 }
 
 impl Actor for Owner {
-    type Msg = Msg;
+    type Msg = OwnerMsg;
     const KIND: &'static str = "namespace";
 
-    fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
+    fn handle(&mut self, msg: OwnerMsg, ctx: &mut Ctx<Self>) {
         match msg {
-            Msg::Call(call) if self.waiting.len() >= WAITING_MAX => {
+            OwnerMsg::Call(call) if self.waiting.len() >= WAITING_MAX => {
                 call.refuse(ServiceError::unavailable("too many changes to the namespace are pending; try again"));
             }
-            Msg::Call(call) => self.waiting.push_back(call),
-            Msg::Answered => self.busy = false,
+            OwnerMsg::Call(call) => self.waiting.push_back(call),
+            OwnerMsg::Answered => self.busy = false,
         }
         self.go_on(ctx);
     }
@@ -87,25 +87,25 @@ impl Actor for Owner {
 }
 
 /// The owners on this node, and the routes to owners on other nodes.
-pub(crate) struct Owners {
+pub(crate) struct NamespaceOwners {
     system: ActorSystem,
     stage: u32,
-    changes: Arc<Changes>,
-    actors: Mutex<Registry<String, Msg>>,
+    changes: Arc<ChangeExecutor>,
+    actors: Mutex<Registry<String, OwnerMsg>>,
 }
 
-impl Owners {
-    pub(crate) fn new(system: ActorSystem, stage: u32, changes: Arc<Changes>) -> Self {
+impl NamespaceOwners {
+    pub(crate) fn new(system: ActorSystem, stage: u32, changes: Arc<ChangeExecutor>) -> Self {
         Self { system, stage, changes, actors: Mutex::new(Registry::new(OWNERS_MAX)) }
     }
 }
 
-impl NamespaceDirectory for Owners {
+impl NamespaceDirectory for NamespaceOwners {
     fn owner(&self, name: &str) -> Route<NamespaceCall> {
         if let Some(peer_client) = &self.changes.peer_client {
             match namespace_place(&peer_client.views().current(), name) {
-                Place::Here => {}
-                elsewhere @ (Place::There(_) | Place::Nowhere) => return PeerClient::elsewhere(elsewhere),
+                Assignment::Here => {}
+                elsewhere @ (Assignment::There(_) | Assignment::Nowhere) => return PeerClient::elsewhere(elsewhere),
             }
         }
         let mut hash = Fnv::default();

@@ -24,7 +24,7 @@ const ABSENT_MAX: usize = 1024;
 /// Maximum reads in flight. Further callers are rejected.
 const READS_MAX: usize = 256;
 
-type Answer = Reply<ServiceResult<Arc<Namespace>>>;
+type LookupResult = Reply<ServiceResult<Arc<Namespace>>>;
 
 /// State that survives restarts of the actor.
 pub(crate) struct Shared {
@@ -41,9 +41,9 @@ impl Shared {
     }
 }
 
-pub(crate) enum Msg {
+pub(crate) enum ReaderMsg {
     /// Find a name that is not cached.
-    Resolve { name: String, answer: Answer },
+    Resolve { name: String, answer: LookupResult },
     /// The store answered.
     Found { name: String, result: ServiceResult<Option<NamespaceRow>> },
     /// The number of nodes changed.
@@ -53,20 +53,20 @@ pub(crate) enum Msg {
 }
 
 /// One per node. Coalesces concurrent lookups of a name into one store read.
-pub(crate) struct Reader {
+pub(crate) struct NamespaceReader {
     shared: Arc<Shared>,
-    waiting: BTreeMap<String, Vec<Answer>>,
+    waiting: BTreeMap<String, Vec<LookupResult>>,
     /// The negative cache: missing names and their expiry times.
     absent: BTreeMap<String, Timestamp>,
     refreshing: bool,
 }
 
-impl Reader {
+impl NamespaceReader {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
         Self { shared, waiting: BTreeMap::new(), absent: BTreeMap::new(), refreshing: false }
     }
 
-    fn resolve(&mut self, name: String, answer: Answer, ctx: &mut Ctx<Self>) {
+    fn resolve(&mut self, name: String, answer: LookupResult, ctx: &mut Ctx<Self>) {
         if let Some(namespace) = self.shared.snapshots.by_name(&name) {
             return answer.send(Ok(namespace));
         }
@@ -83,7 +83,7 @@ impl Reader {
         let shared = Arc::clone(&self.shared);
         let wanted = name.clone();
         self.waiting.insert(name.clone(), vec![answer]);
-        ctx.spawn_io(async move { write::read_name(&shared.store, &wanted).await }, move |result| Msg::Found {
+        ctx.spawn_io(async move { write::read_name(&shared.store, &wanted).await }, move |result| ReaderMsg::Found {
             name,
             result,
         });
@@ -123,21 +123,21 @@ impl Reader {
     }
 }
 
-impl Actor for Reader {
-    type Msg = Msg;
+impl Actor for NamespaceReader {
+    type Msg = ReaderMsg;
     const KIND: &'static str = "namespace_reader";
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
         self.plan(self.shared.refresh_interval, ctx);
     }
 
-    fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
+    fn handle(&mut self, msg: ReaderMsg, ctx: &mut Ctx<Self>) {
         match msg {
-            Msg::Resolve { name, answer } => self.resolve(name, answer, ctx),
-            Msg::Found { name, result } => self.found(&name, result, ctx.now()),
+            ReaderMsg::Resolve { name, answer } => self.resolve(name, answer, ctx),
+            ReaderMsg::Found { name, result } => self.found(&name, result, ctx.now()),
             // Refresh now, because this node has not been notified of the others' earlier changes.
-            Msg::NodesChanged => self.plan(Duration::ZERO, ctx),
-            Msg::Refreshed => {
+            ReaderMsg::NodesChanged => self.plan(Duration::ZERO, ctx),
+            ReaderMsg::Refreshed => {
                 self.refreshing = false;
                 self.plan(self.shared.refresh_interval, ctx);
             }
@@ -147,7 +147,7 @@ impl Actor for Reader {
     fn timer(&mut self, ctx: &mut Ctx<Self>) {
         self.refreshing = true;
         let shared = Arc::clone(&self.shared);
-        ctx.spawn_io(async move { refresh(&shared).await }, |()| Msg::Refreshed);
+        ctx.spawn_io(async move { refresh(&shared).await }, |()| ReaderMsg::Refreshed);
     }
 }
 

@@ -33,13 +33,13 @@ use tokio::sync::Mutex;
 
 use crate::{
     LimitsSource, SYSTEM_NAMESPACE, aliases, archives,
-    changes::Changes,
+    changes::ChangeExecutor,
     delete, describe, fault, list,
-    owner::Owners,
-    reader::{Msg, Reader, Shared, load},
+    owner::NamespaceOwners,
+    reader::{NamespaceReader, ReaderMsg, Shared, load},
     register,
-    snapshots::{Entry, Snapshots, decode},
-    write::{self, Wanted},
+    snapshots::{CachedNamespace, Snapshots, decode},
+    write::{self, NamespaceRef},
 };
 
 /// The id of [`SYSTEM_NAMESPACE`], the same in every cluster.
@@ -99,10 +99,10 @@ impl fmt::Debug for Options {
 /// The namespaces of the cluster, as this node knows them.
 pub struct Namespaces {
     shared: Arc<Shared>,
-    changes: Arc<Changes>,
-    owners: Arc<Owners>,
+    changes: Arc<ChangeExecutor>,
+    owners: Arc<NamespaceOwners>,
     client: NamespaceClient,
-    reader: ActorRef<Msg>,
+    reader: ActorRef<ReaderMsg>,
     /// Serializes the store reads that calls from other nodes trigger.
     refreshing: Mutex<()>,
     settings: Box<dyn Fn(&str) -> NamespaceSettings + Send + Sync>,
@@ -150,10 +150,10 @@ impl Namespaces {
         load(&shared).await?;
         let reader = system.spawn(Placement::Hash(0), Supervision::new("namespaces", stage), {
             let shared = Arc::clone(&shared);
-            move || Reader::new(Arc::clone(&shared))
+            move || NamespaceReader::new(Arc::clone(&shared))
         });
         let clock = Arc::clone(system.clock());
-        let changes = Arc::new(Changes {
+        let changes = Arc::new(ChangeExecutor {
             shared: Arc::clone(&shared),
             settings,
             new_id,
@@ -162,7 +162,7 @@ impl Namespaces {
             peer_client,
             clock,
         });
-        let owners = Arc::new(Owners::new(system.clone(), stage, Arc::clone(&changes)));
+        let owners = Arc::new(NamespaceOwners::new(system.clone(), stage, Arc::clone(&changes)));
         let client = NamespaceClient::new(Arc::clone(&owners) as _);
         let namespaces = Self {
             shared,
@@ -240,7 +240,7 @@ impl Namespaces {
     pub fn set_nodes(&self, count: usize) {
         self.shared.nodes.store(count, Ordering::Release);
         // An actor that is being restarted reads the count when it starts.
-        let _ = self.reader.tell(Msg::NodesChanged);
+        let _ = self.reader.tell(ReaderMsg::NodesChanged);
     }
 
     /// The directory of namespace owners, for calls from other nodes.
@@ -248,15 +248,15 @@ impl Namespaces {
         Arc::clone(&self.owners) as _
     }
 
-    fn cached(&self, name: &str, id: &str) -> ServiceResult<Arc<Entry>> {
+    fn cached(&self, name: &str, id: &str) -> ServiceResult<Arc<CachedNamespace>> {
         let snapshots = &self.shared.snapshots;
         match one_of(name, id)? {
-            Wanted::Name(name) => snapshots.entry_by_name(name).ok_or_else(|| fault::not_found(name)),
-            Wanted::Id(id) => snapshots.entry_by_id(&id.into()).ok_or_else(|| fault::not_found(id)),
+            NamespaceRef::Name(name) => snapshots.entry_by_name(name).ok_or_else(|| fault::not_found(name)),
+            NamespaceRef::Id(id) => snapshots.entry_by_id(&id.into()).ok_or_else(|| fault::not_found(id)),
         }
     }
 
-    async fn stored(&self, name: &str, id: &str) -> ServiceResult<Arc<Entry>> {
+    async fn stored(&self, name: &str, id: &str) -> ServiceResult<Arc<CachedNamespace>> {
         let row = one_of(name, id)?.read(&self.shared.store).await?;
         self.shared.snapshots.publish(&row)
     }
@@ -267,7 +267,7 @@ impl Namespaces {
         Ok((self.described(&entry), deleted))
     }
 
-    fn described(&self, entry: &Entry) -> ws::DescribeNamespaceResponse {
+    fn described(&self, entry: &CachedNamespace) -> ws::DescribeNamespaceResponse {
         let mut described = describe::described(entry, &self.changes.settings);
         self.add_switches(described.namespace_info.as_mut());
         described
@@ -283,11 +283,11 @@ impl Namespaces {
     }
 }
 
-fn one_of<'a>(name: &'a str, id: &'a str) -> ServiceResult<Wanted<'a>> {
+fn one_of<'a>(name: &'a str, id: &'a str) -> ServiceResult<NamespaceRef<'a>> {
     match (name, id) {
         ("", "") => Err(fault::not_set()),
-        (name, "") => Ok(Wanted::Name(name)),
-        ("", id) => Ok(Wanted::Id(id)),
+        (name, "") => Ok(NamespaceRef::Name(name)),
+        ("", id) => Ok(NamespaceRef::Id(id)),
         (_, _) => {
             Err(ServiceError::invalid_argument("GetNamespace operation failed. Both ID and Name specified in request."))
         }
@@ -357,7 +357,7 @@ impl NamespaceService for Namespaces {
         }
         let (answer, answered) = Reply::channel();
         // A rejected message drops its reply, which is handled below.
-        let _ = self.reader.tell(Msg::Resolve { name: name.to_owned(), answer });
+        let _ = self.reader.tell(ReaderMsg::Resolve { name: name.to_owned(), answer });
         answered.await.unwrap_or_else(|_dropped| {
             Err(ServiceError::unavailable(format!("namespace {name} cannot be looked up now; try again")))
         })
@@ -374,7 +374,7 @@ impl NamespaceService for Namespaces {
     }
 
     async fn list(&self, request: ws::ListNamespacesRequest) -> ServiceResult<ws::ListNamespacesResponse> {
-        let page = list::Page::of(&request)?;
+        let page = list::PageRequest::of(&request)?;
         let (rows, next_page_token) = page.read(&self.shared.store).await?;
         let mut namespaces = Vec::with_capacity(rows.len());
         for row in &rows {
@@ -399,8 +399,8 @@ impl NamespaceService for Namespaces {
 
     async fn delete(&self, request: os::DeleteNamespaceRequest) -> ServiceResult<os::DeleteNamespaceResponse> {
         let name = match delete::wanted(&request)? {
-            Wanted::Name(name) => name.to_owned(),
-            wanted @ Wanted::Id(_) => wanted.read(&self.shared.store).await?.name,
+            NamespaceRef::Name(name) => name.to_owned(),
+            wanted @ NamespaceRef::Id(_) => wanted.read(&self.shared.store).await?.name,
         };
         self.client.ask(&name, request).await
     }

@@ -24,20 +24,20 @@ pub type LimitsSource = Arc<dyn Fn(&str) -> Limits + Send + Sync>;
 
 /// A namespace as it was last read or written here.
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
+pub(crate) struct CachedNamespace {
     pub(crate) version: i64,
     pub(crate) record: Arc<records::Namespace>,
     pub(crate) namespace: Arc<Namespace>,
 }
 
 #[derive(Clone, Default)]
-struct Maps {
-    by_name: HashMap<String, Arc<Entry>>,
-    by_id: HashMap<NamespaceId, Arc<Entry>>,
+struct NamespaceIndex {
+    by_name: HashMap<String, Arc<CachedNamespace>>,
+    by_id: HashMap<NamespaceId, Arc<CachedNamespace>>,
 }
 
-impl Maps {
-    fn put(&mut self, entry: &Arc<Entry>) {
+impl NamespaceIndex {
+    fn put(&mut self, entry: &Arc<CachedNamespace>) {
         let namespace = &entry.namespace;
         if let Some(old) = self.by_id.insert(namespace.id.clone(), Arc::clone(entry))
             && old.namespace.name != namespace.name
@@ -54,7 +54,7 @@ impl Maps {
     }
 
     /// Removes the entry's name, unless another namespace has taken it since.
-    fn remove_name(&mut self, entry: &Entry) {
+    fn remove_name(&mut self, entry: &CachedNamespace) {
         let Namespace { id, name, .. } = &*entry.namespace;
         if self.by_name.get(name).is_some_and(|holder| holder.namespace.id == *id) {
             self.by_name.remove(name);
@@ -65,13 +65,13 @@ impl Maps {
 /// Snapshots by name and by id. Reads are lock-free. A change copies the maps, which is linear in the number of
 /// namespaces; they are few and rarely change.
 pub(crate) struct Snapshots {
-    maps: ArcSwap<Maps>,
+    maps: ArcSwap<NamespaceIndex>,
     limits: LimitsSource,
     /// Called when a namespace is marked for deletion.
-    on_deletion: Mutex<Vec<Listener>>,
+    on_deletion: Mutex<Vec<DeletionListener>>,
 }
 
-type Listener = Box<dyn Fn() + Send + Sync>;
+type DeletionListener = Box<dyn Fn() + Send + Sync>;
 
 impl Snapshots {
     pub(crate) fn new(limits: LimitsSource) -> Self {
@@ -86,11 +86,11 @@ impl Snapshots {
         self.maps.load().by_id.get(id).map(|entry| Arc::clone(&entry.namespace))
     }
 
-    pub(crate) fn entry_by_name(&self, name: &str) -> Option<Arc<Entry>> {
+    pub(crate) fn entry_by_name(&self, name: &str) -> Option<Arc<CachedNamespace>> {
         self.maps.load().by_name.get(name).cloned()
     }
 
-    pub(crate) fn entry_by_id(&self, id: &NamespaceId) -> Option<Arc<Entry>> {
+    pub(crate) fn entry_by_id(&self, id: &NamespaceId) -> Option<Arc<CachedNamespace>> {
         self.maps.load().by_id.get(id).cloned()
     }
 
@@ -98,31 +98,31 @@ impl Snapshots {
         self.entries().iter().map(|entry| entry.namespace.id.clone()).collect()
     }
 
-    pub(crate) fn entries(&self) -> Vec<Arc<Entry>> {
+    pub(crate) fn entries(&self) -> Vec<Arc<CachedNamespace>> {
         let mut entries: Vec<_> = self.maps.load().by_id.values().cloned().collect();
         entries.sort_unstable_by(|one, other| one.namespace.id.cmp(&other.namespace.id));
         entries
     }
 
     /// Calls `tell` whenever a namespace that is marked for deletion is published.
-    pub(crate) fn on_deletion(&self, tell: Listener) {
+    pub(crate) fn on_deletion(&self, tell: DeletionListener) {
         lock(&self.on_deletion).push(tell);
     }
 
     /// Caches a row unless a later version is cached, and returns the cached entry. `DATA_LOSS` if the record cannot be
     /// decoded.
-    pub(crate) fn publish(&self, row: &NamespaceRow) -> ServiceResult<Arc<Entry>> {
+    pub(crate) fn publish(&self, row: &NamespaceRow) -> ServiceResult<Arc<CachedNamespace>> {
         Ok(self.publish_record(row, decode(row)?))
     }
 
     /// Like [`Self::publish`], for a row whose record is already decoded.
-    pub(crate) fn publish_record(&self, row: &NamespaceRow, record: records::Namespace) -> Arc<Entry> {
+    pub(crate) fn publish_record(&self, row: &NamespaceRow, record: records::Namespace) -> Arc<CachedNamespace> {
         let fresh = Arc::new(self.entry(row, record));
         let id = &row.id;
         let replaced = self.maps.rcu(|maps| match maps.by_id.get(id) {
             Some(known) if known.version >= fresh.version => Arc::clone(maps),
             Some(_) | None => {
-                let mut maps = Maps::clone(maps);
+                let mut maps = NamespaceIndex::clone(maps);
                 maps.put(&fresh);
                 Arc::new(maps)
             }
@@ -145,7 +145,7 @@ impl Snapshots {
             return;
         }
         self.maps.rcu(|maps| {
-            let mut maps = Maps::clone(maps);
+            let mut maps = NamespaceIndex::clone(maps);
             ids.iter().for_each(|id| maps.remove(id));
             maps
         });
@@ -154,13 +154,13 @@ impl Snapshots {
     /// Reloads the limits of every namespace.
     pub(crate) fn refresh_limits(&self) {
         self.maps.rcu(|maps| {
-            let mut maps = Maps::clone(maps);
-            let known: Vec<Arc<Entry>> = maps.by_id.values().cloned().collect();
+            let mut maps = NamespaceIndex::clone(maps);
+            let known: Vec<Arc<CachedNamespace>> = maps.by_id.values().cloned().collect();
             for entry in known {
                 let limits = (self.limits)(&entry.namespace.name);
                 if limits != entry.namespace.limits {
                     let namespace = Arc::new(Namespace { limits, ..Namespace::clone(&entry.namespace) });
-                    maps.put(&Arc::new(Entry { namespace, ..Entry::clone(&entry) }));
+                    maps.put(&Arc::new(CachedNamespace { namespace, ..CachedNamespace::clone(&entry) }));
                 }
             }
             maps
@@ -173,9 +173,9 @@ impl Snapshots {
     }
 
     /// Builds an entry for a row without caching it.
-    pub(crate) fn entry(&self, row: &NamespaceRow, record: records::Namespace) -> Entry {
+    pub(crate) fn entry(&self, row: &NamespaceRow, record: records::Namespace) -> CachedNamespace {
         let namespace = Arc::new(snapshot(row, &record, (self.limits)(&row.name)));
-        Entry { version: row.version, record: Arc::new(record), namespace }
+        CachedNamespace { version: row.version, record: Arc::new(record), namespace }
     }
 }
 

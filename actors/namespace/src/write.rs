@@ -10,7 +10,7 @@ use prost::Message;
 
 use crate::{
     fault,
-    snapshots::{Entry, Snapshots, decode},
+    snapshots::{CachedNamespace, Snapshots, decode},
 };
 
 /// Maximum attempts of a change that conflicts with others. After that, the caller must retry.
@@ -32,7 +32,7 @@ pub(crate) async fn create(
     id: NamespaceId,
     name: &str,
     record: records::Namespace,
-) -> ServiceResult<Arc<Entry>> {
+) -> ServiceResult<Arc<CachedNamespace>> {
     let error = match store.create_namespace(&id, name, Bytes::from(record.encode_to_vec())).await {
         Ok(row) => return Ok(snapshots.publish_record(&row, record)),
         Err(error) => error,
@@ -55,14 +55,14 @@ pub(crate) async fn create(
 
 /// How a caller names a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Wanted<'a> {
+pub(crate) enum NamespaceRef<'a> {
     /// By its name.
     Name(&'a str),
     /// By its id.
     Id(&'a str),
 }
 
-impl Wanted<'_> {
+impl NamespaceRef<'_> {
     fn text(&self) -> &str {
         match self {
             Self::Name(name) => name,
@@ -86,8 +86,9 @@ pub(crate) async fn change(
     snapshots: &Snapshots,
     name: &str,
     mut edit: impl FnMut(&mut records::Namespace) -> ServiceResult<Edit> + Send,
-) -> ServiceResult<Arc<Entry>> {
-    rewrite(store, snapshots, Wanted::Name(name), |row, record| edit(record).map(|edit| (row.name.clone(), edit))).await
+) -> ServiceResult<Arc<CachedNamespace>> {
+    rewrite(store, snapshots, NamespaceRef::Name(name), |row, record| edit(record).map(|edit| (row.name.clone(), edit)))
+        .await
 }
 
 /// Edits a namespace's name and record, and writes them conditionally on the version that was read. On a conflict,
@@ -95,9 +96,9 @@ pub(crate) async fn change(
 pub(crate) async fn rewrite(
     store: &SharedStore,
     snapshots: &Snapshots,
-    wanted: Wanted<'_>,
+    wanted: NamespaceRef<'_>,
     mut edit: impl FnMut(&NamespaceRow, &mut records::Namespace) -> ServiceResult<(String, Edit)> + Send,
-) -> ServiceResult<Arc<Entry>> {
+) -> ServiceResult<Arc<CachedNamespace>> {
     for _ in 0..ATTEMPTS_MAX {
         let row = wanted.read(store).await?;
         let mut record = decode(&row)?;

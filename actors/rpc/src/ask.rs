@@ -86,7 +86,7 @@ impl<Q, R: Send + 'static> Ask<Q, R> {
 
     /// Intercepts an error response: `hold` receives the error and a callback that sends an error to the caller.
     #[must_use]
-    pub fn refusing_through(mut self, hold: impl FnOnce(ServiceError, Refuse) + Send + 'static) -> Self {
+    pub fn refusing_through(mut self, hold: impl FnOnce(ServiceError, RejectFn) + Send + 'static) -> Self {
         self.reply = self.reply.through(move |reply, answer, delivery| match answer {
             Err(error) => hold(error, Box::new(move |error| reply.send(Err(error)))),
             answer => reply.deliver(answer, delivery),
@@ -107,7 +107,7 @@ impl<Q, R: Send + 'static> Ask<Q, R> {
 }
 
 /// Sends an error to a caller.
-pub type Refuse = Box<dyn FnOnce(ServiceError) + Send>;
+pub type RejectFn = Box<dyn FnOnce(ServiceError) + Send>;
 
 /// The error returned when the actor that held the request dropped it. The request may have been applied.
 fn interrupted() -> ServiceError {
@@ -170,7 +170,7 @@ macro_rules! calls {
             #[must_use]
             pub fn refusing_through(
                 self,
-                hold: impl FnOnce(::perdure_kernel::ServiceError, $crate::Refuse) + Send + 'static,
+                hold: impl FnOnce(::perdure_kernel::ServiceError, $crate::RejectFn) + Send + 'static,
             ) -> Self {
                 match self { $(Self::$name(ask) => Self::$name(ask.refusing_through(hold)),)* }
             }
@@ -218,7 +218,7 @@ macro_rules! calls {
                 caller: $crate::Caller,
                 permit: Option<::perdure_runtime::Permit>,
                 codec: $crate::wire::Codec,
-            ) -> ::perdure_kernel::ServiceResult<(Self, $crate::wire::Outcome)> {
+            ) -> ::perdure_kernel::ServiceResult<(Self, $crate::wire::EncodedResponse)> {
                 match number {
                     $($number => $crate::wire::unpack::<Self, $request, $response>(request, caller, permit, codec),)*
                     unknown => Err($crate::wire::unknown(stringify!($set), unknown)),

@@ -12,7 +12,7 @@ pub trait GossipWire: Send + Sync + 'static {
 }
 
 /// Receives connection events on behalf of gossip. Its methods never block.
-pub trait GossipInlet: Send + Sync + 'static {
+pub trait GossipEvents: Send + Sync + 'static {
     /// A packet arrived from another node.
     fn packet(&self, packet: Bytes);
 

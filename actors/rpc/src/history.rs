@@ -19,7 +19,7 @@ use crate::{
     ask::calls,
     maintenance::{AwaitHandOver, DescribeShard, RemoveRun, RepairRun, ShardDescription, TakeOver},
     other_workflows::{ChildClosed, ChildStart, ExternalCancel, ExternalSignal, FirstTask, ParentClosed},
-    peer_client::{Destination, NotHere, carry},
+    peer_client::{Destination, UnownedCall, carry},
 };
 
 /// Identifies the target execution of a call.
@@ -283,7 +283,7 @@ impl HistoryClient {
     fn send_to_shard(&self, shard: ShardId, call: Addressed) {
         if let Some((Addressed { address, call }, owner)) = self.directory.shard(shard).offer(call) {
             let to = ToShard { client: self.clone(), shard, address };
-            carry(self.directory.peer_client(), NotHere { to, call, owner });
+            carry(self.directory.peer_client(), UnownedCall { to, call, owner });
         }
     }
 
@@ -363,10 +363,10 @@ struct ToShard {
 impl Destination for ToShard {
     type Calls = HistoryCall;
 
-    fn offer(self, call: HistoryCall) -> Option<NotHere<Self>> {
+    fn offer(self, call: HistoryCall) -> Option<UnownedCall<Self>> {
         let Self { client, shard, address } = self;
         let (Addressed { address, call }, owner) = client.directory.shard(shard).offer(Addressed { address, call })?;
-        Some(NotHere { to: Self { client, shard, address }, call, owner })
+        Some(UnownedCall { to: Self { client, shard, address }, call, owner })
     }
 
     fn to(&self, call: &HistoryCall) -> To {

@@ -29,12 +29,12 @@ pub struct Finding {
     /// A human-readable description.
     pub text: String,
     /// The result of repairing it.
-    pub outcome: Outcome,
+    pub outcome: RepairOutcome,
 }
 
 /// The result of repairing a finding.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum RepairOutcome {
     /// No repair was attempted.
     Left,
     /// The repair succeeded.
@@ -65,9 +65,9 @@ pub struct CheckSummary {
 impl From<Finding> for admin::Finding {
     fn from(finding: Finding) -> Self {
         let (repaired, failure) = match finding.outcome {
-            Outcome::Left => (false, String::new()),
-            Outcome::Repaired => (true, String::new()),
-            Outcome::Failed(why) => (false, why),
+            RepairOutcome::Left => (false, String::new()),
+            RepairOutcome::Repaired => (true, String::new()),
+            RepairOutcome::Failed(why) => (false, why),
         };
         let run = finding.run.as_ref();
         Self {

@@ -28,8 +28,8 @@ pub mod views;
 pub mod wire;
 pub mod workers;
 
-pub use ask::{Ask, Caller, Refuse};
-pub use gossip::{GossipInlet, GossipWire};
+pub use ask::{Ask, Caller, RejectFn};
+pub use gossip::{GossipEvents, GossipWire};
 pub use history::{Address, Addressed, HistoryCall, HistoryClient, HistoryDirectory};
 pub use matching::{MatchingCall, MatchingClient, MatchingDirectory};
 pub use namespace_changes::{NamespaceCall, NamespaceClient, NamespaceDirectory};
@@ -37,7 +37,7 @@ pub use namespaces::{NamespaceDeletions, NamespaceService, NamespaceSnapshots, N
 pub use peer::Peers;
 pub use peer_client::PeerClient;
 pub use queue_name::{QueueKind, QueueName, TaskType};
-pub use routes::{Place, Route};
+pub use routes::{Assignment, Route};
 pub use trace::Trace;
 pub use views::{Views, ViewsSender};
 pub use workers::WorkersCall;

@@ -12,9 +12,9 @@ use perdure_proto::{
 use perdure_runtime::{Permit, Reply};
 
 use crate::{
-    Ask, Caller, PeerClient, Place, QueueKind, QueueName, Route, WorkersCall,
+    Ask, Assignment, Caller, PeerClient, QueueKind, QueueName, Route, WorkersCall,
     ask::calls,
-    peer_client::{Destination, NotHere, carry},
+    peer_client::{Destination, UnownedCall, carry},
     routes::queue_place,
 };
 
@@ -236,14 +236,14 @@ impl MatchingClient {
     pub fn send_to_partition(&self, queue: &QueueName, call: MatchingCall) {
         if let Some((call, owner)) = self.offer(queue, call) {
             let to = ToQueue { client: self.clone(), queue: queue.clone() };
-            carry(self.directory.peer_client(), NotHere { to, call, owner });
+            carry(self.directory.peer_client(), UnownedCall { to, call, owner });
         }
     }
 
     /// Notifies a partition's new owner that this node has left tasks in its backlog.
     pub fn pass_on(&self, caller: Caller, left: TakeQueueOver) {
         let is_elsewhere = |peer_client: PeerClient| {
-            matches!(queue_place(&peer_client.views().current(), &left.queue), Place::There(_))
+            matches!(queue_place(&peer_client.views().current(), &left.queue), Assignment::There(_))
         };
         if self.directory.peer_client().is_some_and(is_elsewhere) {
             let queue = left.queue.clone();
@@ -310,9 +310,9 @@ impl MatchingClient {
     pub fn owner(&self, queue: &QueueName) -> Option<Arc<str>> {
         let peer_client = self.directory.peer_client()?;
         match queue_place(&peer_client.views().current(), queue) {
-            Place::Here => Some(Arc::clone(peer_client.peers().me())),
-            Place::There(owner) => Some(Arc::clone(&owner.address)),
-            Place::Nowhere => None,
+            Assignment::Here => Some(Arc::clone(peer_client.peers().me())),
+            Assignment::There(owner) => Some(Arc::clone(&owner.address)),
+            Assignment::Nowhere => None,
         }
     }
 
@@ -346,9 +346,9 @@ struct ToQueue {
 impl Destination for ToQueue {
     type Calls = MatchingCall;
 
-    fn offer(self, call: MatchingCall) -> Option<NotHere<Self>> {
+    fn offer(self, call: MatchingCall) -> Option<UnownedCall<Self>> {
         let (call, owner) = self.client.offer(&self.queue, call)?;
-        Some(NotHere { to: self, call, owner })
+        Some(UnownedCall { to: self, call, owner })
     }
 
     fn to(&self, _call: &MatchingCall) -> To {
@@ -376,9 +376,9 @@ struct ToWorkers {
 impl Destination for ToWorkers {
     type Calls = WorkersCall;
 
-    fn offer(self, call: WorkersCall) -> Option<NotHere<Self>> {
+    fn offer(self, call: WorkersCall) -> Option<UnownedCall<Self>> {
         let (call, owner) = self.client.directory.workers(&self.namespace_id).offer(call)?;
-        Some(NotHere { to: self, call, owner })
+        Some(UnownedCall { to: self, call, owner })
     }
 
     fn to(&self, _call: &WorkersCall) -> To {

@@ -7,10 +7,10 @@ use metrics::{Counter, Histogram};
 use crate::{HistoryCall, MatchingCall, NamespaceCall, WorkersCall, wire::Calls};
 
 /// One meter per operation. Handles are created on first use, so unused operations export no series.
-pub(crate) struct Meters(BTreeMap<&'static str, OnceLock<Meter>>);
+pub(crate) struct Meters(BTreeMap<&'static str, OnceLock<CallMetrics>>);
 
 /// Cached metric handles, so that counting costs one addition.
-pub(crate) struct Meter {
+pub(crate) struct CallMetrics {
     requests: Counter,
     errors: Counter,
     latency: Histogram,
@@ -26,7 +26,7 @@ impl Meters {
     /// Records a finished call.
     pub(crate) fn ended<S: Calls>(&self, operation: &'static str, took: Duration, failed: bool) {
         let Some(meter) = self.0.get(operation) else { return };
-        let meter = meter.get_or_init(|| Meter::new(S::SERVICE, operation));
+        let meter = meter.get_or_init(|| CallMetrics::new(S::SERVICE, operation));
         meter.requests.increment(1);
         meter.latency.record(took.as_secs_f64());
         if failed {
@@ -35,7 +35,7 @@ impl Meters {
     }
 }
 
-impl Meter {
+impl CallMetrics {
     fn new(service: &'static str, operation: &'static str) -> Self {
         let labels = [("service_role", service), ("operation", operation)];
         Self {

@@ -11,7 +11,7 @@ use perdure_proto::{
 use crate::{
     Ask, Caller, PeerClient, Route,
     ask::calls,
-    peer_client::{Destination, NotHere, carry},
+    peer_client::{Destination, UnownedCall, carry},
 };
 
 calls! {
@@ -86,9 +86,9 @@ struct ToNamespace {
 impl Destination for ToNamespace {
     type Calls = NamespaceCall;
 
-    fn offer(self, call: NamespaceCall) -> Option<NotHere<Self>> {
+    fn offer(self, call: NamespaceCall) -> Option<UnownedCall<Self>> {
         let (call, owner) = self.client.directory.owner(&self.name).offer(call)?;
-        Some(NotHere { to: self, call, owner })
+        Some(UnownedCall { to: self, call, owner })
     }
 
     fn to(&self, _call: &NamespaceCall) -> To {

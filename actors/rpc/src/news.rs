@@ -7,7 +7,7 @@ use perdure_kernel::{ErrorKind, NamespaceId};
 use perdure_proto::peer::{Call, call::To};
 use tokio::time::{sleep, timeout};
 
-use crate::{PeerClient, peer::End};
+use crate::{PeerClient, peer::CallEnd};
 
 /// Delay before a failed notification is retried.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -40,13 +40,13 @@ impl PeerClient {
     }
 }
 
-fn has_heard(end: &End) -> bool {
+fn has_heard(end: &CallEnd) -> bool {
     match end {
-        End::Answered(Ok(_), _) => true,
+        CallEnd::Answered(Ok(_), _) => true,
         // The namespace is gone, or the node's release lacks this call. Either way it refreshed the namespace first.
-        End::Answered(Err(error), _) => {
+        CallEnd::Answered(Err(error), _) => {
             matches!(error.kind, ErrorKind::NamespaceNotFound { .. } | ErrorKind::Unimplemented)
         }
-        End::NotTaken(_) | End::Unreached | End::Unknown => false,
+        CallEnd::NotTaken(_) | CallEnd::Unreached | CallEnd::Unknown => false,
     }
 }

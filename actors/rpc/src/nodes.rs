@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use crate::{
     PeerClient,
-    peer::{End, SentCall},
+    peer::{CallEnd, SentCall},
 };
 
 /// Timeout for fetching a node's facts.
@@ -23,23 +23,23 @@ impl PeerClient {
         }
         let call = Call { to: Some(To::Facts(true)), ..Call::default() };
         match timeout(FACTS_WITHIN, self.ask_node(address, call)).await.ok()? {
-            End::Answered(Ok(facts), _) => NodeFacts::decode(facts).ok(),
-            End::Answered(Err(_), _) | End::NotTaken(_) | End::Unreached | End::Unknown => None,
+            CallEnd::Answered(Ok(facts), _) => NodeFacts::decode(facts).ok(),
+            CallEnd::Answered(Err(_), _) | CallEnd::NotTaken(_) | CallEnd::Unreached | CallEnd::Unknown => None,
         }
     }
 
     /// Sends a call to the node at `address`, without redirects or retries.
-    pub(crate) async fn ask_node(&self, address: &Arc<str>, call: Call) -> End {
+    pub(crate) async fn ask_node(&self, address: &Arc<str>, call: Call) -> CallEnd {
         let (reply, end) = Reply::channel();
-        self.peers().call(address, 0, call, Box::new(Direct(reply)));
-        end.await.unwrap_or(End::Unknown)
+        self.peers().call(address, 0, call, Box::new(DirectCall(reply)));
+        end.await.unwrap_or(CallEnd::Unknown)
     }
 }
 
-struct Direct(Reply<End>);
+struct DirectCall(Reply<CallEnd>);
 
-impl SentCall for Direct {
-    fn end(self: Box<Self>, end: End) {
+impl SentCall for DirectCall {
+    fn end(self: Box<Self>, end: CallEnd) {
         self.0.send(end);
     }
 

@@ -13,9 +13,9 @@ use perdure_proto::peer::{Call, call::To};
 use perdure_runtime::{Actor, ActorRef, ActorSystem, Ctx, Delivery, Drained, Gone, Placement, Supervision};
 
 use crate::{
-    Peers, Place, Route, Views,
+    Assignment, Peers, Route, Views,
     meters::Meters,
-    peer::{End, SentCall},
+    peer::{CallEnd, SentCall},
     trace::Recording,
     wire::{Calls, Codec, Idempotency, Packed},
 };
@@ -45,7 +45,7 @@ pub(crate) trait Destination: Send + Sized + 'static {
     type Calls: Calls;
 
     /// Puts a call into its owner's mailbox, or returns it if the owner is not local.
-    fn offer(self, call: Self::Calls) -> Option<NotHere<Self>>;
+    fn offer(self, call: Self::Calls) -> Option<UnownedCall<Self>>;
 
     /// The destination's wire format.
     fn to(&self, call: &Self::Calls) -> To;
@@ -63,7 +63,7 @@ pub(crate) trait Destination: Send + Sized + 'static {
 }
 
 /// A call that no local owner accepted.
-pub(crate) struct NotHere<D: Destination> {
+pub(crate) struct UnownedCall<D: Destination> {
     /// The destination.
     pub(crate) to: D,
     /// The call.
@@ -73,7 +73,7 @@ pub(crate) struct NotHere<D: Destination> {
 }
 
 /// Forwards a call that no local owner accepted. Without a peer client this is a single node, and the call fails.
-pub(crate) fn carry<D: Destination>(peer_client: Option<PeerClient>, call: NotHere<D>) {
+pub(crate) fn carry<D: Destination>(peer_client: Option<PeerClient>, call: UnownedCall<D>) {
     match peer_client {
         Some(peer_client) => peer_client.forward(call, CallProgress::default()),
         None => call.call.refuse(call.to.nobody()),
@@ -82,14 +82,14 @@ pub(crate) fn carry<D: Destination>(peer_client: Option<PeerClient>, call: NotHe
 
 /// Delivers calls over the cluster. Cheap to clone; clones share everything.
 #[derive(Clone)]
-pub struct PeerClient(Arc<Inner>);
+pub struct PeerClient(Arc<PeerClientInner>);
 
-struct Inner {
+struct PeerClientInner {
     peers: Peers,
     views: Views,
     archetypes: Arc<Registry>,
     clock: Arc<dyn Clock>,
-    holding: ActorRef<Msg>,
+    holding: ActorRef<PeerClientMsg>,
     meters: Meters,
 }
 
@@ -118,10 +118,10 @@ impl PeerClient {
         views.clone().follow(system, Placement::Thread(0), "views", move |view| {
             connected.keep(|address| view.member(address).is_some());
             // If the retry queue is restarting, it has no calls to resume.
-            let _ = told.tell(Msg::ViewChanged);
+            let _ = told.tell(PeerClientMsg::ViewChanged);
         });
         let clock = Arc::clone(system.clock());
-        Self(Arc::new(Inner { peers, views, archetypes, clock, holding, meters: Meters::new() }))
+        Self(Arc::new(PeerClientInner { peers, views, archetypes, clock, holding, meters: Meters::new() }))
     }
 
     /// The membership view.
@@ -134,16 +134,16 @@ impl PeerClient {
     }
 
     /// The route to an owner that is not loaded on this node. `place` is its assigned location.
-    pub fn elsewhere<M>(place: Place) -> Route<M> {
+    pub fn elsewhere<M>(place: Assignment) -> Route<M> {
         match place {
-            Place::There(owner) => Route::There(owner),
+            Assignment::There(owner) => Route::There(owner),
             // The owner is assigned to this node but has not started yet.
-            Place::Here | Place::Nowhere => Route::Nowhere,
+            Assignment::Here | Assignment::Nowhere => Route::Nowhere,
         }
     }
 
-    fn forward<D: Destination>(&self, call: NotHere<D>, call_progress: CallProgress) {
-        let NotHere { to, call, owner } = call;
+    fn forward<D: Destination>(&self, call: UnownedCall<D>, call_progress: CallProgress) {
+        let UnownedCall { to, call, owner } = call;
         match owner {
             Some(owner) => self.send(&owner.address, to, call, call_progress),
             None => self.hold(to, call, call_progress),
@@ -199,7 +199,9 @@ impl PeerClient {
             Resume::Again => {}
             Resume::GiveUp => call.refuse(to.nobody()),
         });
-        if let Err(Gone(Msg::Hold(held))) = self.0.holding.tell(Msg::Hold(Held { at, resume })) {
+        if let Err(Gone(PeerClientMsg::Hold(held))) =
+            self.0.holding.tell(PeerClientMsg::Hold(QueuedRetry { at, resume }))
+        {
             (held.resume)(Resume::GiveUp);
         }
     }
@@ -219,34 +221,34 @@ struct PendingCall<D: Destination> {
 }
 
 impl<D: Destination> SentCall for PendingCall<D> {
-    fn end(self: Box<Self>, end: End) {
+    fn end(self: Box<Self>, end: CallEnd) {
         let Self { peer_client, to, packed, operation, mut asking, repeats, mut call_progress, codec } = *self;
         let took = peer_client.0.clock.now().since(codec.now);
-        peer_client.0.meters.ended::<D::Calls>(operation, took, !matches!(&end, End::Answered(Ok(_), _)));
+        peer_client.0.meters.ended::<D::Calls>(operation, took, !matches!(&end, CallEnd::Answered(Ok(_), _)));
         match &end {
-            End::Answered(Ok(_), _) => {}
-            End::Answered(Err(error), _) => asking.fail(error),
-            End::NotTaken(_) => asking.fail_with("it is not the owner"),
-            End::Unreached => asking.fail_with("it was not reached"),
-            End::Unknown => asking.fail_with("the connection broke"),
+            CallEnd::Answered(Ok(_), _) => {}
+            CallEnd::Answered(Err(error), _) => asking.fail(error),
+            CallEnd::NotTaken(_) => asking.fail_with("it is not the owner"),
+            CallEnd::Unreached => asking.fail_with("it was not reached"),
+            CallEnd::Unknown => asking.fail_with("the connection broke"),
         }
         drop(asking);
         let refuse =
             |packed: Packed<D::Calls>, error| packed.remote_caller.answer(Err(error), Delivery::untracked(), &codec);
-        let may_have_counted = matches!(end, End::Unknown);
+        let may_have_counted = matches!(end, CallEnd::Unknown);
         let owner = match end {
-            End::Answered(answer, delivery) => return packed.remote_caller.answer(answer, delivery, &codec),
-            End::Unknown if !repeats || call_progress.repeats >= REPEATS_MAX => {
+            CallEnd::Answered(answer, delivery) => return packed.remote_caller.answer(answer, delivery, &codec),
+            CallEnd::Unknown if !repeats || call_progress.repeats >= REPEATS_MAX => {
                 return refuse(packed, connection_broke());
             }
-            End::Unknown => {
+            CallEnd::Unknown => {
                 // Reset the retry deadline, because the call may have been in flight for a long time.
                 call_progress = CallProgress { repeats: call_progress.repeats + 1, ..CallProgress::default() };
                 None
             }
-            End::Unreached => None,
-            End::NotTaken(_) if call_progress.redirects >= REDIRECTS_MAX => return refuse(packed, to.nobody()),
-            End::NotTaken(owner) => {
+            CallEnd::Unreached => None,
+            CallEnd::NotTaken(_) if call_progress.redirects >= REDIRECTS_MAX => return refuse(packed, to.nobody()),
+            CallEnd::NotTaken(owner) => {
                 call_progress.redirects += 1;
                 // Follow the first redirect immediately. Further ones mean that views differ, so back off.
                 owner.filter(|owner| call_progress.redirects == 1 && owner != peer_client.0.peers.me())
@@ -274,13 +276,13 @@ enum Resume {
     GiveUp,
 }
 
-struct Held {
+struct QueuedRetry {
     at: Timestamp,
     resume: Box<dyn FnOnce(Resume) + Send>,
 }
 
-enum Msg {
-    Hold(Held),
+enum PeerClientMsg {
+    Hold(QueuedRetry),
     ViewChanged,
 }
 
@@ -288,7 +290,7 @@ enum Msg {
 #[derive(Default)]
 struct RetryQueue {
     /// Ordered by retry time, then by arrival.
-    held: BTreeMap<(Timestamp, u64), Held>,
+    held: BTreeMap<(Timestamp, u64), QueuedRetry>,
     count: u64,
 }
 
@@ -308,17 +310,17 @@ impl RetryQueue {
 }
 
 impl Actor for RetryQueue {
-    type Msg = Msg;
+    type Msg = PeerClientMsg;
     const KIND: &'static str = "held_calls";
 
-    fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
+    fn handle(&mut self, msg: PeerClientMsg, ctx: &mut Ctx<Self>) {
         match msg {
-            Msg::Hold(held) if self.held.len() >= HELD_MAX => (held.resume)(Resume::GiveUp),
-            Msg::Hold(held) => {
+            PeerClientMsg::Hold(held) if self.held.len() >= HELD_MAX => (held.resume)(Resume::GiveUp),
+            PeerClientMsg::Hold(held) => {
                 self.count += 1;
                 self.held.insert((held.at, self.count), held);
             }
-            Msg::ViewChanged => self.resume(Timestamp::MAX),
+            PeerClientMsg::ViewChanged => self.resume(Timestamp::MAX),
         }
         self.arm(ctx);
     }

@@ -37,7 +37,7 @@ impl<M> From<Option<Recipient<M>>> for Route<M> {
 
 /// The node to which the membership view assigns an owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Assignment {
     /// On this node.
     Here,
     /// On another node.
@@ -46,22 +46,22 @@ pub enum Place {
     Nowhere,
 }
 
-fn place(view: &View, owner: Option<&Arc<Member>>) -> Place {
+fn place(view: &View, owner: Option<&Arc<Member>>) -> Assignment {
     match owner {
-        Some(owner) if view.is_me(owner) => Place::Here,
-        Some(owner) => Place::There(Arc::clone(owner)),
-        None => Place::Nowhere,
+        Some(owner) if view.is_me(owner) => Assignment::Here,
+        Some(owner) => Assignment::There(Arc::clone(owner)),
+        None => Assignment::Nowhere,
     }
 }
 
 /// The placement of a history shard.
-pub fn shard_place(view: &View, shard: ShardId) -> Place {
+pub fn shard_place(view: &View, shard: ShardId) -> Assignment {
     place(view, view.shard_owner(shard))
 }
 
 /// The placement of a task queue partition. A queue's partitions are spread round-robin over the nodes. The workflow
 /// and activity queues of one name are placed independently.
-pub fn queue_place(view: &View, queue: &QueueName) -> Place {
+pub fn queue_place(view: &View, queue: &QueueName) -> Assignment {
     let kind = match queue.kind {
         QueueKind::Normal => 0,
         QueueKind::Sticky => 1,
@@ -75,11 +75,11 @@ pub fn queue_place(view: &View, queue: &QueueName) -> Place {
 }
 
 /// The placement of a namespace's worker registry.
-pub fn workers_place(view: &View, namespace_id: &NamespaceId) -> Place {
+pub fn workers_place(view: &View, namespace_id: &NamespaceId) -> Assignment {
     place(view, view.owner(Service::Matching, namespace_id.as_str().as_bytes()))
 }
 
 /// The placement of a namespace's owner. It is keyed by name, so a namespace has an owner before it exists.
-pub fn namespace_place(view: &View, name: &str) -> Place {
+pub fn namespace_place(view: &View, name: &str) -> Assignment {
     place(view, view.owner(Service::Frontend, name.as_bytes()))
 }

@@ -11,7 +11,7 @@ use crate::{
     host::Envelope,
     io::IoScope,
     panic_text,
-    slot::{Life, Slot},
+    slot::{MailboxSender, Slot},
     timer::Timer,
     turns,
 };
@@ -19,7 +19,7 @@ use crate::{
 /// Gives the handlers of one incarnation access to the clock, the timer, IO and the actor system.
 pub struct Ctx<A: Actor> {
     pub(crate) slot: Arc<Slot<A>>,
-    pub(crate) life: Arc<Life<A>>,
+    pub(crate) life: Arc<MailboxSender<A>>,
     /// Messages counted by the gate that are being handled now: one inside `handle`, none elsewhere.
     pub(crate) handling: usize,
     system: ActorSystem,
@@ -35,7 +35,7 @@ impl<A: Actor> std::fmt::Debug for Ctx<A> {
 }
 
 impl<A: Actor> Ctx<A> {
-    pub(crate) fn new(slot: Arc<Slot<A>>, life: Arc<Life<A>>, system: ActorSystem, thread: usize) -> Self {
+    pub(crate) fn new(slot: Arc<Slot<A>>, life: Arc<MailboxSender<A>>, system: ActorSystem, thread: usize) -> Self {
         Self { slot, life, handling: 0, system, thread, timer: None, io: Rc::default() }
     }
 

@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// Both live in one word so that "closed and empty" is one atomic fact: it becomes true once, and the
 /// actor ends exactly then, with no accepted message left behind.
 #[derive(Debug, Default)]
-pub(crate) struct Gate(AtomicUsize);
+pub(crate) struct MailboxGate(AtomicUsize);
 
 const CLOSED: usize = 1;
 const ONE: usize = 2;
 
-impl Gate {
+impl MailboxGate {
     /// Accepts a message, unless the gate is closed.
     pub(crate) fn enter(&self) -> bool {
         self.0
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn closes_and_empties_once() {
-        let gate = Gate::default();
+        let gate = MailboxGate::default();
         assert!(gate.enter());
         assert!(!gate.close_at(0));
         assert!(gate.close_at(1));

@@ -38,27 +38,27 @@ impl<M> actix::Message for Envelope<M> {
 
 /// How an incarnation ended.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum ActorExit {
     Stopped,
     Failed(String),
 }
 
-pub(crate) struct Host<A: Actor> {
+pub(crate) struct ActorHost<A: Actor> {
     /// Boxed so that the host is `Unpin`, as actix wants, whatever the actor is.
     actor: Option<Box<A>>,
     ctx: Ctx<A>,
-    end: Rc<Cell<Option<End>>>,
+    end: Rc<Cell<Option<ActorExit>>>,
     drain_asked: bool,
     handled: u32,
-    meter: Meter,
+    meter: ActorMetrics,
     /// In a simulation, decides when to inject a panic.
     turns: Option<Turns>,
 }
 
-impl<A: Actor> Host<A> {
-    pub(crate) fn new(actor: Box<A>, ctx: Ctx<A>, end: Rc<Cell<Option<End>>>) -> Self {
+impl<A: Actor> ActorHost<A> {
+    pub(crate) fn new(actor: Box<A>, ctx: Ctx<A>, end: Rc<Cell<Option<ActorExit>>>) -> Self {
         let turns = ctx.system().turns().cloned();
-        Self { actor: Some(actor), ctx, end, drain_asked: false, handled: 0, meter: Meter::new(A::KIND), turns }
+        Self { actor: Some(actor), ctx, end, drain_asked: false, handled: 0, meter: ActorMetrics::new(A::KIND), turns }
     }
 
     /// Runs the actor's `started`. Returns false if that ended the incarnation.
@@ -111,13 +111,13 @@ impl<A: Actor> Host<A> {
     fn settle(&mut self, ran: Result<(), String>) -> Option<()> {
         match ran {
             Ok(()) if !self.ctx.life.gate.is_finished() => return None,
-            Ok(()) => self.finish(End::Stopped),
-            Err(reason) => self.finish(End::Failed(reason)),
+            Ok(()) => self.finish(ActorExit::Stopped),
+            Err(reason) => self.finish(ActorExit::Failed(reason)),
         }
         Some(())
     }
 
-    fn finish(&mut self, end: End) {
+    fn finish(&mut self, end: ActorExit) {
         self.ctx.close();
         let actor = self.actor.take();
         if catch_unwind(AssertUnwindSafe(|| drop(actor))).is_err() {
@@ -127,16 +127,16 @@ impl<A: Actor> Host<A> {
     }
 }
 
-impl<A: Actor> actix::Actor for Host<A> {
+impl<A: Actor> actix::Actor for ActorHost<A> {
     type Context = actix::Context<Self>;
 }
 
-impl<A: Actor> actix::Handler<Envelope<A::Msg>> for Host<A> {
+impl<A: Actor> actix::Handler<Envelope<A::Msg>> for ActorHost<A> {
     type Result = ();
 
     fn handle(&mut self, envelope: Envelope<A::Msg>, context: &mut actix::Context<Self>) {
         let ended = if self.ctx.slot.is_killed() {
-            self.finish(End::Stopped);
+            self.finish(ActorExit::Stopped);
             true
         } else {
             let ran = match envelope {
@@ -155,12 +155,12 @@ impl<A: Actor> actix::Handler<Envelope<A::Msg>> for Host<A> {
         if ended {
             context.terminate();
         } else if self.handled.is_multiple_of(MESSAGES_PER_TURN) && self.handled > 0 {
-            context.wait(Turn::default().into_actor(self));
+            context.wait(YieldOnce::default().into_actor(self));
         }
     }
 }
 
-impl<A: Actor> Drop for Host<A> {
+impl<A: Actor> Drop for ActorHost<A> {
     fn drop(&mut self) {
         // Reached with a live actor only when its thread is torn down.
         self.ctx.close();
@@ -170,9 +170,9 @@ impl<A: Actor> Drop for Host<A> {
 
 /// Yields to the executor once.
 #[derive(Default)]
-struct Turn(bool);
+struct YieldOnce(bool);
 
-impl Future for Turn {
+impl Future for YieldOnce {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Waking<'_>) -> Poll<()> {
@@ -185,14 +185,14 @@ impl Future for Turn {
 }
 
 /// An incarnation's contribution to the metrics of its kind.
-struct Meter {
+struct ActorMetrics {
     depth: Gauge,
     seconds: Histogram,
     /// What this incarnation has last added to the gauge, which sums over all actors of the kind.
     reported: usize,
 }
 
-impl Meter {
+impl ActorMetrics {
     fn new(kind: &'static str) -> Self {
         Self {
             depth: metrics::gauge!("actor_mailbox_depth", "kind" => kind),

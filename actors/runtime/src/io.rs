@@ -6,10 +6,10 @@ use tokio::task::JoinHandle;
 
 /// Holds the tasks of one incarnation so that they end with it. A slab: keys of finished tasks are reused.
 #[derive(Default)]
-pub(crate) struct IoScope(RefCell<Tasks>);
+pub(crate) struct IoScope(RefCell<IoTasks>);
 
 #[derive(Default)]
-struct Tasks {
+struct IoTasks {
     tasks: Vec<Option<JoinHandle<()>>>,
     free: Vec<usize>,
     in_flight: usize,

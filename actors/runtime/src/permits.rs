@@ -10,10 +10,10 @@ use std::{
 
 /// A named, non-blocking semaphore. Cheap to clone; clones share the count.
 #[derive(Clone)]
-pub struct Permits(Arc<Inner>);
+pub struct Permits(Arc<PermitsInner>);
 
 #[derive(Debug)]
-struct Inner {
+struct PermitsInner {
     name: &'static str,
     limit: AtomicUsize,
     in_use: AtomicUsize,
@@ -22,7 +22,7 @@ struct Inner {
 impl Permits {
     /// Allows at most `limit` permits at a time. `name` labels the metric that counts rejections.
     pub fn new(name: &'static str, limit: usize) -> Self {
-        Self(Arc::new(Inner { name, limit: AtomicUsize::new(limit), in_use: AtomicUsize::new(0) }))
+        Self(Arc::new(PermitsInner { name, limit: AtomicUsize::new(limit), in_use: AtomicUsize::new(0) }))
     }
 
     /// Acquires a permit. `None` means the limit is reached, and the caller should get `RESOURCE_EXHAUSTED`.
@@ -75,7 +75,7 @@ impl fmt::Debug for Permits {
 
 /// One permit, released on drop. It moves with the work that it admits.
 #[must_use = "a permit that is dropped at once admits nothing"]
-pub struct Permit(Arc<Inner>);
+pub struct Permit(Arc<PermitsInner>);
 
 impl fmt::Debug for Permit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -93,7 +93,7 @@ impl Drop for Permit {
 #[derive(Debug)]
 #[must_use = "a permit that is dropped at once admits nothing"]
 pub struct PermitMany {
-    of: Arc<Inner>,
+    of: Arc<PermitsInner>,
     count: usize,
 }
 

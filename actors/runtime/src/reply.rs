@@ -27,14 +27,14 @@ impl std::error::Error for ReplyDropped {}
 /// The sending half of a one-shot response channel, carried in the request message. Dropping it without a response
 /// notifies the caller.
 pub struct Reply<T> {
-    route: Option<Route<T>>,
+    route: Option<ReplyTarget<T>>,
 }
 
-enum Route<T> {
-    Channel(Arc<Mutex<State<T>>>),
+enum ReplyTarget<T> {
+    Channel(Arc<Mutex<ChannelState<T>>>),
     Callback(Box<dyn FnOnce(Option<T>) + Send>),
     Through(Box<Through<T>>),
-    Watched(Box<Watched<T>>),
+    Watched(Box<ObservedReply<T>>),
 }
 
 /// See [`Reply::through`].
@@ -44,15 +44,15 @@ struct Through<T> {
 }
 
 /// Observes a response; `None` if the reply was dropped.
-type Seen<T> = Box<dyn FnOnce(Option<&mut T>) + Send>;
+type ReplyObserver<T> = Box<dyn FnOnce(Option<&mut T>) + Send>;
 
 /// See [`Reply::watched`].
-struct Watched<T> {
-    seen: Seen<T>,
+struct ObservedReply<T> {
+    seen: ReplyObserver<T>,
     reply: Reply<T>,
 }
 
-enum State<T> {
+enum ChannelState<T> {
     Open {
         waker: Option<Waker>,
         on_closed: Option<Box<dyn FnOnce() + Send>>,
@@ -129,14 +129,14 @@ impl fmt::Debug for Delivery {
 impl<T> Reply<T> {
     /// Creates a reply and the future of its response. Dropping the future cancels the request.
     pub fn channel() -> (Self, Answer<T>) {
-        let state = Arc::new(Mutex::new(State::Open { waker: None, on_closed: None, hurried: false }));
-        (Self { route: Some(Route::Channel(Arc::clone(&state))) }, Answer { state })
+        let state = Arc::new(Mutex::new(ChannelState::Open { waker: None, on_closed: None, hurried: false }));
+        (Self { route: Some(ReplyTarget::Channel(Arc::clone(&state))) }, Answer { state })
     }
 
     /// A reply that calls `answered`, on the answering thread, with the answer or with `None` when it is
     /// dropped unanswered. Never [`Reply::is_closed`].
     pub fn callback(answered: impl FnOnce(Option<T>) + Send + 'static) -> Self {
-        Self { route: Some(Route::Callback(Box::new(answered))) }
+        Self { route: Some(ReplyTarget::Callback(Box::new(answered))) }
     }
 
     /// Intercepts the response. `taker` runs on the responding thread and receives the response and the reply that
@@ -144,10 +144,10 @@ impl<T> Reply<T> {
     #[must_use]
     pub fn through(mut self, taker: impl FnOnce(Self, T, Delivery) + Send + 'static) -> Self {
         let reply = match self.route.take() {
-            Some(Route::Through(before)) => before.reply,
+            Some(ReplyTarget::Through(before)) => before.reply,
             route => Self { route },
         };
-        Self { route: Some(Route::Through(Box::new(Through { taker: Box::new(taker), reply }))) }
+        Self { route: Some(ReplyTarget::Through(Box::new(Through { taker: Box::new(taker), reply }))) }
     }
 
     /// Lets `seen` observe or modify the response that the caller receives. It runs on the responding thread, and gets
@@ -156,11 +156,11 @@ impl<T> Reply<T> {
     pub fn watched(mut self, seen: impl FnOnce(Option<&mut T>) + Send + 'static) -> Self {
         let route = match self.route.take() {
             // Keep the interceptor outermost, so that it can still be replaced.
-            Some(Route::Through(through)) => {
+            Some(ReplyTarget::Through(through)) => {
                 let Through { taker, reply } = *through;
-                Route::Through(Box::new(Through { taker, reply: reply.watched(seen) }))
+                ReplyTarget::Through(Box::new(Through { taker, reply: reply.watched(seen) }))
             }
-            route => Route::Watched(Box::new(Watched { seen: Box::new(seen), reply: Self { route } })),
+            route => ReplyTarget::Watched(Box::new(ObservedReply { seen: Box::new(seen), reply: Self { route } })),
         };
         Self { route: Some(route) }
     }
@@ -198,10 +198,10 @@ impl<T> Reply<T> {
     /// Returns true if the caller has stopped waiting.
     pub fn is_closed(&self) -> bool {
         match &self.route {
-            Some(Route::Channel(state)) => matches!(*lock(state), State::Closed),
-            Some(Route::Through(through)) => through.reply.is_closed(),
-            Some(Route::Watched(watched)) => watched.reply.is_closed(),
-            Some(Route::Callback(_)) | None => false,
+            Some(ReplyTarget::Channel(state)) => matches!(*lock(state), ChannelState::Closed),
+            Some(ReplyTarget::Through(through)) => through.reply.is_closed(),
+            Some(ReplyTarget::Watched(watched)) => watched.reply.is_closed(),
+            Some(ReplyTarget::Callback(_)) | None => false,
         }
     }
 
@@ -210,32 +210,32 @@ impl<T> Reply<T> {
     /// tells an actor to drop the request. A second call replaces the first callback.
     pub fn on_closed(&self, told: impl FnOnce() + Send + 'static) {
         let state = match &self.route {
-            Some(Route::Channel(state)) => state,
-            Some(Route::Through(through)) => return through.reply.on_closed(told),
-            Some(Route::Watched(watched)) => return watched.reply.on_closed(told),
-            Some(Route::Callback(_)) | None => return,
+            Some(ReplyTarget::Channel(state)) => state,
+            Some(ReplyTarget::Through(through)) => return through.reply.on_closed(told),
+            Some(ReplyTarget::Watched(watched)) => return watched.reply.on_closed(told),
+            Some(ReplyTarget::Callback(_)) | None => return,
         };
         match &mut *lock(state) {
-            State::Open { on_closed, hurried: false, .. } => {
+            ChannelState::Open { on_closed, hurried: false, .. } => {
                 *on_closed = Some(Box::new(told));
                 return;
             }
-            State::Answered(..) => return,
-            State::Open { hurried: true, .. } | State::Closed => {}
+            ChannelState::Answered(..) => return,
+            ChannelState::Open { hurried: true, .. } | ChannelState::Closed => {}
         }
         told();
     }
 }
 
-impl<T> Route<T> {
+impl<T> ReplyTarget<T> {
     /// Returns the response if the caller has stopped waiting.
     fn answer(self, mut answer: Option<T>, delivery: Delivery) -> Option<T> {
         match self {
             Self::Channel(state) => {
                 let mut guard = lock(&state);
-                match std::mem::replace(&mut *guard, State::Closed) {
-                    State::Open { waker, on_closed, .. } => {
-                        *guard = State::Answered(answer, delivery);
+                match std::mem::replace(&mut *guard, ChannelState::Closed) {
+                    ChannelState::Open { waker, on_closed, .. } => {
+                        *guard = ChannelState::Answered(answer, delivery);
                         // Both steps run foreign code, so release the lock first.
                         drop(guard);
                         drop(on_closed);
@@ -244,7 +244,7 @@ impl<T> Route<T> {
                         }
                         None
                     }
-                    State::Answered(..) | State::Closed => {
+                    ChannelState::Answered(..) | ChannelState::Closed => {
                         drop(guard);
                         drop(delivery);
                         answer
@@ -262,7 +262,7 @@ impl<T> Route<T> {
                 }
             }
             Self::Watched(watched) => {
-                let Watched { seen, mut reply } = *watched;
+                let ObservedReply { seen, mut reply } = *watched;
                 seen(answer.as_mut());
                 match reply.route.take() {
                     Some(route) => route.answer(answer, delivery),
@@ -299,7 +299,7 @@ impl<T> fmt::Debug for Reply<T> {
 /// The future of an answer. See [`Reply::channel`].
 #[must_use = "dropping it tells the other side that nobody waits"]
 pub struct Answer<T> {
-    state: Arc<Mutex<State<T>>>,
+    state: Arc<Mutex<ChannelState<T>>>,
 }
 
 impl<T> Answer<T> {
@@ -313,11 +313,11 @@ impl<T> Answer<T> {
     /// respond immediately with what it has. The caller must still await the response.
     pub fn hurry(&self) {
         let told = match &mut *lock(&self.state) {
-            State::Open { on_closed, hurried, .. } => {
+            ChannelState::Open { on_closed, hurried, .. } => {
                 *hurried = true;
                 on_closed.take()
             }
-            State::Answered(..) | State::Closed => None,
+            ChannelState::Answered(..) | ChannelState::Closed => None,
         };
         if let Some(told) = told {
             told();
@@ -329,13 +329,13 @@ impl<T> Answer<T> {
         WithDelivery(self)
     }
 
-    fn take(state: &mut State<T>) -> Option<(Option<T>, Delivery)> {
-        if matches!(state, State::Open { .. }) {
+    fn take(state: &mut ChannelState<T>) -> Option<(Option<T>, Delivery)> {
+        if matches!(state, ChannelState::Open { .. }) {
             return None;
         }
-        match std::mem::replace(state, State::Closed) {
-            State::Answered(answer, delivery) => Some((answer, delivery)),
-            State::Open { .. } | State::Closed => Some((None, Delivery::untracked())),
+        match std::mem::replace(state, ChannelState::Closed) {
+            ChannelState::Answered(answer, delivery) => Some((answer, delivery)),
+            ChannelState::Open { .. } | ChannelState::Closed => Some((None, Delivery::untracked())),
         }
     }
 
@@ -347,15 +347,15 @@ impl<T> Answer<T> {
     fn poll_taken(&self, cx: &Context<'_>) -> Poll<(Option<T>, Delivery)> {
         let mut state = lock(&self.state);
         match &mut *state {
-            State::Open { waker: Some(waker), .. } => {
+            ChannelState::Open { waker: Some(waker), .. } => {
                 waker.clone_from(cx.waker());
                 Poll::Pending
             }
-            State::Open { waker, .. } => {
+            ChannelState::Open { waker, .. } => {
                 *waker = Some(cx.waker().clone());
                 Poll::Pending
             }
-            State::Answered(..) | State::Closed => match Self::take(&mut state) {
+            ChannelState::Answered(..) | ChannelState::Closed => match Self::take(&mut state) {
                 Some(taken) => Poll::Ready(taken),
                 None => Poll::Pending,
             },
@@ -393,14 +393,14 @@ impl<T> Future for WithDelivery<T> {
 
 impl<T> Drop for Answer<T> {
     fn drop(&mut self) {
-        let state = std::mem::replace(&mut *lock(&self.state), State::Closed);
+        let state = std::mem::replace(&mut *lock(&self.state), ChannelState::Closed);
         match state {
-            State::Open { on_closed: Some(told), .. } => told(),
-            State::Answered(answer, delivery) => {
+            ChannelState::Open { on_closed: Some(told), .. } => told(),
+            ChannelState::Answered(answer, delivery) => {
                 drop(answer);
                 drop(delivery);
             }
-            State::Open { on_closed: None, .. } | State::Closed => {}
+            ChannelState::Open { on_closed: None, .. } | ChannelState::Closed => {}
         }
     }
 }

@@ -8,35 +8,35 @@ use std::{
 use futures::future::AbortHandle;
 use tokio::sync::Notify;
 
-use crate::{lock, slot::Stop};
+use crate::{lock, slot::Stoppable};
 
 /// The actors and tasks of one system, in spawn order so that shutdown is deterministic. Locked only when one starts or
 /// ends.
 #[derive(Default)]
 pub(crate) struct Roster {
-    state: Mutex<State>,
+    state: Mutex<RosterState>,
     changed: Notify,
 }
 
 #[derive(Default)]
-struct State {
+struct RosterState {
     next_id: u64,
     /// No empty stage is kept.
-    stages: BTreeMap<u32, BTreeMap<u64, Arc<dyn Stop>>>,
+    stages: BTreeMap<u32, BTreeMap<u64, Arc<dyn Stoppable>>>,
     tasks: BTreeMap<u64, AbortHandle>,
     /// Nothing may be spawned in this stage and those above.
     closed_from: Option<u32>,
 }
 
 /// One actor's registration.
-pub(crate) struct Entry {
+pub(crate) struct Registration {
     roster: Arc<Roster>,
-    actor: Arc<dyn Stop>,
+    actor: Arc<dyn Stoppable>,
     stage: u32,
     id: u64,
 }
 
-impl Entry {
+impl Registration {
     pub(crate) fn name(&self) -> &str {
         self.actor.name()
     }
@@ -55,7 +55,7 @@ impl Entry {
 
 impl Roster {
     /// Registers an actor; `None` if its stage is being stopped.
-    pub(crate) fn enter(self: &Arc<Self>, stage: u32, actor: Arc<dyn Stop>) -> Option<Entry> {
+    pub(crate) fn enter(self: &Arc<Self>, stage: u32, actor: Arc<dyn Stoppable>) -> Option<Registration> {
         let mut state = lock(&self.state);
         if state.closed_from.is_some_and(|closed| stage >= closed) {
             return None;
@@ -63,7 +63,7 @@ impl Roster {
         state.next_id += 1;
         let id = state.next_id;
         state.stages.entry(stage).or_default().insert(id, Arc::clone(&actor));
-        Some(Entry { roster: Arc::clone(self), actor, stage, id })
+        Some(Registration { roster: Arc::clone(self), actor, stage, id })
     }
 
     /// Registers a task; `None` if everything is being stopped.
@@ -95,7 +95,7 @@ impl Roster {
 
     /// Closes the highest stage that has actors and returns it with them. `None` when there are none: then
     /// everything is closed.
-    pub(crate) fn close_highest(&self) -> Option<(u32, Vec<Arc<dyn Stop>>)> {
+    pub(crate) fn close_highest(&self) -> Option<(u32, Vec<Arc<dyn Stoppable>>)> {
         let mut state = lock(&self.state);
         let highest = state.stages.last_key_value().map(|(stage, actors)| (*stage, actors.values().cloned().collect()));
         let from = highest.as_ref().map_or(0, |(stage, _)| *stage);
@@ -104,12 +104,12 @@ impl Roster {
     }
 
     /// The live actors of a stage.
-    pub(crate) fn members(&self, stage: u32) -> Vec<Arc<dyn Stop>> {
+    pub(crate) fn members(&self, stage: u32) -> Vec<Arc<dyn Stoppable>> {
         lock(&self.state).stages.get(&stage).map_or_else(Vec::new, |actors| actors.values().cloned().collect())
     }
 
     /// Closes every stage and returns the live actors, in shutdown order.
-    pub(crate) fn close_all(&self) -> Vec<Arc<dyn Stop>> {
+    pub(crate) fn close_all(&self) -> Vec<Arc<dyn Stoppable>> {
         let mut state = lock(&self.state);
         state.closed_from = Some(0);
         state.stages.values().rev().flat_map(|actors| actors.values().cloned()).collect()
@@ -121,7 +121,8 @@ impl Roster {
 
     /// Resolves when no actor is left in `stage` or, with `None`, in any stage.
     pub(crate) async fn emptied(&self, stage: Option<u32>) {
-        let empty = |state: &State| stage.map_or(state.stages.is_empty(), |stage| !state.stages.contains_key(&stage));
+        let empty =
+            |state: &RosterState| stage.map_or(state.stages.is_empty(), |stage| !state.stages.contains_key(&stage));
         self.until(empty).await;
     }
 
@@ -130,7 +131,7 @@ impl Roster {
         self.until(|state| state.tasks.is_empty()).await;
     }
 
-    async fn until(&self, reached: impl Fn(&State) -> bool) {
+    async fn until(&self, reached: impl Fn(&RosterState) -> bool) {
         loop {
             let mut changed = std::pin::pin!(self.changed.notified());
             changed.as_mut().enable();

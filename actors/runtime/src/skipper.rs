@@ -25,9 +25,9 @@ const LONGEST_SLEEP: Duration = Duration::from_secs(600);
 ///
 /// [`Clock::now`] never jumps, so the server's own polls, leases and timeouts keep their real durations.
 #[derive(Clone)]
-pub struct TimeSkipper(Arc<Inner>);
+pub struct TimeSkipper(Arc<SkipperInner>);
 
-struct Inner {
+struct SkipperInner {
     clock: Arc<dyn Clock>,
     skipped: AtomicI64,
     machine: Mutex<TimeSkipping>,
@@ -40,7 +40,7 @@ struct Inner {
 impl TimeSkipper {
     /// Wraps `clock`. Time skipping starts once all `locks` initial locks are released.
     pub fn new(clock: Arc<dyn Clock>, locks: u64) -> Self {
-        Self(Arc::new(Inner {
+        Self(Arc::new(SkipperInner {
             clock,
             skipped: AtomicI64::new(0),
             machine: Mutex::new(TimeSkipping::new(locks)),

@@ -12,26 +12,26 @@ use tokio::sync::Notify;
 use crate::{
     Actor, Gone, Status,
     actor_ref::{Mail, Tell},
-    gate::Gate,
-    host::{Envelope, Host},
+    gate::MailboxGate,
+    host::{ActorHost, Envelope},
     latch::Latch,
 };
 
 /// The sending side of one incarnation's mailbox.
-pub(crate) struct Life<A: Actor> {
-    pub(crate) gate: Gate,
-    addr: Addr<Host<A>>,
+pub(crate) struct MailboxSender<A: Actor> {
+    pub(crate) gate: MailboxGate,
+    addr: Addr<ActorHost<A>>,
 }
 
 /// The receiving side of one incarnation's mailbox.
-pub(crate) type Messages<A> = channel::AddressReceiver<Host<A>>;
+pub(crate) type MailboxReceiver<A> = channel::AddressReceiver<ActorHost<A>>;
 
-impl<A: Actor> Life<A> {
-    pub(crate) fn new() -> (Arc<Self>, Messages<A>) {
+impl<A: Actor> MailboxSender<A> {
+    pub(crate) fn new() -> (Arc<Self>, MailboxReceiver<A>) {
         // Capacity 0 means unbounded in actix. With any other capacity, each clone of the address adds room for one
         // message and excess sends are rejected. Permits bound the load instead.
         let (sender, messages) = channel::channel(0);
-        (Arc::new(Self { gate: Gate::default(), addr: Addr::new(sender) }), messages)
+        (Arc::new(Self { gate: MailboxGate::default(), addr: Addr::new(sender) }), messages)
     }
 
     /// Delivers a message that the gate has counted.
@@ -60,7 +60,7 @@ impl<A: Actor> Life<A> {
     }
 }
 
-impl<A: Actor> Tell<A::Msg> for Life<A> {
+impl<A: Actor> Tell<A::Msg> for MailboxSender<A> {
     fn tell(&self, msg: A::Msg) -> Result<(), Gone<A::Msg>> {
         if self.gate.enter() { self.deliver(msg) } else { Err(Gone(msg)) }
     }
@@ -69,7 +69,7 @@ impl<A: Actor> Tell<A::Msg> for Life<A> {
 pub(crate) struct Slot<A: Actor> {
     name: String,
     /// The incarnation that is running; none during a backoff and after the end.
-    life: ArcSwapOption<Life<A>>,
+    life: ArcSwapOption<MailboxSender<A>>,
     /// How it ended; meaningful once `ended` is set.
     end: AtomicU8,
     ended: Arc<Latch>,
@@ -85,7 +85,7 @@ const STOPPED: u8 = 0;
 const ESCALATED: u8 = 1;
 
 impl<A: Actor> Slot<A> {
-    pub(crate) fn new(name: String, life: Arc<Life<A>>) -> Self {
+    pub(crate) fn new(name: String, life: Arc<MailboxSender<A>>) -> Self {
         Self {
             name,
             life: ArcSwapOption::new(Some(life)),
@@ -99,7 +99,7 @@ impl<A: Actor> Slot<A> {
     }
 
     /// Opens the slot for a new incarnation.
-    pub(crate) fn open(&self, life: &Arc<Life<A>>) {
+    pub(crate) fn open(&self, life: &Arc<MailboxSender<A>>) {
         self.life.store(Some(Arc::clone(life)));
         // A drain requested during the backoff had no incarnation to go to.
         if self.is_draining() {
@@ -199,14 +199,14 @@ impl<A: Actor> Mail<A::Msg> for Slot<A> {
 }
 
 /// The type-erased interface through which shutdown stops an actor.
-pub(crate) trait Stop: Send + Sync {
+pub(crate) trait Stoppable: Send + Sync {
     fn name(&self) -> &str;
     fn drain(&self);
     /// Ends the actor before its next message, whatever it waits for.
     fn kill(&self);
 }
 
-impl<A: Actor> Stop for Slot<A> {
+impl<A: Actor> Stoppable for Slot<A> {
     fn name(&self) -> &str {
         &self.name
     }

@@ -14,10 +14,10 @@ use tokio::time::{Instant, timeout};
 
 use crate::{
     Actor, ActorSystem, Ctx,
-    host::{End, Host},
+    host::{ActorExit, ActorHost},
     panic_text,
-    roster::Entry,
-    slot::{Life, Messages, Slot},
+    roster::Registration,
+    slot::{MailboxReceiver, MailboxSender, Slot},
 };
 
 /// How an actor that panicked is restarted.
@@ -124,7 +124,7 @@ pub(crate) struct Supervised<A: Actor, F> {
     pub(crate) on_escalate: Arc<dyn Fn(Escalation) + Send + Sync>,
     pub(crate) system: ActorSystem,
     pub(crate) thread: usize,
-    pub(crate) entry: Entry,
+    pub(crate) entry: Registration,
 }
 
 impl<A: Actor, F> Drop for Supervised<A, F> {
@@ -136,8 +136,11 @@ impl<A: Actor, F> Drop for Supervised<A, F> {
 }
 
 /// Runs one incarnation after the other until the actor ends.
-pub(crate) async fn supervise<A, F>(mut charge: Supervised<A, F>, life: Arc<Life<A>>, messages: Messages<A>)
-where
+pub(crate) async fn supervise<A, F>(
+    mut charge: Supervised<A, F>,
+    life: Arc<MailboxSender<A>>,
+    messages: MailboxReceiver<A>,
+) where
     A: Actor,
     F: FnMut() -> A,
 {
@@ -147,8 +150,8 @@ where
         let end = live(&mut charge, next.take()).await;
         charge.slot.shut();
         let reason = match end {
-            End::Stopped => return,
-            End::Failed(reason) => reason,
+            ActorExit::Stopped => return,
+            ActorExit::Failed(reason) => reason,
         };
         let name = charge.entry.name();
         let Some(backoff) = charge.restart.next(&mut restarts, Instant::now()) else {
@@ -172,27 +175,30 @@ where
 }
 
 /// Runs one incarnation. The first uses the mailbox created at spawn; each later one gets a new mailbox.
-async fn live<A, F>(charge: &mut Supervised<A, F>, given: Option<(Arc<Life<A>>, Messages<A>)>) -> End
+async fn live<A, F>(
+    charge: &mut Supervised<A, F>,
+    given: Option<(Arc<MailboxSender<A>>, MailboxReceiver<A>)>,
+) -> ActorExit
 where
     A: Actor,
     F: FnMut() -> A,
 {
     let actor = match catch_unwind(AssertUnwindSafe(&mut charge.factory)) {
         Ok(actor) => Box::new(actor),
-        Err(panic) => return End::Failed(panic_text(panic.as_ref())),
+        Err(panic) => return ActorExit::Failed(panic_text(panic.as_ref())),
     };
     let (life, messages) = given.unwrap_or_else(|| {
-        let (life, messages) = Life::new();
+        let (life, messages) = MailboxSender::new();
         charge.slot.open(&life);
         (life, messages)
     });
     let end = Rc::new(Cell::new(None));
     let ctx = Ctx::new(Arc::clone(&charge.slot), life, charge.system.clone(), charge.thread);
-    let mut host = Host::new(actor, ctx, Rc::clone(&end));
+    let mut host = ActorHost::new(actor, ctx, Rc::clone(&end));
     if host.start() {
         actix::Context::with_receiver(messages).into_future(host).await;
     }
-    end.take().unwrap_or(End::Stopped)
+    end.take().unwrap_or(ActorExit::Stopped)
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use crate::{
     latch::Latch,
     lock,
     roster::Roster,
-    slot::{Life, Slot},
+    slot::{MailboxSender, Slot},
     supervision::{Supervised, supervise},
     task,
     threads::Threads,
@@ -34,7 +34,7 @@ const GRACE: Duration = Duration::from_secs(1);
 const TASKS_GRACE: Duration = Duration::from_secs(1);
 
 /// A closure to run on an actor thread. It must only spawn.
-pub(crate) type Job = Box<dyn FnOnce() + Send>;
+pub(crate) type ThreadJob = Box<dyn FnOnce() + Send>;
 
 /// Which thread an actor lives on. It stays there for its life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,11 +49,11 @@ pub enum Placement {
 ///
 /// A threaded system runs until [`ActorSystem::shutdown`], because its actors keep it alive.
 #[derive(Clone)]
-pub struct ActorSystem(Arc<Inner>);
+pub struct ActorSystem(Arc<SystemInner>);
 
-struct Inner {
+struct SystemInner {
     clock: Arc<dyn Clock>,
-    workers: Vec<Worker>,
+    workers: Vec<ActorThread>,
     roster: Arc<Roster>,
     stopping: Arc<Latch>,
     threads: Mutex<Option<Threads>>,
@@ -61,14 +61,14 @@ struct Inner {
     violations: Violations,
 }
 
-enum Worker {
+enum ActorThread {
     Arbiter(ArbiterHandle),
-    Local(mpsc::UnboundedSender<Job>),
+    Local(mpsc::UnboundedSender<ThreadJob>),
 }
 
-impl Worker {
+impl ActorThread {
     /// A job that cannot run is dropped, which marks its actor or task as ended.
-    fn run(&self, job: Job) {
+    fn run(&self, job: ThreadJob) {
         match self {
             Self::Arbiter(arbiter) => {
                 arbiter.spawn_fn(job);
@@ -98,7 +98,7 @@ impl ActorSystem {
     /// The operating system refuses a thread or a runtime.
     pub fn threads(count: usize, clock: Arc<dyn Clock>) -> io::Result<Self> {
         let (threads, arbiters) = Threads::start(count.max(1))?;
-        Ok(Self::new(clock, arbiters.into_iter().map(Worker::Arbiter).collect(), Some(threads), None))
+        Ok(Self::new(clock, arbiters.into_iter().map(ActorThread::Arbiter).collect(), Some(threads), None))
     }
 
     /// For tests: everything on the current `LocalSet`, on which this must be called, in
@@ -114,19 +114,19 @@ impl ActorSystem {
     }
 
     fn here(clock: Arc<dyn Clock>, turns: Option<Turns>) -> Self {
-        let (sender, mut jobs) = mpsc::unbounded_channel::<Job>();
+        let (sender, mut jobs) = mpsc::unbounded_channel::<ThreadJob>();
         tokio::task::spawn_local(async move {
             while let Some(job) = jobs.recv().await {
                 job();
             }
         });
-        Self::new(clock, vec![Worker::Local(sender)], None, turns)
+        Self::new(clock, vec![ActorThread::Local(sender)], None, turns)
     }
 
-    fn new(clock: Arc<dyn Clock>, workers: Vec<Worker>, threads: Option<Threads>, turns: Option<Turns>) -> Self {
+    fn new(clock: Arc<dyn Clock>, workers: Vec<ActorThread>, threads: Option<Threads>, turns: Option<Turns>) -> Self {
         let threads = Mutex::new(threads);
         let (roster, stopping, violations) = (Arc::default(), Arc::default(), Violations::default());
-        Self(Arc::new(Inner { clock, workers, roster, stopping, threads, turns, violations }))
+        Self(Arc::new(SystemInner { clock, workers, roster, stopping, threads, turns, violations }))
     }
 
     /// The system's clock.
@@ -177,7 +177,7 @@ impl ActorSystem {
         F: FnMut() -> A + Send + 'static,
     {
         let Supervision { name, stage, restart, on_escalate } = supervision;
-        let (life, messages) = Life::new();
+        let (life, messages) = MailboxSender::new();
         let slot = Arc::new(Slot::<A>::new(name, Arc::clone(&life)));
         let actor = ActorRef::new(Arc::clone(&slot) as _);
         let Some(entry) = self.0.roster.enter(stage, Arc::clone(&slot) as _) else {

@@ -39,13 +39,13 @@ impl Task {
 }
 
 /// Deregisters the task and wakes its waiters on drop, however the task ends.
-struct Finish {
+struct TaskGuard {
     roster: Arc<Roster>,
     id: Option<u64>,
     finished: Arc<Latch>,
 }
 
-impl Drop for Finish {
+impl Drop for TaskGuard {
     fn drop(&mut self) {
         if let Some(id) = self.id {
             self.roster.leave_task(id);
@@ -60,7 +60,7 @@ pub(crate) fn prepare<F, Fut>(
     turns: Option<Turns>,
     name: String,
     make: F,
-) -> (Task, Option<crate::system::Job>)
+) -> (Task, Option<crate::system::ThreadJob>)
 where
     F: FnOnce() -> Fut + Send + 'static,
     Fut: Future<Output = ()> + 'static,
@@ -68,8 +68,8 @@ where
     let finished = Arc::<Latch>::default();
     let (abort, registration) = AbortHandle::new_pair();
     let id = roster.enter_task(abort.clone());
-    let finish = Finish { roster: Arc::clone(roster), id, finished: Arc::clone(&finished) };
-    let job = id.map(|_| -> crate::system::Job {
+    let finish = TaskGuard { roster: Arc::clone(roster), id, finished: Arc::clone(&finished) };
+    let job = id.map(|_| -> crate::system::ThreadJob {
         Box::new(move || {
             turns::spawn_local(turns.as_ref(), async move {
                 let _finish = finish;

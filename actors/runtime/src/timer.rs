@@ -26,12 +26,12 @@ const LONGEST_SLEEP: Duration = Duration::from_secs(600);
 const SHORTEST_SLEEP: Duration = Duration::from_millis(1);
 
 pub(crate) struct Timer {
-    state: Rc<State>,
+    state: Rc<TimerState>,
     task: JoinHandle<()>,
 }
 
 #[derive(Default)]
-struct State {
+struct TimerState {
     due: Cell<Option<Timestamp>>,
     /// The deadline of the task's current sleep. The task wakes no later than this.
     asleep_until: Cell<Option<Timestamp>>,
@@ -43,7 +43,7 @@ struct State {
 impl Timer {
     /// `fire` is called each time the timer comes due.
     pub(crate) fn new(turns: Option<&Turns>, clock: Arc<dyn Clock>, fire: impl Fn() + 'static) -> Self {
-        let state = Rc::<State>::default();
+        let state = Rc::<TimerState>::default();
         let task = turns::spawn_local(turns, run(Rc::clone(&state), clock, fire));
         Self { state, task }
     }
@@ -83,7 +83,7 @@ impl Drop for Timer {
     }
 }
 
-async fn run(state: Rc<State>, clock: Arc<dyn Clock>, fire: impl Fn()) {
+async fn run(state: Rc<TimerState>, clock: Arc<dyn Clock>, fire: impl Fn()) {
     let mut nap = pin!(sleep(Duration::ZERO));
     loop {
         poll_fn(|cx| {

@@ -22,10 +22,10 @@ const NEVER: u64 = u64::MAX;
 /// The seeded scheduler of a simulated system: a runnable task may yield to others first. Cheap to clone; clones share
 /// the random sequence.
 #[derive(Clone, Debug)]
-pub struct Turns(Arc<Inner>);
+pub struct Turns(Arc<TurnsInner>);
 
 #[derive(Debug)]
-struct Inner {
+struct TurnsInner {
     seed: AtomicU64,
     /// Messages until an actor panics.
     panics_after: AtomicU64,
@@ -34,7 +34,7 @@ struct Inner {
 impl Turns {
     /// Creates a scheduler. For the same tasks, `seed` fully determines the order.
     pub fn new(seed: u64) -> Self {
-        Self(Arc::new(Inner { seed: AtomicU64::new(seed), panics_after: AtomicU64::new(NEVER) }))
+        Self(Arc::new(TurnsInner { seed: AtomicU64::new(seed), panics_after: AtomicU64::new(NEVER) }))
     }
 
     /// Injects a panic: after `messages` more messages in the whole system, the actor that gets the next one panics.

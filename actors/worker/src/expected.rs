@@ -2,7 +2,7 @@
 
 use perdure_execution::{
     archetype::Registry,
-    audit::{self, Expected, Problem},
+    audit::{self, Expected, Inconsistency},
 };
 use perdure_kernel::{
     ExecutionKey, VisibilityRecord,
@@ -18,7 +18,7 @@ pub(crate) async fn expected(
     archetypes: &Registry,
     key: &ExecutionKey,
     run: StoredExecution,
-) -> StoreResult<Result<Expected, Problem>> {
+) -> StoreResult<Result<Expected, Inconsistency>> {
     let items = run.items.into_iter().map(|(item, bytes)| ((item.kind, item.name), bytes)).collect();
     let mut expected = audit::expect(archetypes, key, &run.record, items);
     if let Ok(Expected { shown: Some(shown), .. }) = &mut expected {

@@ -32,7 +32,7 @@ pub(crate) async fn hold<T>(store: &SharedStore, job: &str, work: impl Future<Ou
     if !lease.record.is_empty() {
         sleep(HELD_FOR).await;
     }
-    let lease = Lease { store, key, range_id: lease.range_id };
+    let lease = JobLease { store, key, range_id: lease.range_id };
     let began = Instant::now();
     match lease.renew().await {
         Ok(()) => {}
@@ -49,13 +49,13 @@ pub(crate) async fn hold<T>(store: &SharedStore, job: &str, work: impl Future<Ou
     }
 }
 
-struct Lease<'a> {
+struct JobLease<'a> {
     store: &'a SharedStore,
     key: QueueKey,
     range_id: i64,
 }
 
-impl Lease<'_> {
+impl JobLease<'_> {
     async fn renew(&self) -> StoreResult<()> {
         self.store.put_queue_record(&self.key, self.range_id, HELD).await
     }

@@ -6,12 +6,12 @@ use tokio::time::{Instant, sleep_until};
 
 /// A rate limiter. Each step waits for its slot, and unused slots do not accumulate.
 #[derive(Debug)]
-pub(crate) struct Pace {
+pub(crate) struct RateLimiter {
     gap: Duration,
     next: Instant,
 }
 
-impl Pace {
+impl RateLimiter {
     /// `rate` is in steps per second; 0 means no limit.
     pub(crate) fn new(rate: u32) -> Self {
         let gap = if rate == 0 { Duration::ZERO } else { Duration::from_secs(1) / rate };
@@ -35,7 +35,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn steps_are_evenly_spaced_and_unused_slots_do_not_accumulate() {
         let began = Instant::now();
-        let mut pace = Pace::new(10);
+        let mut pace = RateLimiter::new(10);
         for _ in 0..11 {
             pace.step().await;
         }
@@ -46,7 +46,7 @@ mod tests {
             pace.step().await;
         }
         assert_eq!(again.elapsed(), Duration::from_millis(200));
-        let mut free = Pace::new(0);
+        let mut free = RateLimiter::new(0);
         free.step().await;
         assert_eq!(again.elapsed(), Duration::from_millis(200));
     }

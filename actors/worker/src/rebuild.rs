@@ -14,7 +14,7 @@ use perdure_persistence::{
 };
 use perdure_visibility::Query;
 
-use crate::{expected::expected, pace::Pace, walk::Walk};
+use crate::{expected::expected, pace::RateLimiter, walk::ExecutionCursor};
 
 /// Runs and records per read, and records per write.
 const PAGE: usize = 500;
@@ -71,7 +71,7 @@ impl Rebuild {
     ///
     /// One of the stores keeps failing, or keeps records that are newer than their runs. Earlier writes remain.
     pub async fn run(&self, mut progress: impl FnMut(&Rebuilt)) -> StoreResult<Rebuilt> {
-        let mut pace = Pace::new(self.rate);
+        let mut pace = RateLimiter::new(self.rate);
         let (mut rebuilt, forgotten) = self.put_all(&mut pace, &mut progress).await?;
         if let Some(wait) = forgotten {
             tracing::warn!(
@@ -100,12 +100,12 @@ impl Rebuild {
     /// Writes a row for each run. If it had to delete rows instead, it also returns how long the store takes to forget them.
     async fn put_all(
         &self,
-        pace: &mut Pace,
+        pace: &mut RateLimiter,
         progress: &mut impl FnMut(&Rebuilt),
     ) -> StoreResult<(Rebuilt, Option<Duration>)> {
         let (mut rebuilt, mut forgotten) = (Rebuilt::default(), None);
         for shard in self.shard_map.shards() {
-            let mut walk = Walk::new(shard, None);
+            let mut walk = ExecutionCursor::new(shard, None);
             loop {
                 let keys = walk.next(&self.store, PAGE).await?;
                 if keys.is_empty() {
@@ -175,7 +175,7 @@ impl Rebuild {
     async fn remove_strays(
         &self,
         namespace: &NamespaceId,
-        pace: &mut Pace,
+        pace: &mut RateLimiter,
         rebuilt: &mut Rebuilt,
         progress: &mut impl FnMut(&Rebuilt),
     ) -> StoreResult<()> {

@@ -92,7 +92,7 @@ impl Shared {
 /// This node's background jobs.
 pub struct Jobs {
     shared: Arc<Shared>,
-    scavenger: ActorRef<scavenger::Msg>,
+    scavenger: ActorRef<scavenger::ScavengerMsg>,
 }
 
 impl fmt::Debug for Jobs {
@@ -122,7 +122,7 @@ impl Jobs {
             move || Deletions::new(Arc::clone(&shared))
         });
         // A restarting actor checks for deletions when it starts.
-        let look = move || drop(deletions.tell(deletion::Msg::Look));
+        let look = move || drop(deletions.tell(deletion::DeletionMsg::Look));
         if let Some(views) = views {
             // The jobs of a node that left resume on another node.
             let look = look.clone();
@@ -141,7 +141,7 @@ impl JobService for Jobs {
     fn check(&self, scope: CheckScope, findings: Box<dyn FindingSink>) -> CheckEnd {
         let (answer, answered) = Reply::channel();
         // A rejected message drops its reply channel, which the caller sees as an error.
-        let _ = self.scavenger.tell(scavenger::Msg::Check { scope, sink: findings, answer });
+        let _ = self.scavenger.tell(scavenger::ScavengerMsg::Check { scope, sink: findings, answer });
         Box::pin(async move {
             answered
                 .await

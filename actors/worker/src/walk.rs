@@ -7,14 +7,14 @@ use perdure_persistence::{SharedStore, StoreResult};
 
 /// A cursor over a shard's executions.
 #[derive(Clone, Debug)]
-pub(crate) struct Walk {
+pub(crate) struct ExecutionCursor {
     shard: ShardId,
     namespace: Option<NamespaceId>,
     from: Option<ExecutionKey>,
     ended: bool,
 }
 
-impl Walk {
+impl ExecutionCursor {
     /// Starts at the first run of the shard, or of a namespace in it.
     pub(crate) fn new(shard: ShardId, namespace: Option<&NamespaceId>) -> Self {
         let first = |namespace_id: &NamespaceId| ExecutionKey {

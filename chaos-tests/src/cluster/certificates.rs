@@ -16,13 +16,13 @@ const EXPIRED: Duration = Duration::from_secs(3600);
 /// The server name that nodes verify on their peers, as in the configuration.
 const NODE: &str = "perdure-node";
 
-pub(super) struct Certificates {
+pub(super) struct ClusterCertificates {
     /// The files have the same names as those of `perdure tls init`.
     pub(super) folder: PathBuf,
     authority: Authority,
 }
 
-impl Certificates {
+impl ClusterCertificates {
     /// Creates the CAs, a certificate for each of these node addresses, and a client certificate.
     pub(super) fn new(folder: PathBuf, nodes: impl IntoIterator<Item = Ipv4Addr>) -> Result<Self, String> {
         fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;

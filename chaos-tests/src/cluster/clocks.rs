@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::plan::Shift;
+use super::plan::ClockSkew;
 
 /// The multithreaded variant of the library, relative to a library directory.
 const LIBRARY: &str = "faketime/libfaketimeMT.so.1";
@@ -29,7 +29,7 @@ impl Clocks {
         let library = places.iter().map(|place| Path::new(place).join(LIBRARY)).find(|library| library.exists());
         let library = library.ok_or("set-clock needs libfaketime. On Debian: apt-get install libfaketime")?;
         let clocks = Self { library, folder };
-        (1..=nodes).try_for_each(|node| clocks.set(node, Shift::NONE))?;
+        (1..=nodes).try_for_each(|node| clocks.set(node, ClockSkew::NONE))?;
         Ok(clocks)
     }
 
@@ -44,10 +44,10 @@ impl Clocks {
     }
 
     /// Sets the offset of a node's clock from the machine's.
-    pub(super) fn set(&self, node: u8, shift: Shift) -> Result<(), String> {
+    pub(super) fn set(&self, node: u8, shift: ClockSkew) -> Result<(), String> {
         let text = match shift {
-            Shift::Ahead(by) => format!("+{}\n", by.as_secs_f64()),
-            Shift::Behind(by) => format!("-{}\n", by.as_secs_f64()),
+            ClockSkew::Ahead(by) => format!("+{}\n", by.as_secs_f64()),
+            ClockSkew::Behind(by) => format!("-{}\n", by.as_secs_f64()),
         };
         // Replace the file atomically: it may be read at any time.
         let (file, next) = (self.file(node), self.file(node).with_extension("next"));
@@ -73,8 +73,8 @@ mod tests {
         const DAY: u64 = 86_400;
         let folder = tempfile::tempdir().unwrap();
         let clocks = Clocks::new(folder.path().to_owned(), 3).unwrap();
-        clocks.set(1, Shift::Behind(Duration::from_secs(DAY))).unwrap();
-        clocks.set(3, Shift::Ahead(Duration::from_secs(2 * DAY))).unwrap();
+        clocks.set(1, ClockSkew::Behind(Duration::from_secs(DAY))).unwrap();
+        clocks.set(3, ClockSkew::Ahead(Duration::from_secs(2 * DAY))).unwrap();
         let [behind, right, ahead] = [1, 2, 3].map(|node| {
             let told = Command::new("date").arg("+%s").envs(clocks.variables(node)).output().unwrap();
             String::from_utf8(told.stdout).unwrap().trim().parse::<u64>().unwrap()

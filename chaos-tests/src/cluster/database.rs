@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     plan::{Plan, ToDatabase},
-    process::{Process, Words, run, tail},
+    process::{CommandLine, Process, run, tail},
 };
 
 /// Where Debian packages install the binaries, with one directory for each version.
@@ -45,7 +45,7 @@ const NOBODY: &str = "65534";
 /// The size of the disk in plans that fill it, in MiB.
 const DISK_MIB: usize = 256;
 
-pub(super) struct Database {
+pub(super) struct TestDatabase {
     programs: PathBuf,
     /// The directory with all its files.
     home: PathBuf,
@@ -56,7 +56,7 @@ pub(super) struct Database {
     process: RefCell<Option<Process>>,
 }
 
-impl Database {
+impl TestDatabase {
     /// Initializes and starts a server with what the faults of `plan` need, such as a small disk that can be filled.
     pub(super) async fn new(home: PathBuf, address: Ipv4Addr, plan: &Plan, seed: u64) -> Result<Self, String> {
         let mut needed = vec!["initdb", "postgres"];
@@ -78,7 +78,8 @@ impl Database {
         fs::create_dir(&self.home).map_err(failed)?;
         if self.disk {
             let size = format!("size={DISK_MIB}m");
-            run(Words::new(["mount", "-t", "tmpfs", "-o", size.as_str(), "disk"]).and([&self.home]).command()).await?;
+            run(CommandLine::new(["mount", "-t", "tmpfs", "-o", size.as_str(), "disk"]).and([&self.home]).command())
+                .await?;
         }
         let secret = self.home.join("password");
         fs::write(&secret, &self.password).map_err(failed)?;
@@ -107,7 +108,7 @@ impl Database {
     }
 
     /// The command line for a PostgreSQL binary, run as an unprivileged user.
-    fn program(&self, name: &str) -> Words {
+    fn program(&self, name: &str) -> CommandLine {
         unprivileged(&self.programs.join(name))
     }
 
@@ -188,10 +189,10 @@ impl Database {
         if self.disk {
             let saved = self.home.with_extension("saved");
             if is_kept {
-                let _ = run(Words::new(["cp", "-a"]).and([self.data(), saved.clone()]).command()).await;
+                let _ = run(CommandLine::new(["cp", "-a"]).and([self.data(), saved.clone()]).command()).await;
             }
             // If this fails, the mount goes away with its namespace.
-            let _ = run(Words::new(["umount"]).and([&self.home]).command()).await;
+            let _ = run(CommandLine::new(["umount"]).and([&self.home]).command()).await;
             if is_kept {
                 let _ = fs::rename(saved, self.data());
             }
@@ -200,23 +201,23 @@ impl Database {
 }
 
 /// Runs a program that refuses to run as root.
-pub(super) fn unprivileged(program: &Path) -> Words {
+pub(super) fn unprivileged(program: &Path) -> CommandLine {
     if !rustix::process::geteuid().is_root() {
-        Words::default().guarded().and([program])
+        CommandLine::default().guarded().and([program])
     } else if is_root() {
         let nobody = ["--reuid", NOBODY, "--regid", NOBODY, "--clear-groups"];
-        Words::default().guarded().and(nobody).and([program])
+        CommandLine::default().guarded().and(nobody).and([program])
     } else {
         // This user is root only inside its own user namespace.
         let renamed = ["unshare", "--user", "--map-user=1000", "--map-group=1000"];
-        Words::new(renamed).guarded().and([program])
+        CommandLine::new(renamed).guarded().and([program])
     }
 }
 
 /// Changes the owner of a directory to the user that [`unprivileged`] programs run as.
 pub(super) async fn give_away(folder: &Path) -> Result<(), String> {
     if is_root() {
-        run(Words::new(["chown", "-R", NOBODY]).and([folder]).command()).await?;
+        run(CommandLine::new(["chown", "-R", NOBODY]).and([folder]).command()).await?;
     }
     Ok(())
 }

@@ -12,9 +12,9 @@ use tokio::{
 };
 
 use super::{
-    Own,
-    database::Database,
-    nodes::{Node, STARTS_WITHIN},
+    TemporaryCluster,
+    database::TestDatabase,
+    nodes::{ClusterNode, STARTS_WITHIN},
     timeline::Timeline,
 };
 use crate::operators::{check_database, view};
@@ -27,7 +27,7 @@ const COMPARED_EVERY: Duration = Duration::from_millis(500);
 
 pub(super) struct Drill {
     /// Configured for [`COPY`]. It runs only during a drill, and no client or worker uses it.
-    pub(super) node: Node,
+    pub(super) node: ClusterNode,
 }
 
 impl Drill {
@@ -38,8 +38,8 @@ impl Drill {
     /// The node and the live cluster have joined, or the copy cannot be served or fails `perdure db check`.
     pub(super) async fn run(
         &self,
-        own: &Own,
-        database: &Database,
+        own: &TemporaryCluster,
+        database: &TestDatabase,
         lasts: Duration,
         timeline: &Timeline,
     ) -> Result<(), String> {
@@ -71,7 +71,7 @@ impl Drill {
 
     /// Checks that the drill's node and the live nodes have not joined. `address` is the prefix of the internal address
     /// of the drill's node. A node that is down is skipped.
-    async fn is_apart(&self, address: &str, live: &[Rc<Node>]) -> Result<(), String> {
+    async fn is_apart(&self, address: &str, live: &[Rc<ClusterNode>]) -> Result<(), String> {
         if let Some(end) = self.node.failed() {
             return Err(format!("{} {end}", self.node.name));
         }
@@ -90,7 +90,7 @@ impl Drill {
 }
 
 /// Restores a dump. Other database faults wait meanwhile, because they would fail the dump.
-async fn restore(database: &Database, turn: &Mutex<()>) -> Result<(), String> {
+async fn restore(database: &TestDatabase, turn: &Mutex<()>) -> Result<(), String> {
     let _turn = turn.lock().await;
     database.restore_as(COPY).await
 }

@@ -8,15 +8,15 @@ use rustix::process::Signal;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{
-    Own,
-    database::Database,
-    nodes::Node,
-    plan::{Fault, From, Plan, Shift, Target, ToDatabase, ToNetwork, ToNode, What},
-    process::{Words, run},
+    TemporaryCluster,
+    database::TestDatabase,
+    nodes::ClusterNode,
+    plan::{ClockSkew, Fault, FaultAction, From, Plan, Target, ToDatabase, ToNetwork, ToNode},
+    process::{CommandLine, run},
     timeline::Timeline,
-    wires::{LinkFault, Way},
+    wires::{DirectedLink, LinkFault},
 };
-use crate::workload::{Workload, failovers::Phase};
+use crate::workload::{Workload, failovers::FailoverPhase};
 
 /// How long nodes may answer from memory after a failover: they read the member table every 12 s at the latest, and
 /// their first attempt fails on a connection to the old server.
@@ -39,7 +39,7 @@ const COMMAND: &str = "command";
 pub(super) async fn inject(
     plan: &Plan,
     timeline: &Timeline,
-    own: Option<&Own>,
+    own: Option<&TemporaryCluster>,
     workload: &Workload,
     seed: u64,
 ) -> Result<(), String> {
@@ -58,7 +58,7 @@ pub(super) async fn inject(
 /// Runs one fault of the plan.
 struct FaultRunner<'a> {
     timeline: &'a Timeline,
-    own: Option<&'a Own>,
+    own: Option<&'a TemporaryCluster>,
     workload: &'a Workload,
     random: std::cell::RefCell<SplitMix>,
 }
@@ -69,14 +69,14 @@ impl FaultRunner<'_> {
         while next < until {
             sleep_until(next).await;
             match (&fault.what, self.own) {
-                (What::Node(how, on), Some(own)) => self.to_nodes(own, *how, *on, fault.lasts).await?,
-                (What::Network(how, on, from), Some(own)) => {
+                (FaultAction::Node(how, on), Some(own)) => self.to_nodes(own, *how, *on, fault.lasts).await?,
+                (FaultAction::Network(how, on, from), Some(own)) => {
                     self.to_network(own, *how, (*on, *from), fault.lasts).await?;
                 }
-                (What::Database(how), Some(own)) => self.to_database(own, *how, fault.lasts).await?,
-                (What::Command(run, undo), _) => self.command(run, undo.as_deref(), fault.lasts).await?,
+                (FaultAction::Database(how), Some(own)) => self.to_database(own, *how, fault.lasts).await?,
+                (FaultAction::Command(run, undo), _) => self.command(run, undo.as_deref(), fault.lasts).await?,
                 // `Plan::fits` has rejected this.
-                (What::Node(..) | What::Network(..) | What::Database(_), None) => {}
+                (FaultAction::Node(..) | FaultAction::Network(..) | FaultAction::Database(_), None) => {}
             }
             let Some(every) = fault.every else { return Ok(()) };
             next = (next + every).max(Instant::now());
@@ -85,7 +85,7 @@ impl FaultRunner<'_> {
     }
 
     /// The target nodes, as groups that are hit one after another.
-    fn targets<'a>(&self, own: &'a Own, target: Target) -> Vec<Vec<&'a Rc<Node>>> {
+    fn targets<'a>(&self, own: &'a TemporaryCluster, target: Target) -> Vec<Vec<&'a Rc<ClusterNode>>> {
         match target {
             Target::Any => {
                 let idle: Vec<_> = own.nodes.iter().filter(|node| node.turn.try_lock().is_ok()).collect();
@@ -99,14 +99,26 @@ impl FaultRunner<'_> {
         }
     }
 
-    async fn to_nodes(&self, own: &Own, how: ToNode, target: Target, lasts: Duration) -> Result<(), String> {
+    async fn to_nodes(
+        &self,
+        own: &TemporaryCluster,
+        how: ToNode,
+        target: Target,
+        lasts: Duration,
+    ) -> Result<(), String> {
         for group in self.targets(own, target) {
             try_join_all(group.into_iter().map(|node| self.to_node(own, node, how, lasts))).await?;
         }
         Ok(())
     }
 
-    async fn to_node(&self, own: &Own, node: &Node, how: ToNode, lasts: Duration) -> Result<(), String> {
+    async fn to_node(
+        &self,
+        own: &TemporaryCluster,
+        node: &ClusterNode,
+        how: ToNode,
+        lasts: Duration,
+    ) -> Result<(), String> {
         // One fault at a time for each node.
         let _turn = node.turn.lock().await;
         match how {
@@ -143,7 +155,7 @@ impl FaultRunner<'_> {
                 if let Some(clocks) = &own.clocks {
                     clocks.set(node.number, shift)?;
                     sleep(lasts).await;
-                    clocks.set(node.number, Shift::NONE)?;
+                    clocks.set(node.number, ClockSkew::NONE)?;
                 }
             }
         }
@@ -153,7 +165,7 @@ impl FaultRunner<'_> {
 
     async fn to_network(
         &self,
-        own: &Own,
+        own: &TemporaryCluster,
         how: ToNetwork,
         (on, from): (Target, From),
         lasts: Duration,
@@ -189,7 +201,7 @@ impl FaultRunner<'_> {
         Ok(())
     }
 
-    async fn to_database(&self, own: &Own, how: ToDatabase, lasts: Duration) -> Result<(), String> {
+    async fn to_database(&self, own: &TemporaryCluster, how: ToDatabase, lasts: Duration) -> Result<(), String> {
         // `Plan::read` rejects database faults if there is no database server.
         let Some(database) = &own.database else { return Ok(()) };
         let turn = own.database_turn.lock().await;
@@ -228,7 +240,7 @@ impl FaultRunner<'_> {
         Ok(())
     }
 
-    async fn to_pooler(&self, own: &Own, how: ToDatabase, lasts: Duration) -> Result<(), String> {
+    async fn to_pooler(&self, own: &TemporaryCluster, how: ToDatabase, lasts: Duration) -> Result<(), String> {
         let Some(pooler) = &own.pooler else { return Ok(()) };
         if how == ToDatabase::KillPooler {
             let _away = self.timeline.begin(POOLER, "killed");
@@ -246,22 +258,22 @@ impl FaultRunner<'_> {
     }
 
     /// Promotes a replica that is `lag` behind.
-    async fn fail_over(&self, database: &Database, lag: Duration) -> Result<(), String> {
+    async fn fail_over(&self, database: &TestDatabase, lag: Duration) -> Result<(), String> {
         {
             let _lagging = self.timeline.begin(DATABASE, "replica lags");
-            self.workload.enter(Phase::Lagging);
+            self.workload.enter(FailoverPhase::Lagging);
             database.make_replica().await?;
             sleep(lag).await;
         }
         {
             let _away = self.timeline.begin(DATABASE, "crashes; the replica is promoted, and workers restart");
             database.end(Signal::QUIT).await;
-            self.workload.enter(Phase::FailedOver);
+            self.workload.enter(FailoverPhase::FailedOver);
             database.promote_replica().await?;
         }
         self.timeline.mark(DATABASE, format!("replica promoted; nodes must serve from it within {NOTICED_WITHIN:?}"));
         sleep(NOTICED_WITHIN).await;
-        self.workload.enter(Phase::Steady);
+        self.workload.enter(FailoverPhase::Steady);
         Ok(())
     }
 
@@ -280,14 +292,14 @@ impl FaultRunner<'_> {
 }
 
 /// The directed links between a group of nodes and the other end.
-fn ways(own: &Own, group: &[&Rc<Node>], how: ToNetwork, from: From) -> Vec<Way> {
+fn ways(own: &TemporaryCluster, group: &[&Rc<ClusterNode>], how: ToNetwork, from: From) -> Vec<DirectedLink> {
     let is_other = |number: u8| match from {
         From::One(other) => number == other,
         From::Others | From::Database => true,
     };
     let pairs = group.iter().flat_map(|one| own.nodes.iter().map(move |other| (one.number, other.number)));
     let pairs = pairs.filter(|(one, other)| one != other && is_other(*other));
-    let mut ways: Vec<Way> = match how {
+    let mut ways: Vec<DirectedLink> = match how {
         ToNetwork::Mute => pairs.collect(),
         ToNetwork::Part | ToNetwork::Delay(_) | ToNetwork::Lose(_) => {
             pairs.flat_map(|(one, other)| [(one, other), (other, one)]).collect()
@@ -300,13 +312,13 @@ fn ways(own: &Own, group: &[&Rc<Node>], how: ToNetwork, from: From) -> Vec<Way> 
 
 /// Runs a user's command.
 async fn shell(command: &str) -> Result<(), String> {
-    let done = timeout(COMMAND_LIMIT, run(Words::new(["sh", "-c", command]).command())).await;
+    let done = timeout(COMMAND_LIMIT, run(CommandLine::new(["sh", "-c", command]).command())).await;
     let done = done.unwrap_or_else(|_elapsed| Err(format!("timed out after {COMMAND_LIMIT:?}")));
     done.map_err(|problem| format!("the command {command:?}: {problem}"))
 }
 
 /// Restarts nodes and the database when they exit unexpectedly, until the future is dropped.
-pub(super) async fn supervise(own: &Own, timeline: &Timeline) -> Result<(), String> {
+pub(super) async fn supervise(own: &TemporaryCluster, timeline: &Timeline) -> Result<(), String> {
     /// Interval between checks.
     const PAUSE: Duration = Duration::from_millis(500);
     loop {

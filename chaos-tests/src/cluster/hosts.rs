@@ -19,7 +19,7 @@ use tokio::{
 
 use super::{
     plan,
-    process::{Words, run},
+    process::{CommandLine, run},
     wires::{self, Wires},
 };
 
@@ -36,13 +36,13 @@ const CLIENTS: u8 = 254;
 const DATABASE: u8 = 253;
 
 /// Hosts of one cluster.
-pub(super) enum Hosts {
-    Apart { hosts: Vec<Host>, wires: Wires },
+pub(super) enum NetworkNamespaces {
+    Apart { hosts: Vec<NetworkNamespace>, wires: Wires },
     Local,
 }
 
 /// A network namespace. It lives as long as its holder process, which exits with this one.
-pub(super) struct Host {
+pub(super) struct NetworkNamespace {
     number: u8,
     holder: Child,
     pid: u32,
@@ -102,7 +102,7 @@ fn try_out(left: &Command) -> Result<(), String> {
     Err(told.lines().next().unwrap_or("unshare fails").trim().to_owned())
 }
 
-impl Hosts {
+impl NetworkNamespaces {
     /// Creates `count` hosts.
     pub(super) async fn new(kind: plan::Hosts, count: u8, seed: u64) -> Result<Self, String> {
         match kind {
@@ -117,10 +117,10 @@ impl Hosts {
                     home(CLIENTS),
                     home(DATABASE)
                 );
-                shell(&Words::default(), &script).await?;
+                shell(&CommandLine::default(), &script).await?;
                 let mut hosts = Vec::new();
                 for number in 1..=count {
-                    hosts.push(Host::new(number).await?);
+                    hosts.push(NetworkNamespace::new(number).await?);
                 }
                 let addresses: BTreeMap<_, _> =
                     (1..=count).map(|number| (number, SocketAddrV4::new(home(number), wires::PORT))).collect();
@@ -147,12 +147,12 @@ impl Hosts {
     }
 
     /// The command prefix that runs a program on a host.
-    pub(super) fn words(&self, number: u8) -> Words {
+    pub(super) fn words(&self, number: u8) -> CommandLine {
         match self {
             Self::Apart { hosts, .. } => {
-                hosts.iter().find(|host| host.number == number).map(Host::words).unwrap_or_default()
+                hosts.iter().find(|host| host.number == number).map(NetworkNamespace::words).unwrap_or_default()
             }
-            Self::Local => Words::default(),
+            Self::Local => CommandLine::default(),
         }
     }
 
@@ -176,11 +176,11 @@ impl Hosts {
     }
 }
 
-impl Host {
+impl NetworkNamespace {
     async fn new(number: u8) -> Result<Self, String> {
         let failed = |error: io::Error| format!("cannot create a host: {error}");
         // `cat` holds the namespace. Its echo proves that the namespace exists, and it exits when this process does.
-        let mut hold = Words::new(["unshare", "--net", "cat"]).command();
+        let mut hold = CommandLine::new(["unshare", "--net", "cat"]).command();
         let mut holder = hold.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(failed)?;
         let pid = holder.id();
         let (Some(input), Some(output), Some(pid)) = (&mut holder.stdin, &mut holder.stdout, pid) else {
@@ -207,17 +207,17 @@ impl Host {
             port = wires::PORT,
             home = home(CLIENTS),
         );
-        shell(&Words::default(), &join).await?;
+        shell(&CommandLine::default(), &join).await?;
         shell(&host.words(), &devices).await?;
         Ok(host)
     }
 
-    fn words(&self) -> Words {
-        Words::new(["nsenter".to_owned(), format!("--target={}", self.pid), "--net".to_owned()])
+    fn words(&self) -> CommandLine {
+        CommandLine::new(["nsenter".to_owned(), format!("--target={}", self.pid), "--net".to_owned()])
     }
 }
 
-impl Drop for Host {
+impl Drop for NetworkNamespace {
     fn drop(&mut self) {
         // The namespace is removed with its holder.
         let _ = self.holder.start_kill();
@@ -230,6 +230,6 @@ fn home(number: u8) -> Ipv4Addr {
 }
 
 /// Runs a shell script in which every line must succeed.
-async fn shell(on: &Words, script: &str) -> Result<(), String> {
+async fn shell(on: &CommandLine, script: &str) -> Result<(), String> {
     run(on.clone().and(["sh", "-ec", script]).command()).await
 }

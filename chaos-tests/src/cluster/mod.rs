@@ -21,28 +21,28 @@ mod wires;
 
 pub use hosts::enter;
 pub use plan::Plan;
-pub use run::{Cluster, Ended, Options, run};
+pub use run::{Options, RunResult, TargetCluster, run};
 pub use samples::SAMPLES;
-pub use timeline::Say;
+pub use timeline::ProgressFn;
 
 use std::rc::Rc;
 
 use tokio::sync::Mutex;
 
 /// A temporary cluster, created for a plan.
-struct Own {
-    hosts: hosts::Hosts,
+struct TemporaryCluster {
+    hosts: hosts::NetworkNamespaces,
     /// Present if the plan expires certificates.
-    certificates: Option<certificates::Certificates>,
+    certificates: Option<certificates::ClusterCertificates>,
     /// Present if the plan sets clocks.
     clocks: Option<clocks::Clocks>,
     /// Absent if the single node uses SQLite.
-    database: Option<database::Database>,
+    database: Option<database::TestDatabase>,
     /// Held for the duration of a database fault.
     database_turn: Mutex<()>,
     /// In front of the database, if the plan has a fault for it.
     pooler: Option<pooler::Pooler>,
     /// Present if the plan has a restore drill.
     drill: Option<drill::Drill>,
-    nodes: Vec<Rc<nodes::Node>>,
+    nodes: Vec<Rc<nodes::ClusterNode>>,
 }

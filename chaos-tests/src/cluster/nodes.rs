@@ -22,7 +22,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use super::{
     clocks::Clocks,
-    process::{Process, Words, tail},
+    process::{CommandLine, Process, tail},
     timeline::Timeline,
 };
 use crate::workload::calls::with_deadline;
@@ -82,10 +82,10 @@ impl Common {
     }
 
     /// The arguments that start a node at `address`.
-    fn arguments(&self, address: Ipv4Addr) -> Words {
+    fn arguments(&self, address: Ipv4Addr) -> CommandLine {
         let words = match self.database {
-            Some(_) => Words::new(["start", "--allow-no-auth", "--config-file"]).and([self.configuration()]),
-            None => Words::new(["server", "start-dev", "--headless", "--ip", &address.to_string()])
+            Some(_) => CommandLine::new(["start", "--allow-no-auth", "--config-file"]).and([self.configuration()]),
+            None => CommandLine::new(["server", "start-dev", "--headless", "--ip", &address.to_string()])
                 .and(["--port", &PORT.to_string(), "--db-filename"])
                 .and([self.folder.join("perdure.db")]),
         };
@@ -94,14 +94,14 @@ impl Common {
 }
 
 /// One node.
-pub(super) struct Node {
+pub(super) struct ClusterNode {
     pub(super) number: u8,
     /// Its name in the timeline.
     pub(super) name: String,
     pub(super) channel: Channel,
     namespace: String,
     log: PathBuf,
-    words: Words,
+    words: CommandLine,
     variables: Vec<(&'static str, String)>,
     /// Held for the duration of a fault on this node.
     pub(super) turn: Mutex<()>,
@@ -112,9 +112,9 @@ pub(super) struct Node {
     pub(super) starts: RefCell<Vec<Duration>>,
 }
 
-impl Node {
+impl ClusterNode {
     /// The node `number` at `address`, not yet started. `host` is the command prefix for its host.
-    pub(super) fn new(number: u8, address: Ipv4Addr, host: Words, common: &Common) -> Self {
+    pub(super) fn new(number: u8, address: Ipv4Addr, host: CommandLine, common: &Common) -> Self {
         let name = format!("node-{number}");
         let mut variables = vec![("BIND_ON_IP", address.to_string())];
         if let Some((database, password)) = &common.database {

@@ -6,7 +6,7 @@ use std::{fmt, time::Duration};
 
 use serde::Deserialize;
 
-use written::Written;
+use written::RawPlan;
 
 /// The most nodes of a temporary cluster.
 pub const NODES_MAX: u8 = 9;
@@ -48,7 +48,7 @@ pub struct Plan {
     /// Where the nodes run. By default on separate hosts, if namespaces are available.
     pub hosts: Option<Hosts>,
     /// The database.
-    pub database: Kept,
+    pub database: DatabaseKind,
     /// How long clients start new work and new faults begin.
     pub lasts: Duration,
     /// The total number of workflows.
@@ -74,7 +74,7 @@ pub enum Hosts {
 /// The database of a temporary cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Kept {
+pub enum DatabaseKind {
     /// A PostgreSQL server that all nodes share.
     #[default]
     Postgresql,
@@ -92,12 +92,12 @@ pub struct Fault {
     /// How long until it is reverted.
     pub lasts: Duration,
     /// Its kind and target.
-    pub what: What,
+    pub what: FaultAction,
 }
 
 /// The kind and target of a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum What {
+pub enum FaultAction {
     /// A fault of node processes.
     Node(ToNode, Target),
     /// A fault of the network.
@@ -120,24 +120,24 @@ pub enum ToNode {
     /// The node's certificate expires, so new connections to and from it fail.
     Expire,
     /// The node's clock is skewed and then corrected.
-    SetClock(Shift),
+    SetClock(ClockSkew),
 }
 
 /// A clock skew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shift {
+pub enum ClockSkew {
     /// The clock is ahead.
     Ahead(Duration),
     /// The clock is behind.
     Behind(Duration),
 }
 
-impl Shift {
+impl ClockSkew {
     /// No skew.
     pub(super) const NONE: Self = Self::Ahead(Duration::ZERO);
 }
 
-impl fmt::Display for Shift {
+impl fmt::Display for ClockSkew {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ahead(by) => write!(f, "{by:?} ahead"),
@@ -214,7 +214,7 @@ impl Plan {
         if text.lines().all(|line| line.trim_start().is_empty() || line.trim_start().starts_with('#')) {
             return Err("it is empty".to_owned());
         }
-        Written::read(text).map_err(|problems| problems.join("\n"))
+        RawPlan::read(text).map_err(|problems| problems.join("\n"))
     }
 
     /// True if the plan has no faults.
@@ -225,25 +225,24 @@ impl Plan {
     /// The reason why the nodes need separate hosts, if they do.
     pub fn needs_hosts(&self) -> Option<&'static str> {
         self.faults.iter().find_map(|fault| match fault.what {
-            What::Network(..) => Some("network faults"),
-            What::Database(ToDatabase::Full) => Some("a full disk"),
-            What::Node(..) | What::Database(_) | What::Command(..) => None,
+            FaultAction::Network(..) => Some("network faults"),
+            FaultAction::Database(ToDatabase::Full) => Some("a full disk"),
+            FaultAction::Node(..) | FaultAction::Database(_) | FaultAction::Command(..) => None,
         })
     }
 
     /// The first fault that a single node on SQLite does not support.
     fn needs_server(&self) -> Option<&Fault> {
         self.faults.iter().find(|fault| match fault.what {
-            What::Node(ToNode::Expire, _) | What::Network(..) | What::Database(_) => true,
-            What::Node(ToNode::Kill | ToNode::Hold | ToNode::Restart | ToNode::SetClock(_), _) | What::Command(..) => {
-                false
-            }
+            FaultAction::Node(ToNode::Expire, _) | FaultAction::Network(..) | FaultAction::Database(_) => true,
+            FaultAction::Node(ToNode::Kill | ToNode::Hold | ToNode::Restart | ToNode::SetClock(_), _)
+            | FaultAction::Command(..) => false,
         })
     }
 
     /// True if the plan has this database fault.
     pub(super) fn has(&self, how: ToDatabase) -> bool {
-        self.faults.iter().any(|fault| fault.what == What::Database(how))
+        self.faults.iter().any(|fault| fault.what == FaultAction::Database(how))
     }
 
     /// Whether its nodes reach the database through a pooler.
@@ -258,12 +257,12 @@ impl Plan {
 
     /// Whether its nodes need certificates.
     pub(super) fn needs_certificates(&self) -> bool {
-        self.faults.iter().any(|fault| matches!(fault.what, What::Node(ToNode::Expire, _)))
+        self.faults.iter().any(|fault| matches!(fault.what, FaultAction::Node(ToNode::Expire, _)))
     }
 
     /// Whether its nodes need clocks of their own.
     pub(super) fn needs_clocks(&self) -> bool {
-        self.faults.iter().any(|fault| matches!(fault.what, What::Node(ToNode::SetClock(_), _)))
+        self.faults.iter().any(|fault| matches!(fault.what, FaultAction::Node(ToNode::SetClock(_), _)))
     }
 
     /// Checks that the plan can run against a temporary cluster or, if `users` is set, an existing one.
@@ -273,14 +272,15 @@ impl Plan {
     /// Each fault that cannot, and why, one a line.
     pub fn fits(&self, users: bool) -> Result<(), String> {
         let problem = |(fault, number): (&Fault, usize)| match (&fault.what, users) {
-            (What::Command(command, _), false) => Some(format!(
+            (FaultAction::Command(command, _), false) => Some(format!(
                 "fault {number}: the command {command:?} needs an existing cluster; name it with --i-own-this-cluster"
             )),
-            (What::Node(..) | What::Network(..) | What::Database(_), true) => Some(format!(
+            (FaultAction::Node(..) | FaultAction::Network(..) | FaultAction::Database(_), true) => Some(format!(
                 "fault {number}: {fault} needs a cluster that this command starts; on an existing cluster use a \
                  command, such as {{at: 10s, do: command, run: kubectl delete pod perdure-0}}"
             )),
-            (What::Command(..), true) | (What::Node(..) | What::Network(..) | What::Database(_), false) => None,
+            (FaultAction::Command(..), true)
+            | (FaultAction::Node(..) | FaultAction::Network(..) | FaultAction::Database(_), false) => None,
         };
         let problems: Vec<String> = self.faults.iter().zip(1..).filter_map(problem).collect();
         if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
@@ -291,14 +291,14 @@ impl Plan {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.what {
-            What::Node(ToNode::Kill, _) => f.write_str("killing a node"),
-            What::Node(ToNode::Hold, _) => f.write_str("pausing a node"),
-            What::Node(ToNode::Restart, _) => f.write_str("restarting a node"),
-            What::Node(ToNode::Expire, _) => f.write_str("an expired certificate"),
-            What::Node(ToNode::SetClock(_), _) => f.write_str("setting a clock"),
-            What::Network(..) => f.write_str("a network fault"),
-            What::Database(_) => f.write_str("a database fault"),
-            What::Command(..) => f.write_str("a command"),
+            FaultAction::Node(ToNode::Kill, _) => f.write_str("killing a node"),
+            FaultAction::Node(ToNode::Hold, _) => f.write_str("pausing a node"),
+            FaultAction::Node(ToNode::Restart, _) => f.write_str("restarting a node"),
+            FaultAction::Node(ToNode::Expire, _) => f.write_str("an expired certificate"),
+            FaultAction::Node(ToNode::SetClock(_), _) => f.write_str("setting a clock"),
+            FaultAction::Network(..) => f.write_str("a network fault"),
+            FaultAction::Database(_) => f.write_str("a database fault"),
+            FaultAction::Command(..) => f.write_str("a command"),
         }
     }
 }

@@ -22,9 +22,9 @@ const TAIL_LINES: usize = 3;
 
 /// A command line, word by word.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Words(Vec<OsString>);
+pub(super) struct CommandLine(Vec<OsString>);
 
-impl Words {
+impl CommandLine {
     /// Starts a command line, for example with `nsenter` for another host.
     pub(super) fn new<W: AsRef<OsStr>>(words: impl IntoIterator<Item = W>) -> Self {
         Self::default().and(words)

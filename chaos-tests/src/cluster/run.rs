@@ -21,21 +21,21 @@ use tonic::{
 };
 
 use super::{
-    Own, Plan, Say,
-    certificates::Certificates,
+    Plan, ProgressFn, TemporaryCluster,
+    certificates::ClusterCertificates,
     clocks::Clocks,
-    database::{self, Database},
+    database::{self, TestDatabase},
     drill::{self, Drill},
     faults,
-    hosts::Hosts,
-    nodes::{Common, Node, STARTS_WITHIN},
-    plan::{self, Kept, ToDatabase, ToNode, What},
+    hosts::NetworkNamespaces,
+    nodes::{ClusterNode, Common, STARTS_WITHIN},
+    plan::{self, DatabaseKind, FaultAction, ToDatabase, ToNode},
     pooler::{self, Pooler},
     timeline::Timeline,
 };
 use crate::{
     operators::{agree, check_database},
-    page::{Call, Page},
+    page::{ClientCall, ReportPage},
     summary::{Stall, Summary, impacts},
     workload::{Load, Workload, calls::Counts, timers::TimerTolerance},
 };
@@ -59,7 +59,7 @@ const TOLD_MAX: usize = 20;
 const CLIENTS: &str = "clients";
 
 /// The cluster that a plan runs against.
-pub enum Cluster {
+pub enum TargetCluster {
     /// A temporary cluster of this program, removed after the run.
     Own {
         /// The program.
@@ -81,7 +81,7 @@ pub struct Options {
     /// The plan.
     pub plan: Plan,
     /// The cluster to run it against.
-    pub cluster: Cluster,
+    pub cluster: TargetCluster,
     /// The namespace of clients and workers.
     pub namespace: String,
     /// The seed for random choices.
@@ -89,9 +89,9 @@ pub struct Options {
 }
 
 /// The result of a run.
-pub struct Ended {
+pub struct RunResult {
     /// The report.
-    pub page: Page,
+    pub page: ReportPage,
     /// Why the run failed, if it did.
     pub failed: Option<String>,
     /// The directory with node logs and database files, which is kept after a failure.
@@ -105,19 +105,19 @@ const CLEANUP_TIMEOUT: Duration = Duration::from_secs(20);
 const STOPPED: &str = "it was interrupted";
 
 /// Runs a plan. Must be called inside a `LocalSet`. `stop` ends the run early.
-pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> (Ended, Summary) {
+pub async fn run(options: Options, say: ProgressFn, stop: impl Future<Output = ()>) -> (RunResult, Summary) {
     let (timeline, mut random, mut folder) = (Timeline::new(say), SplitMix::new(options.seed), None);
     tokio::pin!(stop);
     let run = tokio::select! {
         biased;
-        begun = Run::begin(&options, &timeline, &mut random, &mut folder) => begun,
+        begun = PlanRun::begin(&options, &timeline, &mut random, &mut folder) => begun,
         () = &mut stop => Err(STOPPED.to_owned()),
     };
     let run = match run {
         Ok(run) => run,
-        Err(problem) => return ended(&options, &timeline, Found::default(), Some(problem), folder),
+        Err(problem) => return ended(&options, &timeline, RunData::default(), Some(problem), folder),
     };
-    let mut found = Found::default();
+    let mut found = RunData::default();
     let mut followed = tokio::select! {
         biased;
         followed = run.follow(&options, &mut found, random.next_u64()) => followed,
@@ -139,7 +139,7 @@ pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> 
         }
         found.facts.extend(restarts(&own.nodes).map(|text| ("Restarts", text)));
         let drill = own.drill.iter().map(|drill| &drill.node);
-        join_all(own.nodes.iter().map(Rc::as_ref).chain(drill).map(Node::kill)).await;
+        join_all(own.nodes.iter().map(Rc::as_ref).chain(drill).map(ClusterNode::kill)).await;
         if let Some(pooler) = &own.pooler {
             pooler.kill().await;
         }
@@ -151,9 +151,9 @@ pub async fn run(options: Options, say: Say, stop: impl Future<Output = ()>) -> 
 }
 
 /// The number of node restarts and how long they took.
-fn restarts(nodes: &[Rc<Node>]) -> Option<String> {
+fn restarts(nodes: &[Rc<ClusterNode>]) -> Option<String> {
     // The first start is not a restart.
-    let again = |node: &Rc<Node>| node.starts.borrow().iter().skip(1).copied().collect::<Vec<_>>();
+    let again = |node: &Rc<ClusterNode>| node.starts.borrow().iter().skip(1).copied().collect::<Vec<_>>();
     let mut took: Vec<Duration> = nodes.iter().flat_map(again).collect();
     took.sort_unstable();
     let (median, longest) = (took.get(took.len() / 2)?.as_millis(), took.last()?.as_millis());
@@ -162,10 +162,10 @@ fn restarts(nodes: &[Rc<Node>]) -> Option<String> {
 
 /// The data collected during a run.
 #[derive(Default)]
-struct Found {
+struct RunData {
     broken: Vec<InvariantViolation>,
     checked: Vec<Invariant>,
-    calls: Vec<Call>,
+    calls: Vec<ClientCall>,
     stalls: Vec<Stall>,
     facts: Vec<(&'static str, String)>,
 }
@@ -173,11 +173,11 @@ struct Found {
 fn ended(
     options: &Options,
     timeline: &Timeline,
-    found: Found,
+    found: RunData,
     error: Option<String>,
     folder: Option<TempDir>,
-) -> (Ended, Summary) {
-    let Found { broken, checked, calls, stalls, facts } = found;
+) -> (RunResult, Summary) {
+    let RunData { broken, checked, calls, stalls, facts } = found;
     let count = match broken.len() {
         0 => None,
         1 => Some("1 invariant violation".to_owned()),
@@ -188,29 +188,32 @@ fn ended(
         (count, why) => count.or(why),
     };
     let cluster = match &options.cluster {
-        Cluster::Own { .. } if options.plan.database == Kept::File => "one node on SQLite".to_owned(),
-        Cluster::Own { hosts: plan::Hosts::Apart, .. } => format!("{} nodes, on separate hosts", options.plan.nodes),
-        Cluster::Own { hosts: plan::Hosts::Local, .. } => format!("{} nodes on one host", options.plan.nodes),
-        Cluster::Users { channels, .. } => format!("existing, {} addresses", channels.len()),
+        TargetCluster::Own { .. } if options.plan.database == DatabaseKind::File => "one node on SQLite".to_owned(),
+        TargetCluster::Own { hosts: plan::Hosts::Apart, .. } => {
+            format!("{} nodes, on separate hosts", options.plan.nodes)
+        }
+        TargetCluster::Own { hosts: plan::Hosts::Local, .. } => format!("{} nodes on one host", options.plan.nodes),
+        TargetCluster::Users { channels, .. } => format!("existing, {} addresses", channels.len()),
     };
     let first = [("Cluster", cluster), ("Seed", options.seed.to_string())];
     let facts = first.into_iter().chain(facts).map(|(name, text)| (name.to_owned(), text)).collect();
     let (events, spans) = timeline.taken();
     let summary = Summary { checked, faults: impacts(&spans, &stalls), error };
     let kept = folder.filter(|_| failed.as_deref().is_some_and(|why| why != STOPPED)).map(TempDir::keep);
-    let page = Page { title: options.plan.name.clone(), facts, events, spans, calls, messages: Vec::new(), broken };
-    (Ended { page, failed, kept }, summary)
+    let page =
+        ReportPage { title: options.plan.name.clone(), facts, events, spans, calls, messages: Vec::new(), broken };
+    (RunResult { page, failed, kept }, summary)
 }
 
 /// A cluster and its workload.
-struct Run<'a> {
+struct PlanRun<'a> {
     timeline: &'a Timeline,
-    own: Option<Own>,
+    own: Option<TemporaryCluster>,
     channels: Vec<Channel>,
     workload: Workload,
 }
 
-impl<'a> Run<'a> {
+impl<'a> PlanRun<'a> {
     /// Creates the cluster, unless it is an existing one. Its files go into `folder`.
     async fn begin(
         options: &Options,
@@ -219,10 +222,10 @@ impl<'a> Run<'a> {
         folder: &mut Option<TempDir>,
     ) -> Result<Self, String> {
         let (own, channels, token) = match &options.cluster {
-            Cluster::Users { channels, token } => (None, channels.clone(), token.clone()),
-            Cluster::Own { program, hosts } => {
+            TargetCluster::Users { channels, token } => (None, channels.clone(), token.clone()),
+            TargetCluster::Own { program, hosts } => {
                 let folder = folder.insert(new_folder()?).path().to_owned();
-                let hosts = Hosts::new(*hosts, options.plan.host_count(), random.next_u64()).await?;
+                let hosts = NetworkNamespaces::new(*hosts, options.plan.host_count(), random.next_u64()).await?;
                 let files = (program.clone(), folder, options.namespace.clone());
                 let own = make(&options.plan, hosts, files, timeline, random.next_u64()).await?;
                 let channels = own.nodes.iter().map(|node| node.channel.clone()).collect();
@@ -237,7 +240,7 @@ impl<'a> Run<'a> {
         let fresh = if own.is_some() { 0 } else { SystemClock::new().time_of_day().as_nanos().cast_unsigned() };
         let seed = random.next_u64() ^ fresh;
         let workload = Workload::with(counts, channels.clone(), &options.namespace, load, seed);
-        if options.plan.faults.iter().all(|fault| matches!(fault.what, What::Node(ToNode::Restart, _))) {
+        if options.plan.faults.iter().all(|fault| matches!(fault.what, FaultAction::Node(ToNode::Restart, _))) {
             workload.expect_planned_moves();
         }
         if options.plan.has(ToDatabase::LossyFailover) {
@@ -266,7 +269,7 @@ impl<'a> Run<'a> {
     }
 
     /// Runs clients, workers and faults until everything has finished, then audits the result.
-    async fn follow(&self, options: &Options, found: &mut Found, seed: u64) -> Result<(), String> {
+    async fn follow(&self, options: &Options, found: &mut RunData, seed: u64) -> Result<(), String> {
         let told = BTreeSet::new();
         let told = std::cell::RefCell::new(told);
         tokio::select! {
@@ -350,10 +353,10 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn calls(&self) -> Vec<Call> {
+    fn calls(&self) -> Vec<ClientCall> {
         let began = self.timeline.began();
         let calls = self.workload.latencies().taken().into_iter();
-        let call = |call: crate::workload::latencies::Timed| Call {
+        let call = |call: crate::workload::latencies::TimedCall| ClientCall {
             at: call.at.saturating_duration_since(began),
             lane: call.rpc.to_owned(),
             took: call.took,
@@ -378,17 +381,17 @@ fn new_folder() -> Result<TempDir, String> {
 /// Creates a database and nodes on `hosts`, and waits until all of them serve.
 async fn make(
     plan: &Plan,
-    hosts: Hosts,
+    hosts: NetworkNamespaces,
     (program, folder, namespace): (PathBuf, PathBuf, String),
     timeline: &Timeline,
     seed: u64,
-) -> Result<Own, String> {
+) -> Result<TemporaryCluster, String> {
     let clocks = plan.needs_clocks().then(|| Clocks::new(folder.clone(), plan.host_count())).transpose()?;
     let database = match plan.database {
-        Kept::File => None,
-        Kept::Postgresql => {
+        DatabaseKind::File => None,
+        DatabaseKind::Postgresql => {
             timeline.mark("database", "starts");
-            Some(Database::new(folder.join("database"), hosts.database(), plan, seed).await?)
+            Some(TestDatabase::new(folder.join("database"), hosts.database(), plan, seed).await?)
         }
     };
     let pooler = match database.as_ref().filter(|_| plan.needs_pooler()) {
@@ -402,11 +405,11 @@ async fn make(
     };
     let certificates = if plan.needs_certificates() {
         let nodes = (1..=plan.host_count()).map(|number| hosts.address(number));
-        Some(Certificates::new(folder.join("certificates"), nodes)?)
+        Some(ClusterCertificates::new(folder.join("certificates"), nodes)?)
     } else {
         None
     };
-    let client = certificates.as_ref().map(Certificates::client).transpose()?.flatten();
+    let client = certificates.as_ref().map(ClusterCertificates::client).transpose()?.flatten();
     let common = Common {
         program,
         folder,
@@ -417,7 +420,7 @@ async fn make(
         clocks,
     };
     common.write().map_err(|error| format!("{}: {error}", common.folder.display()))?;
-    let node = |number| Node::new(number, hosts.address(number), hosts.words(number), &common);
+    let node = |number| ClusterNode::new(number, hosts.address(number), hosts.words(number), &common);
     let nodes: Vec<_> = (1..=plan.nodes).map(node).map(Rc::new).collect();
     let drill =
         plan.has(ToDatabase::RestoreDrill).then(|| Drill { node: node(plan.host_count()).on_database(drill::COPY) });
@@ -428,7 +431,7 @@ async fn make(
         Ok::<_, String>(())
     }))
     .await?;
-    Ok(Own {
+    Ok(TemporaryCluster {
         hosts,
         certificates,
         clocks: common.clocks,

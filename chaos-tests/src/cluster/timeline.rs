@@ -4,24 +4,24 @@ use std::{cell::RefCell, time::Duration};
 
 use tokio::time::Instant;
 
-use crate::page::{Mark, Span};
+use crate::page::{FaultSpan, Mark};
 
 /// The most events, and the most spans, that are kept. More would make the report unreadable.
 const KEPT_MAX: usize = 10_000;
 
 /// A callback that prints a progress line.
-pub type Say = Box<dyn Fn(&str)>;
+pub type ProgressFn = Box<dyn Fn(&str)>;
 
 /// The timeline of a run.
 pub(super) struct Timeline {
     began: Instant,
-    say: Say,
+    say: ProgressFn,
     marks: RefCell<Vec<Mark>>,
-    spans: RefCell<Vec<Span>>,
+    spans: RefCell<Vec<FaultSpan>>,
 }
 
 /// A span that ends when this guard is dropped.
-pub(super) struct Lasting<'a> {
+pub(super) struct SpanGuard<'a> {
     timeline: &'a Timeline,
     from: Duration,
     lane: String,
@@ -29,7 +29,7 @@ pub(super) struct Lasting<'a> {
 }
 
 impl Timeline {
-    pub(super) fn new(say: Say) -> Self {
+    pub(super) fn new(say: ProgressFn) -> Self {
         Self { began: Instant::now(), say, marks: RefCell::default(), spans: RefCell::default() }
     }
 
@@ -45,8 +45,9 @@ impl Timeline {
     }
 
     /// Starts a span.
-    pub(super) fn begin(&self, lane: &str, text: impl Into<String>) -> Lasting<'_> {
-        let lasting = Lasting { timeline: self, from: self.began.elapsed(), lane: lane.to_owned(), text: text.into() };
+    pub(super) fn begin(&self, lane: &str, text: impl Into<String>) -> SpanGuard<'_> {
+        let lasting =
+            SpanGuard { timeline: self, from: self.began.elapsed(), lane: lane.to_owned(), text: text.into() };
         self.tell(lasting.from, lane, &lasting.text);
         lasting
     }
@@ -57,7 +58,7 @@ impl Timeline {
     }
 
     /// Takes all events and spans.
-    pub(super) fn taken(&self) -> (Vec<Mark>, Vec<Span>) {
+    pub(super) fn taken(&self) -> (Vec<Mark>, Vec<FaultSpan>) {
         (self.marks.take(), self.spans.take())
     }
 
@@ -66,11 +67,11 @@ impl Timeline {
     }
 }
 
-impl Drop for Lasting<'_> {
+impl Drop for SpanGuard<'_> {
     fn drop(&mut self) {
         let to = self.timeline.began.elapsed();
         let (lane, text) = (std::mem::take(&mut self.lane), std::mem::take(&mut self.text));
-        push(&self.timeline.spans, Span { from: self.from, to, lane, text });
+        push(&self.timeline.spans, FaultSpan { from: self.from, to, lane, text });
     }
 }
 

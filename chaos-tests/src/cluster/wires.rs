@@ -43,10 +43,10 @@ pub(super) enum LinkFault {
 }
 
 /// A directed link between two hosts, by host number.
-pub(super) type Way = (u8, u8);
+pub(super) type DirectedLink = (u8, u8);
 
 /// The faults in effect, in the order of injection.
-type LinkFaults = Arc<Mutex<BTreeMap<u64, (Vec<Way>, LinkFault)>>>;
+type LinkFaults = Arc<Mutex<BTreeMap<u64, (Vec<DirectedLink>, LinkFault)>>>;
 
 /// The links between all hosts.
 pub(super) struct Wires {
@@ -81,7 +81,7 @@ impl Wires {
     }
 
     /// Injects a fault on these links until the guard is dropped.
-    pub(super) fn inject(&self, ways: Vec<Way>, link_fault: LinkFault) -> LinkFaultGuard {
+    pub(super) fn inject(&self, ways: Vec<DirectedLink>, link_fault: LinkFault) -> LinkFaultGuard {
         let id = self.next.replace(self.next.get() + 1);
         lock(&self.link_faults).insert(id, (ways, link_fault));
         LinkFaultGuard { link_faults: Arc::clone(&self.link_faults), id }
@@ -106,7 +106,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// A delayed packet, ordered by due time and then by arrival.
-type Late = Reverse<(Instant, u64, u8, Vec<u8>)>;
+type DelayedPacket = Reverse<(Instant, u64, u8, Vec<u8>)>;
 
 /// The relay thread.
 struct Relay {
@@ -115,7 +115,7 @@ struct Relay {
     hosts: BTreeMap<u8, SocketAddrV4>,
     link_faults: LinkFaults,
     random: SplitMix,
-    late: BinaryHeap<Late>,
+    late: BinaryHeap<DelayedPacket>,
     count: u64,
 }
 
@@ -169,7 +169,7 @@ impl Relay {
     }
 
     /// The delay of a packet on this link, or `None` if it is dropped.
-    fn link_fault(&mut self, way: Way) -> Option<Duration> {
+    fn link_fault(&mut self, way: DirectedLink) -> Option<Duration> {
         let mut late = Duration::ZERO;
         for (_, link_fault) in lock(&self.link_faults).values().filter(|(ways, _)| ways.contains(&way)) {
             match link_fault {

@@ -1,8 +1,8 @@
 //! The load and latency charts.
 
 use super::{
-    Call,
-    window::{LEFT, RIGHT, Window},
+    ClientCall,
+    window::{LEFT, RIGHT, TimeRange},
 };
 
 /// The most bars in a chart.
@@ -26,7 +26,7 @@ struct Bar {
 }
 
 /// Draws both charts at `y`. Returns the SVG and its height.
-pub(super) fn draw(calls: &[Call], window: Window, y: f64) -> (String, f64) {
+pub(super) fn draw(calls: &[ClientCall], window: TimeRange, y: f64) -> (String, f64) {
     let step = window.step(BARS_MAX);
     let bars = bars(calls, window, step);
     let place = |number: usize| {
@@ -37,7 +37,7 @@ pub(super) fn draw(calls: &[Call], window: Window, y: f64) -> (String, f64) {
     (drawn, 2.0 * HIGH + BETWEEN)
 }
 
-fn bars(calls: &[Call], window: Window, step: f64) -> Vec<Bar> {
+fn bars(calls: &[ClientCall], window: TimeRange, step: f64) -> Vec<Bar> {
     let count = ((window.to - window.from) / step).ceil() as usize;
     let mut bars: Vec<Bar> = (0..count).map(|_| Bar::default()).collect();
     for call in calls {
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn calls_are_bucketed_by_start_time() {
-        let call = |at: f64, took: u64, ok| Call {
+        let call = |at: f64, took: u64, ok| ClientCall {
             at: Duration::from_secs_f64(at),
             lane: String::new(),
             took: Duration::from_secs(took),
@@ -131,7 +131,7 @@ mod tests {
         };
         let calls =
             [call(0.1, 3, true), call(0.9, 1, false), call(0.2, 2, true), call(2.0, 9, true), call(9.0, 1, true)];
-        let bars = bars(&calls, Window { from: 0.0, to: 3.0 }, 1.0);
+        let bars = bars(&calls, TimeRange { from: 0.0, to: 3.0 }, 1.0);
         let bars: Vec<_> = bars.into_iter().map(|bar| (bar.took, bar.failed)).collect();
         assert_eq!(bars, [(vec![1.0, 2.0, 3.0], 1), (vec![], 0), (vec![9.0], 0)]);
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{
     escaped,
-    window::{RIGHT, Window, clock},
+    window::{RIGHT, TimeRange, clock},
 };
 
 /// The most rows in a lane.
@@ -30,7 +30,7 @@ const POINTED_AT_MAX: usize = 300;
 
 /// An item of a lane, with times in seconds. An item without an end is a point event.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Item<'a> {
+pub(super) struct LaneItem<'a> {
     pub(super) from: f64,
     pub(super) to: Option<f64>,
     pub(super) text: &'a str,
@@ -40,7 +40,7 @@ pub(super) struct Item<'a> {
 
 /// Which labels are drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Writing {
+pub(super) enum LabelMode {
     /// All that fit.
     Texts,
     /// Only those that mention the subject of a violation.
@@ -56,7 +56,7 @@ pub(super) struct Lane {
 }
 
 /// The horizontal position of an item.
-struct Placement {
+struct ItemLayout {
     /// The start of the bar or tick.
     from: f64,
     to: f64,
@@ -68,14 +68,14 @@ struct Placement {
 }
 
 /// Draws a lane at `y`.
-pub(super) fn draw(name: &str, items: &[Item<'_>], window: Window, y: f64, writing: Writing) -> Lane {
-    let mut seen: Vec<&Item<'_>> = items.iter().filter(|item| window.shows(item.from, item.end())).collect();
+pub(super) fn draw(name: &str, items: &[LaneItem<'_>], window: TimeRange, y: f64, writing: LabelMode) -> Lane {
+    let mut seen: Vec<&LaneItem<'_>> = items.iter().filter(|item| window.shows(item.from, item.end())).collect();
     // Place the most important items first: violations, then faults.
     seen.sort_by(|a, b| (!a.broken, a.to.is_none()).cmp(&(!b.broken, b.to.is_none())).then(a.from.total_cmp(&b.from)));
     let (mut rows, mut ticks) = (Vec::<Vec<(f64, f64)>>::new(), BTreeSet::new());
     let (mut drawn, mut unwritten) = (String::new(), 0);
     for (number, item) in seen.into_iter().enumerate() {
-        let text = if item.broken || writing == Writing::Texts { shortened(item.text) } else { String::new() };
+        let text = if item.broken || writing == LabelMode::Texts { shortened(item.text) } else { String::new() };
         let placement = item.placement(text.chars().count(), window);
         match (number < PLACED_MAX).then(|| row(&mut rows, placement.taken)).flatten() {
             Some(row) => drawn.push_str(&item.drawn(&placement, &text, y + 3.0 + row as f64 * ROW)),
@@ -112,22 +112,22 @@ fn row(rows: &mut Vec<Vec<(f64, f64)>>, (from, to): (f64, f64)) -> Option<usize>
     Some(row)
 }
 
-impl Item<'_> {
+impl LaneItem<'_> {
     fn end(&self) -> f64 {
         self.to.unwrap_or(self.from)
     }
 
-    fn placement(&self, letters: usize, window: Window) -> Placement {
+    fn placement(&self, letters: usize, window: TimeRange) -> ItemLayout {
         let (from, to) = (window.x(self.from), window.x(self.end()));
         let long = if letters == 0 { 0.0 } else { letters as f64 * LETTER + 6.0 };
         if from + long <= RIGHT {
-            return Placement { from, to, text: from + 4.0, before: false, taken: (from, to.max(from + long) + 2.0) };
+            return ItemLayout { from, to, text: from + 4.0, before: false, taken: (from, to.max(from + long) + 2.0) };
         }
         // Near the right edge, the label goes left of the item.
-        Placement { from, to, text: from - 4.0, before: true, taken: (from - long, to + 2.0) }
+        ItemLayout { from, to, text: from - 4.0, before: true, taken: (from - long, to + 2.0) }
     }
 
-    fn drawn(&self, placement: &Placement, text: &str, y: f64) -> String {
+    fn drawn(&self, placement: &ItemLayout, text: &str, y: f64) -> String {
         let (from, high, bad) = (placement.from, ROW - 3.0, if self.broken { " bad" } else { "" });
         let until = self.to.map_or_else(String::new, |to| format!(" to {}", clock(to)));
         let all: String = self.text.chars().take(POINTED_AT_MAX).collect();
@@ -159,16 +159,16 @@ fn shortened(text: &str) -> String {
 mod tests {
     use super::*;
 
-    const MINUTE: Window = Window { from: 0.0, to: 60.0 };
+    const MINUTE: TimeRange = TimeRange { from: 0.0, to: 60.0 };
 
-    fn event(from: f64) -> Item<'static> {
-        Item { from, to: None, text: "serves", broken: false }
+    fn event(from: f64) -> LaneItem<'static> {
+        LaneItem { from, to: None, text: "serves", broken: false }
     }
 
     #[test]
     fn texts_share_a_row_until_they_would_overlap() {
-        let apart = draw("node-1", &[event(1.0), event(30.0)], MINUTE, 0.0, Writing::Texts);
-        let close = draw("node-1", &[event(1.0), event(1.5)], MINUTE, 0.0, Writing::Texts);
+        let apart = draw("node-1", &[event(1.0), event(30.0)], MINUTE, 0.0, LabelMode::Texts);
+        let close = draw("node-1", &[event(1.0), event(1.5)], MINUTE, 0.0, LabelMode::Texts);
         assert_eq!((apart.unwritten, close.unwritten), (0, 0));
         assert!(close.height > apart.height);
     }
@@ -176,8 +176,8 @@ mod tests {
     #[test]
     fn items_that_fit_in_no_row_become_ticks() {
         let mut items = vec![event(1.0); ROWS_MAX + 3];
-        items.push(Item { broken: true, ..event(1.0) });
-        let lane = draw("node-1", &items, MINUTE, 0.0, Writing::Texts);
+        items.push(LaneItem { broken: true, ..event(1.0) });
+        let lane = draw("node-1", &items, MINUTE, 0.0, LabelMode::Texts);
         assert_eq!(lane.unwritten, 4);
         assert!(lane.drawn.contains("and 4 more"));
         assert!(lane.drawn.contains("said bad"), "a violation is placed first");

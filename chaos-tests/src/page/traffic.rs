@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Message, Name, escaped, window::Window};
+use super::{LaneName, Transfer, escaped, window::TimeRange};
 
 /// The most strips that are drawn. With more pairs than this, there is one strip for each sender.
 const STRIPS_MAX: usize = 12;
@@ -21,10 +21,10 @@ struct Cell {
 }
 
 /// By sender, and by receiver unless there are too many.
-type Strips<'a> = BTreeMap<(Name<'a>, Option<Name<'a>>), Vec<Cell>>;
+type Strips<'a> = BTreeMap<(LaneName<'a>, Option<LaneName<'a>>), Vec<Cell>>;
 
 /// Draws the strips at `y`. Returns the SVG and its height.
-pub(super) fn draw(messages: &[Message], window: Window, y: f64) -> (String, f64) {
+pub(super) fn draw(messages: &[Transfer], window: TimeRange, y: f64) -> (String, f64) {
     let step = window.step(CELLS_MAX);
     let mut strips = summed(messages, window, step, true);
     if strips.len() > STRIPS_MAX {
@@ -53,13 +53,13 @@ pub(super) fn draw(messages: &[Message], window: Window, y: f64) -> (String, f64
     (drawn, (count + 1) as f64 * HIGH + 6.0)
 }
 
-fn summed(messages: &[Message], window: Window, step: f64, by_receiver: bool) -> Strips<'_> {
+fn summed(messages: &[Transfer], window: TimeRange, step: f64, by_receiver: bool) -> Strips<'_> {
     let count = ((window.to - window.from) / step).ceil() as usize;
     let mut strips = Strips::new();
     for message in messages {
-        let to = by_receiver.then(|| Name::of(&message.to));
+        let to = by_receiver.then(|| LaneName::of(&message.to));
         // Keep a strip that is empty in this window, to show that there was no traffic.
-        let cells = strips.entry((Name::of(&message.from), to)).or_insert_with(|| vec![Cell::default(); count]);
+        let cells = strips.entry((LaneName::of(&message.from), to)).or_insert_with(|| vec![Cell::default(); count]);
         let at = message.at.as_secs_f64();
         if window.shows(at, at)
             && let Some(cell) = cells.get_mut(((at - window.from) / step) as usize)
@@ -95,15 +95,15 @@ mod tests {
 
     use super::*;
 
-    fn message(at: u64, to: &str, bytes: u64, arrived: bool) -> Message {
-        Message { at: Duration::from_secs(at), from: "node-1".to_owned(), to: to.to_owned(), bytes, arrived }
+    fn message(at: u64, to: &str, bytes: u64, arrived: bool) -> Transfer {
+        Transfer { at: Duration::from_secs(at), from: "node-1".to_owned(), to: to.to_owned(), bytes, arrived }
     }
 
     #[test]
     fn a_strip_sums_up_what_arrived() {
         let messages =
             [message(0, "b", 5, true), message(0, "b", 6, true), message(2, "b", 7, false), message(1, "c", 1, true)];
-        let window = Window { from: 0.0, to: 3.0 };
+        let window = TimeRange { from: 0.0, to: 3.0 };
         let cell = |bytes, failed| Cell { bytes, failed };
         let pairs: Vec<_> = summed(&messages, window, 1.0, true).into_values().collect();
         assert_eq!(pairs[0], [cell(11, false), cell(0, false), cell(0, true)]);
@@ -115,8 +115,8 @@ mod tests {
     #[test]
     fn many_pairs_share_strips() {
         let names: Vec<String> = (0..20).map(|number| format!("node-{number}")).collect();
-        let messages: Vec<Message> = names.iter().map(|to| message(0, to, 1, true)).collect();
-        let (drawn, _) = draw(&messages, Window { from: 0.0, to: 3.0 }, 0.0);
+        let messages: Vec<Transfer> = names.iter().map(|to| message(0, to, 1, true)).collect();
+        let (drawn, _) = draw(&messages, TimeRange { from: 0.0, to: 3.0 }, 0.0);
         assert_eq!(drawn.matches('→').count(), 1);
         assert!(drawn.contains("node-1 → all"));
     }

@@ -21,12 +21,12 @@ const STEPS: [f64; 18] =
 
 /// A time range in seconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Window {
+pub(super) struct TimeRange {
     pub(super) from: f64,
     pub(super) to: f64,
 }
 
-impl Window {
+impl TimeRange {
     /// The x coordinate of a time, clamped to the window.
     pub(super) fn x(self, at: f64) -> f64 {
         let share = (at - self.from) / (self.to - self.from);
@@ -92,7 +92,7 @@ mod tests {
     #[test]
     fn an_axis_has_few_labels_however_long_it_is() {
         for length in [0.1, 1.0, 59.0, 3600.0, 1e6, 1e9] {
-            let named = Window { from: length / 3.0, to: length }.axis(10.0).matches("<text").count();
+            let named = TimeRange { from: length / 3.0, to: length }.axis(10.0).matches("<text").count();
             assert!((2..=15).contains(&named), "{length}: {named}");
         }
     }

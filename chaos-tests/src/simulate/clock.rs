@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 /// A host's wall clock.
 #[derive(Debug)]
-pub(super) struct Wall {
+pub(super) struct WallClock {
     origin: Instant,
     base: Timestamp,
     /// The net offset from steps, in nanoseconds. Negative if the clock was set back.
@@ -24,7 +24,7 @@ pub(super) struct Wall {
     drift: i64,
 }
 
-impl Wall {
+impl WallClock {
     /// A clock that shows `base` now.
     pub(super) fn new(base: Timestamp, drift: i64) -> Self {
         Self { origin: Instant::now(), base, set: AtomicI64::new(0), moved: AtomicU64::new(0), drift }
@@ -52,14 +52,14 @@ impl Wall {
 /// The clock of one process. It is monotonic.
 #[derive(Debug)]
 pub(super) struct ProcessClock {
-    wall: Arc<Wall>,
+    wall: Arc<WallClock>,
     latest: AtomicI64,
     /// How far this clock is ahead of the wall clock, in nanoseconds.
     ahead: AtomicI64,
 }
 
 impl ProcessClock {
-    pub(super) fn new(wall: &Arc<Wall>) -> Self {
+    pub(super) fn new(wall: &Arc<WallClock>) -> Self {
         Self { wall: Arc::clone(wall), latest: AtomicI64::new(i64::MIN), ahead: AtomicI64::new(0) }
     }
 }
@@ -88,7 +88,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_process_goes_on_when_its_wall_clock_is_set_back() {
-        let wall = Arc::new(Wall::new(Timestamp::from_nanos(1_000_000_000_000), 1000));
+        let wall = Arc::new(WallClock::new(Timestamp::from_nanos(1_000_000_000_000), 1000));
         let clock = ProcessClock::new(&wall);
         let began = clock.now();
         tokio::time::advance(Duration::from_secs(10)).await;

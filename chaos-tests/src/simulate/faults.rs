@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{World, host::Host, store::StoreCondition};
 use crate::workload::{
     Workload,
-    reached::{Reached, unreached},
+    reached::{Coverage, unreached},
 };
 
 /// Interval between the starts of two faults, in milliseconds: the minimum and the random range above it.
@@ -48,7 +48,7 @@ pub enum Profile {
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fault {
+enum FaultKind {
     Kill,
     Stop,
     Hold,
@@ -66,7 +66,7 @@ enum Fault {
     SetClock,
 }
 
-impl Fault {
+impl FaultKind {
     fn name(self) -> String {
         format!("{self:?}")
     }
@@ -74,8 +74,8 @@ impl Fault {
 
 impl Profile {
     /// The faults, transitions and error codes that this profile can cover but that are not in `reached`.
-    pub fn unreached(self, reached: &Reached) -> Vec<String> {
-        let mut faults: Vec<String> = self.faults().into_iter().map(Fault::name).collect();
+    pub fn unreached(self, reached: &Coverage) -> Vec<String> {
+        let mut faults: Vec<String> = self.faults().into_iter().map(FaultKind::name).collect();
         faults.dedup();
         faults.retain(|name| !reached.contains(name));
         faults.into_iter().chain(unreached(reached)).collect()
@@ -92,8 +92,8 @@ impl Profile {
         matches!(self, Self::Calm | Self::Restarts)
     }
 
-    fn faults(self) -> Vec<Fault> {
-        use Fault as F;
+    fn faults(self) -> Vec<FaultKind> {
+        use FaultKind as F;
         let crashes = [F::Kill, F::Kill, F::Stop, F::Hold, F::Panic];
         let partitions = [F::Part, F::PartOneWay, F::Isolate, F::Slow, F::Cut, F::CutClients];
         let store = [F::StoreFails, F::StoreSlow, F::StoreAway, F::StoreFull];
@@ -116,8 +116,8 @@ pub(super) async fn inject(
     profile: Profile,
     mut random: SplitMix,
     until: Instant,
-) -> Reached {
-    let (faults, mut reached) = (profile.faults(), Reached::new());
+) -> Coverage {
+    let (faults, mut reached) = (profile.faults(), Coverage::new());
     if faults.is_empty() {
         sleep_until(until).await;
         return reached;
@@ -149,7 +149,7 @@ pub(super) async fn inject(
 async fn inject_one(
     world: &Rc<World>,
     workload: &Workload,
-    fault: Fault,
+    fault: FaultKind,
     mut random: SplitMix,
     until: Instant,
 ) -> Option<String> {
@@ -159,7 +159,7 @@ async fn inject_one(
     };
     let (one, other) = (pick(&mut random), pick(&mut random));
     match fault {
-        Fault::Kill | Fault::Stop | Fault::Hold | Fault::Panic => {
+        FaultKind::Kill | FaultKind::Stop | FaultKind::Hold | FaultKind::Panic => {
             if !one.serves() || one.busy.replace(true) {
                 return None;
             }
@@ -170,17 +170,17 @@ async fn inject_one(
             to_process(world, fault, &one, &mut random, until).await;
             one.busy.set(false);
         }
-        Fault::Part | Fault::PartOneWay | Fault::Isolate | Fault::Slow | Fault::Cut => {
+        FaultKind::Part | FaultKind::PartOneWay | FaultKind::Isolate | FaultKind::Slow | FaultKind::Cut => {
             between(world, fault, (&one, &other), &mut random, until).await;
         }
-        Fault::CutClients => {
+        FaultKind::CutClients => {
             world.trace.say("client", format!("loses its connections to {}", one.name));
             world.network.cut(super::CLIENT, &one.public);
         }
-        Fault::StoreFails | Fault::StoreSlow | Fault::StoreAway | Fault::StoreFull => {
+        FaultKind::StoreFails | FaultKind::StoreSlow | FaultKind::StoreAway | FaultKind::StoreFull => {
             to_store(world, fault, &mut random, until).await;
         }
-        Fault::SetClock => {
+        FaultKind::SetClock => {
             let by = i64::try_from(random.below(2 * CLOCK_MS)).unwrap_or(0) - i64::try_from(CLOCK_MS).unwrap_or(0);
             world.trace.say(&one.name, format!("clock jumps by {by} ms"));
             one.wall.set(by * 1_000_000);
@@ -189,23 +189,23 @@ async fn inject_one(
     Some(fault.name())
 }
 
-async fn to_process(world: &World, fault: Fault, host: &Host, random: &mut SplitMix, until: Instant) {
+async fn to_process(world: &World, fault: FaultKind, host: &Host, random: &mut SplitMix, until: Instant) {
     match fault {
-        Fault::Stop => {
+        FaultKind::Stop => {
             world.trace.say(&host.name, "stops gracefully");
             host.want(false);
             host.stop().await;
             sleep_until(until).await;
             host.want(true);
         }
-        Fault::Hold => {
+        FaultKind::Hold => {
             let still = world.trace.begin(&host.name, "paused");
             host.hold(true);
             sleep_until(until).await;
             host.hold(false);
             world.trace.end(still, &host.name, "resumed");
         }
-        Fault::Panic => {
+        FaultKind::Panic => {
             world.trace.say(&host.name, "one of its actors will panic");
             host.panic_after(random.below(200));
         }
@@ -218,11 +218,11 @@ async fn to_process(world: &World, fault: Fault, host: &Host, random: &mut Split
     }
 }
 
-async fn between(world: &World, fault: Fault, (one, other): (&Host, &Host), random: &mut SplitMix, until: Instant) {
+async fn between(world: &World, fault: FaultKind, (one, other): (&Host, &Host), random: &mut SplitMix, until: Instant) {
     let network = &world.network;
     let (a, b) = (one.internal.as_str(), other.internal.as_str());
     match fault {
-        Fault::Isolate => {
+        FaultKind::Isolate => {
             let alone = world.trace.begin(&one.name, "is isolated");
             let others = || world.hosts.iter().filter(|host| host.internal != a);
             others().for_each(|host| network.part(a, &host.internal, true));
@@ -231,14 +231,14 @@ async fn between(world: &World, fault: Fault, (one, other): (&Host, &Host), rand
             world.trace.end(alone, &one.name, "is no longer isolated");
         }
         _ if a == b => {}
-        Fault::PartOneWay => {
+        FaultKind::PartOneWay => {
             let unheard = world.trace.begin(&one.name, format!("cannot send to {}", other.name));
             network.mute(a, b, true);
             sleep_until(until).await;
             network.mute(a, b, false);
             world.trace.end(unheard, &one.name, format!("can send to {} again", other.name));
         }
-        Fault::Slow => {
+        FaultKind::Slow => {
             let delay = Duration::from_millis(random.below(SLOW_MS));
             let far = world.trace.begin(&one.name, format!("has {delay:?} of latency to {}", other.name));
             network.delay(a, b, delay);
@@ -246,7 +246,7 @@ async fn between(world: &World, fault: Fault, (one, other): (&Host, &Host), rand
             network.delay(a, b, super::NEAR);
             world.trace.end(far, &one.name, format!("has normal latency to {}", other.name));
         }
-        Fault::Cut => {
+        FaultKind::Cut => {
             world.trace.say(&one.name, format!("loses its connections to {}", other.name));
             network.cut(a, b);
         }
@@ -260,15 +260,15 @@ async fn between(world: &World, fault: Fault, (one, other): (&Host, &Host), rand
     }
 }
 
-async fn to_store(world: &World, fault: Fault, random: &mut SplitMix, until: Instant) {
+async fn to_store(world: &World, fault: FaultKind, random: &mut SplitMix, until: Instant) {
     let fair = StoreCondition::FAIR;
     let (text, store_condition) = match fault {
-        Fault::StoreSlow => {
+        FaultKind::StoreSlow => {
             let delay = Duration::from_millis(random.below(800));
             (format!("takes up to {delay:?} each way"), StoreCondition { delay, ..fair })
         }
-        Fault::StoreAway => ("is unavailable".to_owned(), StoreCondition { away: true, ..fair }),
-        Fault::StoreFull => {
+        FaultKind::StoreAway => ("is unavailable".to_owned(), StoreCondition { away: true, ..fair }),
+        FaultKind::StoreFull => {
             let full = 500 + random.below(501);
             (format!("is full for {full} of 1000 writes"), StoreCondition { full, ..fair })
         }

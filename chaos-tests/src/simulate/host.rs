@@ -25,10 +25,10 @@ use tokio::{
 
 use super::{
     NodeSlot, World,
-    clock::{ProcessClock, Wall},
-    process::{Liveness, Process, Spins},
-    store::Way,
-    trace::Began,
+    clock::{ProcessClock, WallClock},
+    process::{BusyLoop, Liveness, SimulatedProcess},
+    store::StoreConnection,
+    trace::OpenSpan,
 };
 
 /// Timeout of a graceful shutdown.
@@ -44,7 +44,7 @@ pub(super) struct Host {
     pub(super) internal: String,
     /// Its address for clients.
     pub(super) public: String,
-    pub(super) wall: Arc<Wall>,
+    pub(super) wall: Arc<WallClock>,
     liveness: Liveness,
     random: RefCell<SplitMix>,
     /// True if a process should be running.
@@ -61,13 +61,13 @@ pub(super) struct Host {
     serves: Cell<bool>,
     serves_changed: Notify,
     /// The event at which the current downtime began.
-    down: Cell<Option<Began>>,
+    down: Cell<Option<OpenSpan>>,
     /// True while a process fault is in progress. Only one runs at a time.
     pub(super) busy: Cell<bool>,
 }
 
 /// How a process ended.
-enum End {
+enum ProcessExit {
     Killed,
     Stopped,
     Spun,
@@ -75,7 +75,7 @@ enum End {
 }
 
 impl Host {
-    pub(super) fn new(number: usize, wall: Wall, seed: u64) -> Self {
+    pub(super) fn new(number: usize, wall: WallClock, seed: u64) -> Self {
         Self {
             name: format!("node-{number}"),
             internal: format!("10.0.0.{number}:6933"),
@@ -110,14 +110,14 @@ impl Host {
             world.network.kill(&self.internal);
             world.network.kill(&self.public);
             match end {
-                End::Killed => self.down.set(Some(world.trace.begin(&self.name, "killed"))),
-                End::Stopped => self.down.set(Some(world.trace.begin(&self.name, "stopped"))),
-                End::Spun => {
+                ProcessExit::Killed => self.down.set(Some(world.trace.begin(&self.name, "killed"))),
+                ProcessExit::Stopped => self.down.set(Some(world.trace.begin(&self.name, "stopped"))),
+                ProcessExit::Spun => {
                     self.spun.set(true);
                     self.down.set(Some(world.trace.begin(&self.name, "killed for busy-looping")));
                     sleep(START_PAUSE).await;
                 }
-                End::Failed(why) => {
+                ProcessExit::Failed(why) => {
                     world.trace.say(&self.name, format!("did not start: {why}"));
                     sleep(START_PAUSE).await;
                 }
@@ -126,7 +126,7 @@ impl Host {
     }
 
     /// Runs one process until it ends. All its tasks are dropped with it.
-    async fn live(&self, world: &Rc<World>, alive: &Arc<AtomicBool>) -> End {
+    async fn live(&self, world: &Rc<World>, alive: &Arc<AtomicBool>) -> ProcessExit {
         let seed = self.random.borrow_mut().next_u64();
         let turns = Turns::new(seed);
         self.turns.replace(Some(turns.clone()));
@@ -136,7 +136,7 @@ impl Host {
         let (done, mut ended) = oneshot::channel();
         let tasks = LocalSet::new();
         let slot = {
-            let way = Way::new(world, seed.rotate_left(11), alive);
+            let way = StoreConnection::new(world, seed.rotate_left(11), alive);
             let clock = Arc::new(ProcessClock::new(&self.wall));
             let (store, network) = (Arc::clone(&world.store), &world.network);
             let (internal, public) = (self.internal.clone(), self.public.clone());
@@ -163,25 +163,25 @@ impl Host {
                     // Dropped when the process is killed.
                     let _ = asked.await;
                     node.stop(STOP_LIMIT).await;
-                    End::Stopped
+                    ProcessExit::Stopped
                 }
-                Err(why) => End::Failed(why),
+                Err(why) => ProcessExit::Failed(why),
             };
             let _ = done.send(end);
         });
         let span = tracing::info_span!("node", name = self.name);
-        let mut process = Process::new(tasks, &self.liveness, span);
+        let mut process = SimulatedProcess::new(tasks, &self.liveness, span);
         loop {
             tokio::select! {
                 biased;
-                () = self.killed.notified() => return End::Killed,
+                () = self.killed.notified() => return ProcessExit::Killed,
                 Ok(()) = &mut serves, if !self.serves.get() => {
                     world.trace.end(self.down.take(), &self.name, "serves");
                     self.set_serves(true);
                 }
-                end = &mut ended => return end.unwrap_or(End::Killed),
-                ran = &mut process => if ran == Err(Spins) {
-                    return End::Spun;
+                end = &mut ended => return end.unwrap_or(ProcessExit::Killed),
+                ran = &mut process => if ran == Err(BusyLoop) {
+                    return ProcessExit::Spun;
                 },
             }
         }

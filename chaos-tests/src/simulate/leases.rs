@@ -9,7 +9,7 @@ use perdure_kernel::{
 
 /// A lease held by a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Holder {
+pub(super) struct HeldLease {
     /// The process's seed, which is unique.
     pub(super) process: u64,
     pub(super) range_id: i64,
@@ -17,18 +17,18 @@ pub(super) struct Holder {
 
 /// The leases that the store granted, and the writes that it should have fenced.
 #[derive(Debug, Default)]
-pub(super) struct Leases {
-    latest: BTreeMap<ShardId, Holder>,
+pub(super) struct LeaseLog {
+    latest: BTreeMap<ShardId, HeldLease>,
     /// The first violation of each shard.
     broken: BTreeMap<ShardId, InvariantViolation>,
 }
 
-impl Leases {
-    pub(super) fn acquired(&mut self, shard: ShardId, holder: Holder) {
+impl LeaseLog {
+    pub(super) fn acquired(&mut self, shard: ShardId, holder: HeldLease) {
         self.latest.insert(shard, holder);
     }
 
-    pub(super) fn committed(&mut self, shard: ShardId, writer: Holder) {
+    pub(super) fn committed(&mut self, shard: ShardId, writer: HeldLease) {
         let found = match self.latest.get(&shard) {
             Some(holder) if *holder == writer => return,
             Some(holder) if holder.range_id > writer.range_id => {
@@ -56,11 +56,11 @@ mod tests {
     #[test]
     fn only_the_holder_of_the_latest_lease_may_write() {
         for (process, range_id, broken) in [(8, 2, 0), (7, 1, 1), (7, 2, 1), (8, 1, 1), (8, 3, 1)] {
-            let mut leases = Leases::default();
-            leases.acquired(ShardId(1), Holder { process: 7, range_id: 1 });
-            leases.acquired(ShardId(1), Holder { process: 8, range_id: 2 });
-            leases.acquired(ShardId(2), Holder { process: 7, range_id: 5 });
-            leases.committed(ShardId(1), Holder { process, range_id });
+            let mut leases = LeaseLog::default();
+            leases.acquired(ShardId(1), HeldLease { process: 7, range_id: 1 });
+            leases.acquired(ShardId(1), HeldLease { process: 8, range_id: 2 });
+            leases.acquired(ShardId(2), HeldLease { process: 7, range_id: 5 });
+            leases.committed(ShardId(1), HeldLease { process, range_id });
             assert_eq!(leases.broken().count(), broken, "process {process}, range id {range_id}");
         }
     }

@@ -41,11 +41,11 @@ pub use trace::{Event, elapsed};
 
 use crate::{
     operators::{agree, check_database},
-    page::Message,
-    workload::{Load, Workload, reached::Reached, timers::TimerTolerance},
+    page::Transfer,
+    workload::{Load, Workload, reached::Coverage, timers::TimerTolerance},
 };
 use host::Host;
-use leases::Leases;
+use leases::LeaseLog;
 use store::StoreCondition;
 use trace::{Trace, fingerprint};
 use traffic::Traffic;
@@ -161,9 +161,9 @@ pub struct Outcome {
     /// How often each RPC was called.
     pub calls: BTreeMap<String, u64>,
     /// Its coverage: faults, history transitions and error codes.
-    pub reached: Reached,
+    pub reached: Coverage,
     /// The traffic between nodes, if it was recorded.
-    pub messages: Vec<Message>,
+    pub messages: Vec<Transfer>,
     /// Equal for equal runs.
     pub fingerprint: u64,
 }
@@ -174,7 +174,7 @@ struct World {
     network: Network,
     store: SharedStore,
     store_condition: Arc<Mutex<StoreCondition>>,
-    leases: Arc<Mutex<Leases>>,
+    leases: Arc<Mutex<LeaseLog>>,
     hosts: Vec<Rc<Host>>,
     shards: u32,
     trace: Trace,
@@ -253,7 +253,7 @@ impl World {
     fn new(options: &Options, program: Arc<dyn Program>, random: &mut SplitMix) -> Self {
         let host = |number| {
             let drift = i64::try_from(random.below(2 * DRIFT_MAX)).unwrap_or(0) - i64::try_from(DRIFT_MAX).unwrap_or(0);
-            Rc::new(Host::new(number, clock::Wall::new(BEGINS, drift), random.next_u64()))
+            Rc::new(Host::new(number, clock::WallClock::new(BEGINS, drift), random.next_u64()))
         };
         let hosts: Vec<_> = (1..=options.nodes).map(host).collect();
         let network = Network::default();

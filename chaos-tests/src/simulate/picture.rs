@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::Outcome;
-use crate::page::{Mark, Page, Span};
+use crate::page::{FaultSpan, Mark, ReportPage};
 
 impl Outcome {
     /// The timeline of the run. It includes messages if they were recorded.
-    pub fn page(&self) -> Page {
+    pub fn page(&self) -> ReportPage {
         let fact = |name: &str, value: String| (name.to_owned(), value);
-        let mut page = Page {
+        let mut page = ReportPage {
             title: format!("Seed {}", self.seed),
             facts: vec![
                 fact("Duration", format!("{:.1} s", self.lasted.as_secs_f64())),
@@ -18,14 +18,14 @@ impl Outcome {
             ],
             messages: self.messages.clone(),
             broken: self.broken.clone(),
-            ..Page::default()
+            ..ReportPage::default()
         };
         let over: BTreeSet<usize> = self.events.iter().filter_map(|event| event.ends).collect();
         for (number, event) in self.events.iter().enumerate() {
             // A start event and its end event become one span.
             if let Some(began) = event.ends.and_then(|began| self.events.get(began)) {
                 let (lane, text) = (began.place.clone(), began.text.clone());
-                page.spans.push(Span { from: began.at, to: event.at, lane, text });
+                page.spans.push(FaultSpan { from: began.at, to: event.at, lane, text });
             } else if !over.contains(&number) {
                 page.events.push(Mark { at: event.at, lane: event.place.clone(), text: event.text.clone() });
             }

@@ -32,10 +32,10 @@ impl Liveness {
 
 /// The process busy-looped without letting time advance.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Spins;
+pub(super) struct BusyLoop;
 
 /// A future that drives all tasks of a process unless it is paused. It ends with the last task.
-pub(super) struct Process<'a> {
+pub(super) struct SimulatedProcess<'a> {
     tasks: LocalSet,
     liveness: &'a Liveness,
     /// Adds the node's name to its log lines.
@@ -45,14 +45,14 @@ pub(super) struct Process<'a> {
     rounds: u32,
 }
 
-impl<'a> Process<'a> {
+impl<'a> SimulatedProcess<'a> {
     pub(super) fn new(tasks: LocalSet, liveness: &'a Liveness, span: Span) -> Self {
         Self { tasks, liveness, span, instant: Instant::now(), rounds: 0 }
     }
 }
 
-impl Future for Process<'_> {
-    type Output = Result<(), Spins>;
+impl Future for SimulatedProcess<'_> {
+    type Output = Result<(), BusyLoop>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Self { tasks, liveness, span, instant, rounds } = &mut *self;
@@ -63,7 +63,7 @@ impl Future for Process<'_> {
         let now = Instant::now();
         (*instant, *rounds) = (now, if now == *instant { *rounds + 1 } else { 1 });
         if *rounds > ROUNDS_AN_INSTANT_MAX {
-            return Poll::Ready(Err(Spins));
+            return Poll::Ready(Err(BusyLoop));
         }
         let _entered = span.enter();
         Pin::new(tasks).poll(cx).map(Ok)
@@ -80,14 +80,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_process_spins_unless_time_passes() {
-        for (waits, expected) in [(true, Ok(())), (false, Err(Spins))] {
+        for (waits, expected) in [(true, Ok(())), (false, Err(BusyLoop))] {
             let tasks = LocalSet::new();
             tasks.spawn_local(async move {
                 for _ in 0..2 * ROUNDS_AN_INSTANT_MAX {
                     if waits { sleep(Duration::from_millis(1)).await } else { yield_now().await }
                 }
             });
-            assert_eq!(Process::new(tasks, &Liveness::default(), Span::none()).await, expected);
+            assert_eq!(SimulatedProcess::new(tasks, &Liveness::default(), Span::none()).await, expected);
         }
     }
 }

@@ -11,7 +11,7 @@ use std::{
     thread,
 };
 
-use crate::workload::reached::Reached;
+use crate::workload::reached::Coverage;
 
 use super::{Options, Outcome, Program, simulate};
 
@@ -38,7 +38,7 @@ pub struct Report {
     /// How often each RPC was called.
     pub calls: BTreeMap<String, u64>,
     /// The combined coverage.
-    pub reached: Reached,
+    pub reached: Coverage,
     /// Equal if every seed produced the same run.
     pub fingerprint: u64,
 }

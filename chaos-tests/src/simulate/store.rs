@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use super::{
     World,
-    leases::{Holder, Leases},
+    leases::{HeldLease, LeaseLog},
 };
 
 /// The current behaviour of the store, for all nodes.
@@ -39,15 +39,15 @@ impl StoreCondition {
 
 /// One process's connection to the store.
 #[derive(Debug)]
-pub(super) struct Way {
+pub(super) struct StoreConnection {
     store_condition: Arc<Mutex<StoreCondition>>,
-    leases: Arc<Mutex<Leases>>,
+    leases: Arc<Mutex<LeaseLog>>,
     process: u64,
     random: Mutex<SplitMix>,
     alive: Arc<AtomicBool>,
 }
 
-impl Way {
+impl StoreConnection {
     pub(super) fn new(world: &World, seed: u64, alive: &Arc<AtomicBool>) -> Self {
         Self {
             store_condition: Arc::clone(&world.store_condition),
@@ -69,7 +69,7 @@ impl Way {
     }
 }
 
-impl Interceptor for Way {
+impl Interceptor for StoreConnection {
     async fn around<T: Send>(
         &self,
         operation: Operation,
@@ -96,11 +96,11 @@ impl Interceptor for Way {
     }
 
     fn acquired(&self, shard: ShardId, range_id: i64) {
-        lock(&self.leases).acquired(shard, Holder { process: self.process, range_id });
+        lock(&self.leases).acquired(shard, HeldLease { process: self.process, range_id });
     }
 
     fn committed(&self, shard: ShardId, range_id: i64) {
-        lock(&self.leases).committed(shard, Holder { process: self.process, range_id });
+        lock(&self.leases).committed(shard, HeldLease { process: self.process, range_id });
     }
 
     /// Does nothing: other nodes still use the store.

@@ -48,7 +48,7 @@ pub(super) struct Trace {
 
 /// An open span: the index of its first event.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Began(usize);
+pub(super) struct OpenSpan(usize);
 
 impl Trace {
     pub(super) fn new() -> Self {
@@ -61,14 +61,14 @@ impl Trace {
     }
 
     /// Records an event that begins a span.
-    pub(super) fn begin(&self, place: &str, text: impl Into<String>) -> Began {
+    pub(super) fn begin(&self, place: &str, text: impl Into<String>) -> OpenSpan {
         self.say(place, text);
-        Began(self.events.borrow().len() - 1)
+        OpenSpan(self.events.borrow().len() - 1)
     }
 
     /// Records an event that ends the span `began`, if there is one.
-    pub(super) fn end(&self, began: impl Into<Option<Began>>, place: &str, text: impl Into<String>) {
-        let ends = began.into().map(|Began(number)| number);
+    pub(super) fn end(&self, began: impl Into<Option<OpenSpan>>, place: &str, text: impl Into<String>) {
+        let ends = began.into().map(|OpenSpan(number)| number);
         let event = Event { at: elapsed().unwrap_or_default(), place: place.to_owned(), text: text.into(), ends };
         tracing::info!("{place} {}", event.text);
         self.events.borrow_mut().push(event);

@@ -12,24 +12,24 @@ use perdure_runtime::lock;
 use tokio::time::Instant;
 
 use super::host::Host;
-use crate::page::Message;
+use crate::page::Transfer;
 
 /// Traffic within one interval of this length is recorded as one message.
 const TICK: Duration = Duration::from_millis(100);
 
 /// Bytes by tick, sending host, receiving host and whether they arrived.
-type Sums = BTreeMap<(u32, usize, usize, bool), u64>;
+type ByteCounts = BTreeMap<(u32, usize, usize, bool), u64>;
 
 /// A recorder of the traffic between nodes.
 pub(super) struct Traffic {
-    sums: Arc<Mutex<Sums>>,
+    sums: Arc<Mutex<ByteCounts>>,
     names: Vec<String>,
 }
 
 impl Traffic {
     /// Starts recording the traffic between these hosts.
     pub(super) fn watch(network: &Network, hosts: &[Rc<Host>]) -> Self {
-        let (sums, began) = (Arc::<Mutex<Sums>>::default(), Instant::now());
+        let (sums, began) = (Arc::<Mutex<ByteCounts>>::default(), Instant::now());
         let addresses: Vec<String> = hosts.iter().map(|host| host.internal.clone()).collect();
         network.watch({
             let sums = Arc::clone(&sums);
@@ -50,10 +50,10 @@ impl Traffic {
     }
 
     /// Takes the recorded messages.
-    pub(super) fn taken(&self) -> Vec<Message> {
+    pub(super) fn taken(&self) -> Vec<Transfer> {
         let message = |((tick, from, to, arrived), bytes)| {
             let (from, to): (usize, usize) = (from, to);
-            Message { at: TICK * tick, from: self.names[from].clone(), to: self.names[to].clone(), bytes, arrived }
+            Transfer { at: TICK * tick, from: self.names[from].clone(), to: self.names[to].clone(), bytes, arrived }
         };
         std::mem::take(&mut *lock(&self.sums)).into_iter().map(message).collect()
     }

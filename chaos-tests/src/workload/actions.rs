@@ -56,7 +56,7 @@ const TOO_LATE: [Code; 2] = [Code::NotFound, Code::FailedPrecondition];
 
 /// An operator action on a workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Action {
+pub(super) enum OperatorAction {
     /// Pauses it for this long.
     Pause(Duration),
     /// Sets its priority.
@@ -69,7 +69,7 @@ pub(super) enum Action {
     ActivityExecution(Duration),
 }
 
-impl Action {
+impl OperatorAction {
     /// A random action, or none.
     pub(super) fn draw(random: &mut impl Random) -> Option<Self> {
         let hold = Duration::from_millis(random.below(1500));
@@ -93,25 +93,25 @@ impl Action {
 }
 
 /// A workflow that an operator acts on.
-pub(super) struct Operator {
+pub(super) struct OperatedWorkflow {
     pub(super) workload: Workload,
     /// Selects the node that is called first.
     pub(super) first: usize,
     pub(super) workflow_id: String,
 }
 
-impl Operator {
-    pub(super) async fn apply(&self, action: Action) {
+impl OperatedWorkflow {
+    pub(super) async fn apply(&self, action: OperatorAction) {
         match action {
-            Action::Pause(hold) => self.pause(hold).await,
-            Action::Prioritise(priority) => self.prioritise(priority).await,
-            Action::FastForward(by) => self.fast_forward(by).await,
-            Action::Activity(hold) => {
+            OperatorAction::Pause(hold) => self.pause(hold).await,
+            OperatorAction::Prioritise(priority) => self.prioritise(priority).await,
+            OperatorAction::FastForward(by) => self.fast_forward(by).await,
+            OperatorAction::Activity(hold) => {
                 if let Some((run_id, activity_id)) = self.pending().await {
                     self.tend_activity(hold, &run_id, &activity_id).await;
                 }
             }
-            Action::ActivityExecution(hold) => {
+            OperatorAction::ActivityExecution(hold) => {
                 if let Some((run_id, activity_id)) = self.pending().await {
                     self.tend_execution(hold, &run_id, &activity_id).await;
                 }
@@ -127,7 +127,7 @@ impl Operator {
         (self.first, RETRY_LIMIT, SHORT_CALL)
     }
 
-    fn expected<R>(&self, what: &str, answer: super::calls::Answer<R>, allowed: &[Code]) -> Option<R> {
+    fn expected<R>(&self, what: &str, answer: super::calls::CallOutcome<R>, allowed: &[Code]) -> Option<R> {
         self.workload.answered(&self.workflow_id, what, answer, allowed)
     }
 

@@ -19,7 +19,7 @@ use super::{
     Workload,
     calls::{Rpc, SHORT_CALL},
     cluster, deletions, heartbeats, histories,
-    ledger::{Ending, Part, Standalone, Workflow},
+    ledger::{Ending, RunPart, Standalone, StartedWorkflow},
     messages::{execution, text},
     reached, reads, standalone, task_queues, timers, updates, visibility,
 };
@@ -34,13 +34,13 @@ pub(super) const PAGE_SIZE: i32 = 11;
 const CONCURRENCY: usize = 8;
 
 /// The history of a run.
-pub(super) struct Run {
+pub(super) struct RunHistory {
     pub(super) workflow_id: String,
     pub(super) events: Vec<HistoryEvent>,
 }
 
 /// Runs by their ids.
-pub(super) type Runs = BTreeMap<String, Run>;
+pub(super) type Runs = BTreeMap<String, RunHistory>;
 
 pub(super) async fn audit(workload: &Workload) {
     // Wait for all runs to close first: a history that still grows cannot be checked.
@@ -77,7 +77,7 @@ pub(super) async fn audit(workload: &Workload) {
 async fn read_all(workload: &Workload) -> Runs {
     let mut next: Vec<WorkflowExecution> = {
         let ledger = workload.0.ledger.borrow();
-        let acknowledged = |(id, workflow): (&String, &Workflow)| {
+        let acknowledged = |(id, workflow): (&String, &StartedWorkflow)| {
             let runs = workflow.left.iter().chain(&workflow.run_id).map(|run_id| execution(id, run_id));
             runs.collect::<Vec<_>>()
         };
@@ -91,7 +91,7 @@ async fn read_all(workload: &Workload) -> Runs {
         for (events, WorkflowExecution { workflow_id, run_id }) in read {
             let Some(events) = events else { continue };
             next.extend(events.iter().filter_map(|event| leads_to(&workflow_id, event)));
-            runs.insert(run_id, Run { workflow_id, events });
+            runs.insert(run_id, RunHistory { workflow_id, events });
         }
     }
     runs
@@ -136,7 +136,7 @@ pub(super) async fn read(workload: &Workload, run: &WorkflowExecution) -> Option
 }
 
 /// Checks the invariants of a single history.
-fn verify_run(workload: &Workload, run_id: &str, run: &Run) {
+fn verify_run(workload: &Workload, run_id: &str, run: &RunHistory) {
     let broken = |invariant, found: String| {
         workload.broken(invariant, &run.workflow_id, format!("run {run_id}: {found}"));
     };
@@ -203,19 +203,19 @@ fn verify_children(workload: &Workload, runs: &Runs) {
 }
 
 /// The result that an event records, and what it is the result of.
-pub(super) fn result_of(events: &[HistoryEvent], event: &HistoryEvent) -> Option<(Part, String)> {
+pub(super) fn result_of(events: &[HistoryEvent], event: &HistoryEvent) -> Option<(RunPart, String)> {
     match event.attributes.as_ref()? {
-        Attributes::WorkflowExecutionCompletedEventAttributes(end) => Some((Part::Run, text(end.result.as_ref()))),
+        Attributes::WorkflowExecutionCompletedEventAttributes(end) => Some((RunPart::Run, text(end.result.as_ref()))),
         Attributes::WorkflowExecutionUpdateCompletedEventAttributes(end) => {
             let id = end.meta.as_ref().map(|meta| meta.update_id.clone()).unwrap_or_default();
-            Some((Part::Update(id), text(updates::success(end.outcome.as_ref()))))
+            Some((RunPart::Update(id), text(updates::success(end.outcome.as_ref()))))
         }
         Attributes::ActivityTaskCompletedEventAttributes(end) => {
             let scheduled = events.iter().find(|event| event.event_id == end.scheduled_event_id)?;
             let Some(Attributes::ActivityTaskScheduledEventAttributes(scheduled)) = &scheduled.attributes else {
                 return None;
             };
-            Some((Part::Activity(scheduled.activity_id.clone()), text(end.result.as_ref())))
+            Some((RunPart::Activity(scheduled.activity_id.clone()), text(end.result.as_ref())))
         }
         _ => None,
     }
@@ -262,7 +262,7 @@ fn verify_results(workload: &Workload, runs: &Runs) {
 }
 
 /// The continue-as-new chain that starts at `first`.
-fn chain<'a>(runs: &'a Runs, first: &str) -> Vec<(&'a String, &'a Run)> {
+fn chain<'a>(runs: &'a Runs, first: &str) -> Vec<(&'a String, &'a RunHistory)> {
     let mut chain = Vec::new();
     let mut next = runs.get_key_value(first);
     while let Some((run_id, run)) = next {
@@ -277,7 +277,7 @@ fn chain<'a>(runs: &'a Runs, first: &str) -> Vec<(&'a String, &'a Run)> {
     chain
 }
 
-fn verify_workflow(workload: &Workload, workflow_id: &str, workflow: &Workflow, runs: &Runs) {
+fn verify_workflow(workload: &Workload, workflow_id: &str, workflow: &StartedWorkflow, runs: &Runs) {
     let broken = |invariant, found: String| workload.broken(invariant, workflow_id, found);
     let Some(first) = &workflow.run_id else { return };
     let chain = chain(runs, first);
@@ -306,7 +306,7 @@ fn verify_workflow(workload: &Workload, workflow_id: &str, workflow: &Workflow, 
             if let Some(Attributes::WorkflowExecutionSignaledEventAttributes(signal)) = &event.attributes {
                 seen.entry(text(signal.input.as_ref())).or_default().push(run_id);
             }
-            if let Some((Part::Update(id), result)) = result_of(&run.events, event) {
+            if let Some((RunPart::Update(id), result)) = result_of(&run.events, event) {
                 outcomes.entry(id).or_default().push(result);
             }
         }
@@ -340,7 +340,7 @@ fn verify_workflow(workload: &Workload, workflow_id: &str, workflow: &Workflow, 
 fn told_in(runs: &Runs, run_id: &str, update: &str, told: &str) -> bool {
     runs.get(run_id).is_some_and(|run| {
         let mut results = run.events.iter().filter_map(|event| result_of(&run.events, event));
-        results.any(|(part, result)| part == Part::Update(update.to_owned()) && result == told)
+        results.any(|(part, result)| part == RunPart::Update(update.to_owned()) && result == told)
     })
 }
 

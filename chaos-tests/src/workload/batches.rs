@@ -38,7 +38,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The node that is called first.
 const FIRST: usize = 1;
 
-struct Operator {
+struct BatchOperator {
     workload: Workload,
     queue: String,
 }
@@ -46,7 +46,7 @@ struct Operator {
 /// Starts workflows, then signals and terminates them with batch operations.
 pub(super) async fn session(workload: Workload) {
     let queue = format!("{}-batch", workload.0.queue);
-    let operator = Operator { workload, queue };
+    let operator = BatchOperator { workload, queue };
     for number in 0..WORKFLOWS {
         operator.begin_workflow(number).await;
     }
@@ -63,7 +63,7 @@ pub(super) async fn session(workload: Workload) {
     operator.stop("terminate").await;
 }
 
-impl Operator {
+impl BatchOperator {
     fn retry_options(&self) -> (usize, Duration, Duration) {
         (FIRST, RETRY_LIMIT, SHORT_CALL)
     }

@@ -131,7 +131,7 @@ fn tells_of_no_writes(status: &Status) -> bool {
 
 /// The outcome of a call after its retries.
 #[derive(Debug)]
-pub struct Answer<T> {
+pub struct CallOutcome<T> {
     /// The response, or the error that ended the retries.
     pub result: Result<T, Status>,
     /// Whether an earlier attempt had an unknown outcome, and so may have taken effect.
@@ -144,18 +144,18 @@ pub async fn until_acknowledged<T, F>(
     given_up: impl Into<Instant>,
     mut failed: impl FnMut(&Status),
     mut call: impl FnMut(usize) -> F,
-) -> Answer<T>
+) -> CallOutcome<T>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
     let (given_up, mut attempts, mut pause) = (given_up.into(), 0, RETRY_PAUSE);
     loop {
         match call(attempts).await {
-            Ok(response) => return Answer { result: Ok(response.into_inner()), ambiguous: attempts > 0 },
+            Ok(response) => return CallOutcome { result: Ok(response.into_inner()), ambiguous: attempts > 0 },
             Err(status) => {
                 failed(&status);
                 if !may_retry(&status) || Instant::now() >= given_up {
-                    return Answer { result: Err(status), ambiguous: attempts > 0 };
+                    return CallOutcome { result: Err(status), ambiguous: attempts > 0 };
                 }
                 attempts += 1;
                 sleep(pause).await;

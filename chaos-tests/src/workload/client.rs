@@ -21,11 +21,11 @@ use tonic::{Code, Status};
 
 use super::{
     RETRY_LIMIT, Workload,
-    actions::{Action, Operator},
+    actions::{OperatedWorkflow, OperatorAction},
     calls::{RETRY_PAUSE, SHORT_CALL, WAIT},
     commands::{TASK_TIMEOUT, input},
     deletions,
-    ledger::{End, Ending},
+    ledger::{ChainEnd, Ending},
     messages,
     script::Script,
     updates,
@@ -75,8 +75,8 @@ pub(super) async fn session(workload: Workload, number: u32, mut random: SplitMi
     let pauses: Vec<Duration> = signals.iter().map(|_| session.pause()).collect();
     let (update_after, query_after, action_after) = (session.pause(), session.pause(), session.pause());
     let allowed = session.workload.0.load.operators;
-    let action = Action::draw(&mut session.random).filter(|action| allowed || !action.has_to_be_allowed());
-    let operator = Operator {
+    let action = OperatorAction::draw(&mut session.random).filter(|action| allowed || !action.has_to_be_allowed());
+    let operator = OperatedWorkflow {
         workload: session.workload.clone(),
         first: session.number,
         workflow_id: session.workflow_id.clone(),
@@ -138,7 +138,7 @@ impl Session {
         self.workload.refused(&self.workflow_id, what, status);
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut super::ledger::Workflow) -> T) -> T {
+    fn change<T>(&self, change: impl FnOnce(&mut super::ledger::StartedWorkflow) -> T) -> T {
         change(self.workload.0.ledger.borrow_mut().workflows.entry(self.workflow_id.clone()).or_default())
     }
 
@@ -405,7 +405,7 @@ impl Session {
     }
 
     /// Follows the chain of runs to its end. If there is an `operator`, it may have left the workflow paused.
-    async fn wait_for_end(&self, mut run_id: String, operator: Option<&Operator>) {
+    async fn wait_for_end(&self, mut run_id: String, operator: Option<&OperatedWorkflow>) {
         let mut request = self.history(&run_id);
         request.wait_new_event = true;
         request.set_history_event_filter_type(HistoryEventFilterType::CloseEvent);
@@ -425,7 +425,7 @@ impl Session {
                     request.next_page_token = bytes::Bytes::new();
                 }
                 _ => {
-                    let end = End { run_id, event_id: last.event_id, event: last.event_type() };
+                    let end = ChainEnd { run_id, event_id: last.event_id, event: last.event_type() };
                     return self.change(|workflow| workflow.end = Some(end));
                 }
             }

@@ -19,7 +19,7 @@ use perdure_proto::api::{
 use super::{
     messages,
     progress::{Progress, cancel_of, signal_of},
-    script::{PlannedEnd, Script, Step, Task},
+    script::{ActivityScript, PlannedEnd, Script, Step},
 };
 
 /// The type of every workflow and activity.
@@ -80,7 +80,7 @@ impl Progress {
         match step {
             Step::Activities(tasks) => {
                 let ids = (0..tasks.len()).map(|index| format!("{number}.{index}"));
-                let all: Vec<(String, &Task)> = ids.zip(tasks).collect();
+                let all: Vec<(String, &ActivityScript)> = ids.zip(tasks).collect();
                 let new = all.iter().filter(|(id, _)| !self.begun.contains(id));
                 let commands = new.map(|(id, task)| schedule(id, task, queue)).collect();
                 (commands, all.iter().any(|(id, _)| !self.ended.contains(id)))
@@ -139,7 +139,7 @@ impl Progress {
     }
 
     /// Races an activity against a timer and cancels the loser. The step waits until the activity is resolved.
-    fn limited(&self, number: usize, task: &Task, millis: u64, queue: &str) -> (Vec<Command>, bool) {
+    fn limited(&self, number: usize, task: &ActivityScript, millis: u64, queue: &str) -> (Vec<Command>, bool) {
         let (activity, timer) = (format!("{number}.0"), format!("{number}.limit"));
         let (mut commands, in_time) = self.timer(timer.clone(), millis);
         if !self.begun.contains(&activity) {
@@ -232,7 +232,7 @@ pub(super) fn retries(tries_max: u32) -> RetryPolicy {
     }
 }
 
-fn schedule(id: &str, task: &Task, queue: &str) -> Command {
+fn schedule(id: &str, task: &ActivityScript, queue: &str) -> Command {
     let queue = if task.unwanted { format!("{queue}-unwanted") } else { queue.to_owned() };
     let order = ScheduleActivityTaskCommandAttributes {
         activity_id: id.to_owned(),

@@ -12,7 +12,7 @@ use tonic::Code;
 use super::{
     RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, rpc},
-    ledger::End,
+    ledger::ChainEnd,
     messages::execution,
 };
 
@@ -20,7 +20,7 @@ use super::{
 const GONE_WITHIN: Duration = Duration::from_secs(60);
 
 /// Deletes the last run of a workflow. Returns true if that was acknowledged.
-pub(super) async fn delete(workload: &Workload, first: usize, workflow_id: &str, end: &End) -> bool {
+pub(super) async fn delete(workload: &Workload, first: usize, workflow_id: &str, end: &ChainEnd) -> bool {
     let request = DeleteWorkflowExecutionRequest {
         namespace: workload.0.namespace.clone(),
         workflow_execution: Some(execution(workflow_id, &end.run_id)),

@@ -13,7 +13,7 @@ use super::Workload;
 
 /// The phase of a failover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Phase {
+pub(crate) enum FailoverPhase {
     /// Commits are safe, and nodes must answer from the database.
     #[default]
     Steady,
@@ -26,7 +26,7 @@ pub(crate) enum Phase {
 /// The state of the database at one instant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Epoch {
-    phase: Phase,
+    phase: FailoverPhase,
     /// Primaries that have died so far.
     failovers: u32,
 }
@@ -58,8 +58,8 @@ impl Failovers {
         self.losses.get().is_some()
     }
 
-    fn enter(&self, phase: Phase) {
-        let failovers = self.now().failovers + u32::from(phase == Phase::FailedOver);
+    fn enter(&self, phase: FailoverPhase) {
+        let failovers = self.now().failovers + u32::from(phase == FailoverPhase::FailedOver);
         self.epoch.send_replace(Epoch { phase, failovers });
     }
 
@@ -70,12 +70,12 @@ impl Failovers {
     /// Whether a write that was sent at `sent`, and is acknowledged now, may be lost.
     fn may_lose(&self, sent: Epoch) -> bool {
         let now = self.now();
-        now.phase == Phase::Lagging || now.failovers != sent.failovers
+        now.phase == FailoverPhase::Lagging || now.failovers != sent.failovers
     }
 
     /// True if every response since `asked` must agree with the database from now on.
     fn is_steady_since(&self, asked: Epoch) -> bool {
-        asked.phase == Phase::Steady && self.now() == asked
+        asked.phase == FailoverPhase::Steady && self.now() == asked
     }
 
     async fn until(&self, reached: impl FnMut(&Epoch) -> bool) {
@@ -97,10 +97,10 @@ impl Workload {
     }
 
     /// Records the next phase of a failover.
-    pub(crate) fn enter(&self, phase: Phase) {
+    pub(crate) fn enter(&self, phase: FailoverPhase) {
         self.0.failovers.enter(phase);
-        self.0.ledger.borrow_mut().at_risk = phase == Phase::Lagging;
-        if phase == Phase::FailedOver {
+        self.0.ledger.borrow_mut().at_risk = phase == FailoverPhase::Lagging;
+        if phase == FailoverPhase::FailedOver {
             // The manual tells operators to do this: workers have cached histories that no longer exist.
             self.restart_workers();
         }
@@ -115,8 +115,8 @@ impl Workload {
 #[cfg(test)]
 mod tests {
     use super::{
+        FailoverPhase::{FailedOver, Lagging, Steady},
         Failovers,
-        Phase::{FailedOver, Lagging, Steady},
     };
 
     #[test]

@@ -16,7 +16,7 @@ use tonic::Code;
 
 use super::{
     RETRY_LIMIT,
-    calls::{Answer, SHORT_CALL, rpc},
+    calls::{CallOutcome, SHORT_CALL, rpc},
     messages::normal_queue,
     standalone::ActivityClient,
 };
@@ -38,7 +38,7 @@ impl ActivityClient {
     }
 
     /// Allows no error: no attempt has started yet, so only these calls can have changed the activity.
-    fn expected<R>(&self, what: &str, answer: Answer<R>) -> Option<R> {
+    fn expected<R>(&self, what: &str, answer: CallOutcome<R>) -> Option<R> {
         self.workload.answered(&self.activity_id, what, answer, &[])
     }
 

@@ -9,7 +9,7 @@ const KEPT_MAX: usize = 50_000;
 
 /// A finished call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timed {
+pub struct TimedCall {
     /// When it was made.
     pub at: Instant,
     /// The name of its RPC.
@@ -22,7 +22,7 @@ pub struct Timed {
 
 /// The recorded calls. Cheap to clone; clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct Latencies(Rc<RefCell<VecDeque<Timed>>>);
+pub struct Latencies(Rc<RefCell<VecDeque<TimedCall>>>);
 
 impl Latencies {
     /// Records a finished call whose request has the type `Q`.
@@ -31,11 +31,11 @@ impl Latencies {
         if kept.len() == KEPT_MAX {
             kept.pop_front();
         }
-        kept.push_back(Timed { at, rpc: rpc::<Q>(), took: at.elapsed(), ok });
+        kept.push_back(TimedCall { at, rpc: rpc::<Q>(), took: at.elapsed(), ok });
     }
 
     /// Takes the recorded calls, in the order in which they finished.
-    pub fn taken(&self) -> Vec<Timed> {
+    pub fn taken(&self) -> Vec<TimedCall> {
         self.0.take().into()
     }
 }
@@ -58,7 +58,7 @@ mod tests {
         let (latencies, at) = (Latencies::default(), Instant::now());
         tokio::time::advance(Duration::from_millis(3)).await;
         latencies.note::<StartWorkflowExecutionRequest>(at, true);
-        let expected = Timed { at, rpc: "StartWorkflowExecution", took: Duration::from_millis(3), ok: true };
+        let expected = TimedCall { at, rpc: "StartWorkflowExecution", took: Duration::from_millis(3), ok: true };
         assert_eq!(latencies.taken(), [expected]);
         assert_eq!(latencies.taken(), []);
     }

@@ -14,13 +14,13 @@ const BROKEN_MAX: usize = 100;
 
 /// Everything that was acknowledged.
 #[derive(Debug, Default)]
-pub struct Ledger {
+pub struct Journal {
     /// By workflow id, without children.
-    pub workflows: BTreeMap<String, Workflow>,
+    pub workflows: BTreeMap<String, StartedWorkflow>,
     /// Standalone activities by their ids.
     pub activities: BTreeMap<String, Standalone>,
     /// Results of workflows, activities and updates. Each was sent once.
-    pub results: BTreeMap<String, Sent>,
+    pub results: BTreeMap<String, SentResult>,
     /// The activity attempts that workers received.
     given: BTreeSet<(String, String, i32)>,
     /// Activities that were reset, by run and id. Their attempt numbers repeat.
@@ -36,7 +36,7 @@ pub struct Ledger {
 
 /// A workflow that a client has started.
 #[derive(Debug, Default)]
-pub struct Workflow {
+pub struct StartedWorkflow {
     /// How its client wants it to end.
     pub ending: Ending,
     /// Its first run, once the start was acknowledged. After a reset, the new run.
@@ -48,7 +48,7 @@ pub struct Workflow {
     /// Updates by id, with the outcome that the client received.
     pub updates: BTreeMap<String, Option<String>>,
     /// How it ended, as its client saw it.
-    pub end: Option<End>,
+    pub end: Option<ChainEnd>,
     /// Whether its last run was deleted after that.
     pub deleted: bool,
 }
@@ -69,7 +69,7 @@ pub enum Ending {
 
 /// The end of a chain of runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct End {
+pub struct ChainEnd {
     /// The last run.
     pub run_id: String,
     /// Its last event.
@@ -99,18 +99,18 @@ impl Standalone {
 
 /// A result that a worker sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sent {
+pub struct SentResult {
     /// The run that it belongs to.
     pub run_id: String,
     /// What it is the result of.
-    pub part: Part,
+    pub part: RunPart,
     /// Whether it was acknowledged.
     pub acknowledged: bool,
 }
 
 /// The part of a run that a result belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Part {
+pub enum RunPart {
     /// The run itself.
     Run,
     /// An activity, by its id.
@@ -119,12 +119,12 @@ pub enum Part {
     Update(String),
 }
 
-impl Ledger {
+impl Journal {
     /// Creates and records a unique result that is about to be sent.
-    pub fn result(&mut self, run_id: &str, part: Part) -> String {
+    pub fn result(&mut self, run_id: &str, part: RunPart) -> String {
         let result = format!("result-{}", self.results.len());
         tracing::debug!(run_id, ?part, result, "a worker sends a result");
-        self.results.insert(result.clone(), Sent { run_id: run_id.to_owned(), part, acknowledged: false });
+        self.results.insert(result.clone(), SentResult { run_id: run_id.to_owned(), part, acknowledged: false });
         result
     }
 

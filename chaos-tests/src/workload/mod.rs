@@ -62,11 +62,11 @@ use tokio::{
 };
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
-use calls::{Answer, Counts, OperatorRpc, Rpc, SHORT_CALL, may_retry, until_acknowledged, with_deadline};
+use calls::{CallOutcome, Counts, OperatorRpc, Rpc, SHORT_CALL, may_retry, until_acknowledged, with_deadline};
 use failovers::Failovers;
 use latencies::Latencies;
-use ledger::Ledger;
-use reached::{Reached, error_code};
+use ledger::Journal;
+use reached::{Coverage, error_code};
 use stalls::Stalls;
 use timers::TimerTolerance;
 
@@ -116,8 +116,8 @@ struct Shared {
     timer_tolerance: Cell<Option<TimerTolerance>>,
     failovers: Failovers,
     random: RefCell<SplitMix>,
-    ledger: RefCell<Ledger>,
-    reached: RefCell<Reached>,
+    ledger: RefCell<Journal>,
+    reached: RefCell<Coverage>,
     workers: RefCell<Vec<JoinHandle<()>>>,
 }
 
@@ -269,7 +269,7 @@ impl Workload {
     }
 
     /// The coverage so far.
-    pub fn reached(&self) -> Reached {
+    pub fn reached(&self) -> Coverage {
         self.0.reached.borrow().clone()
     }
 
@@ -312,7 +312,7 @@ impl Workload {
     }
 
     /// The response of a call. An error is a violation unless its code is in `allowed`.
-    fn answered<R>(&self, about: &str, what: &str, answer: Answer<R>, allowed: &[Code]) -> Option<R> {
+    fn answered<R>(&self, about: &str, what: &str, answer: CallOutcome<R>, allowed: &[Code]) -> Option<R> {
         match answer.result {
             Ok(response) => Some(response),
             Err(status) => {
@@ -348,7 +348,7 @@ impl Workload {
         (first, within, deadline): (usize, Duration, Duration),
         request: &Q,
         call: impl Fn(Rpc, Request<Q>) -> F,
-    ) -> Answer<R>
+    ) -> CallOutcome<R>
     where
         Q: Clone,
         F: Future<Output = Result<Response<R>, Status>>,
@@ -378,7 +378,7 @@ impl Workload {
         (first, within, deadline): (usize, Duration, Duration),
         request: &Q,
         call: impl Fn(OperatorRpc, Request<Q>) -> F,
-    ) -> Answer<R>
+    ) -> CallOutcome<R>
     where
         Q: Clone,
         F: Future<Output = Result<Response<R>, Status>>,

@@ -19,7 +19,7 @@ use tonic::Code;
 
 use super::{
     RETRY_LIMIT, Workload,
-    calls::{Answer, SHORT_CALL, rpc},
+    calls::{CallOutcome, SHORT_CALL, rpc},
     messages, rules,
 };
 
@@ -75,7 +75,7 @@ impl Administrator {
     }
 
     /// `once_done` is the error to expect if an earlier attempt with an unknown outcome took effect.
-    fn expected<R>(&self, what: &str, answer: Answer<R>, once_done: Code) -> Option<R> {
+    fn expected<R>(&self, what: &str, answer: CallOutcome<R>, once_done: Code) -> Option<R> {
         let allowed: &[Code] = if answer.ambiguous { &[once_done] } else { &[] };
         self.workload.answered(&self.namespace, what, answer, allowed)
     }

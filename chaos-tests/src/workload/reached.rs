@@ -83,10 +83,10 @@ const ERROR_CODES: &[Code] = &[
 ];
 
 /// The coverage of one or more workloads, by name.
-pub type Reached = BTreeSet<String>;
+pub type Coverage = BTreeSet<String>;
 
 /// The transitions and error codes that are not in `reached`.
-pub fn unreached(reached: &Reached) -> Vec<String> {
+pub fn unreached(reached: &Coverage) -> Vec<String> {
     let steps = STEPS.iter().flat_map(|(from, to)| to.iter().map(|to| step(*from, *to)));
     steps.chain(ERROR_CODES.iter().copied().map(error_code)).filter(|name| !reached.contains(name)).collect()
 }
@@ -162,7 +162,7 @@ mod tests {
             ),
             event(3, ActivityTaskTimedOut, A::ActivityTaskTimedOutEventAttributes(timed_out)),
         ];
-        let reached: Reached = steps(&events).collect();
+        let reached: Coverage = steps(&events).collect();
         assert_eq!(
             reached,
             BTreeSet::from(

@@ -14,9 +14,9 @@ use perdure_proto::api::{
 
 use super::{
     Workload,
-    audit::{PAGE_SIZE, RETRY_LIMIT, Run, Runs, closed_as, result_of},
+    audit::{PAGE_SIZE, RETRY_LIMIT, RunHistory, Runs, closed_as, result_of},
     calls::{SHORT_CALL, rpc},
-    ledger::Part,
+    ledger::RunPart,
     messages::{execution, text},
     updates,
 };
@@ -35,7 +35,7 @@ pub(super) async fn verify(workload: &Workload, runs: &Runs) {
     }
 }
 
-async fn verify_description(workload: &Workload, run_id: &str, run: &Run) {
+async fn verify_description(workload: &Workload, run_id: &str, run: &RunHistory) {
     let request = DescribeWorkflowExecutionRequest {
         namespace: workload.0.namespace.clone(),
         execution: Some(execution(&run.workflow_id, run_id)),
@@ -55,7 +55,7 @@ async fn verify_description(workload: &Workload, run_id: &str, run: &Run) {
     }
 }
 
-async fn verify_backwards(workload: &Workload, run_id: &str, run: &Run) {
+async fn verify_backwards(workload: &Workload, run_id: &str, run: &RunHistory) {
     let mut request = GetWorkflowExecutionHistoryReverseRequest {
         namespace: workload.0.namespace.clone(),
         execution: Some(execution(&run.workflow_id, run_id)),
@@ -84,9 +84,9 @@ async fn verify_backwards(workload: &Workload, run_id: &str, run: &Run) {
 }
 
 /// Checks that polling an update returns the outcome in the history.
-async fn verify_updates(workload: &Workload, run_id: &str, run: &Run) {
+async fn verify_updates(workload: &Workload, run_id: &str, run: &RunHistory) {
     for (part, result) in run.events.iter().filter_map(|event| result_of(&run.events, event)) {
-        let Part::Update(update_id) = part else { continue };
+        let RunPart::Update(update_id) = part else { continue };
         let request = PollWorkflowExecutionUpdateRequest {
             namespace: workload.0.namespace.clone(),
             update_ref: Some(UpdateRef {

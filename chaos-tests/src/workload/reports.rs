@@ -19,17 +19,17 @@ use super::{
 };
 
 /// Reports on one activity.
-pub(super) struct Reporter {
+pub(super) struct ActivityReporter {
     workload: Workload,
     /// Selects the node that is called first.
     first: usize,
     identity: String,
     pub(super) run_id: String,
-    names: Names,
+    names: ActivityRef,
 }
 
 /// How an activity is identified.
-enum Names {
+enum ActivityRef {
     Token(Bytes),
     /// The workflow id is empty for a standalone activity.
     Ids {
@@ -38,7 +38,7 @@ enum Names {
     },
 }
 
-impl Reporter {
+impl ActivityReporter {
     /// Creates a reporter for the worker `identity`, which received this task.
     pub(super) fn new(
         workload: &Workload,
@@ -50,9 +50,9 @@ impl Reporter {
         let execution = given.workflow_execution.clone().unwrap_or_default();
         let alone = execution.run_id.is_empty();
         let names = if by_ids {
-            Names::Ids { workflow_id: execution.workflow_id, activity_id: given.activity_id.clone() }
+            ActivityRef::Ids { workflow_id: execution.workflow_id, activity_id: given.activity_id.clone() }
         } else {
-            Names::Token(given.task_token.clone())
+            ActivityRef::Token(given.task_token.clone())
         };
         Self {
             workload: workload.clone(),
@@ -80,14 +80,14 @@ impl Reporter {
         let within = (self.first, ANSWER_WITHIN, SHORT_CALL);
         let (namespace, identity) = (self.namespace(), self.identity());
         match &self.names {
-            Names::Token(token) => {
+            ActivityRef::Token(token) => {
                 let task_token = token.clone();
                 let request =
                     RecordActivityTaskHeartbeatRequest { namespace, identity, task_token, ..Default::default() };
                 let answer = self.workload.retry(within, &request, rpc!(record_activity_task_heartbeat)).await;
                 answer.result.ok().map(|response| response.cancel_requested)
             }
-            Names::Ids { workflow_id, activity_id } => {
+            ActivityRef::Ids { workflow_id, activity_id } => {
                 let request = RecordActivityTaskHeartbeatByIdRequest {
                     namespace,
                     identity,
@@ -107,7 +107,7 @@ impl Reporter {
         let within = (self.first, ANSWER_WITHIN, SHORT_CALL);
         let (namespace, identity, result) = (self.namespace(), self.identity(), Some(payloads(result)));
         match &self.names {
-            Names::Token(token) => {
+            ActivityRef::Token(token) => {
                 let task_token = token.clone();
                 let request = RespondActivityTaskCompletedRequest {
                     namespace,
@@ -118,7 +118,7 @@ impl Reporter {
                 };
                 self.workload.retry(within, &request, rpc!(respond_activity_task_completed)).await.result.is_ok()
             }
-            Names::Ids { workflow_id, activity_id } => {
+            ActivityRef::Ids { workflow_id, activity_id } => {
                 let request = RespondActivityTaskCompletedByIdRequest {
                     namespace,
                     identity,
@@ -138,13 +138,13 @@ impl Reporter {
         let within = (self.first, ANSWER_WITHIN, SHORT_CALL);
         let (namespace, identity, failure) = (self.namespace(), self.identity(), Some(failure));
         match &self.names {
-            Names::Token(token) => {
+            ActivityRef::Token(token) => {
                 let task_token = token.clone();
                 let request =
                     RespondActivityTaskFailedRequest { namespace, identity, task_token, failure, ..Default::default() };
                 drop(self.workload.retry(within, &request, rpc!(respond_activity_task_failed)).await);
             }
-            Names::Ids { workflow_id, activity_id } => {
+            ActivityRef::Ids { workflow_id, activity_id } => {
                 let request = RespondActivityTaskFailedByIdRequest {
                     namespace,
                     identity,
@@ -164,13 +164,13 @@ impl Reporter {
         let within = (self.first, ANSWER_WITHIN, SHORT_CALL);
         let (namespace, identity) = (self.namespace(), self.identity());
         match &self.names {
-            Names::Token(token) => {
+            ActivityRef::Token(token) => {
                 let task_token = token.clone();
                 let request =
                     RespondActivityTaskCanceledRequest { namespace, identity, task_token, ..Default::default() };
                 drop(self.workload.retry(within, &request, rpc!(respond_activity_task_canceled)).await);
             }
-            Names::Ids { workflow_id, activity_id } => {
+            ActivityRef::Ids { workflow_id, activity_id } => {
                 let request = RespondActivityTaskCanceledByIdRequest {
                     namespace,
                     identity,

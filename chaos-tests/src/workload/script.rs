@@ -47,11 +47,11 @@ pub enum PlannedEnd {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
     /// Runs these activities in parallel and waits for all.
-    Activities(Vec<Task>),
+    Activities(Vec<ActivityScript>),
     /// Sleeps for this many milliseconds.
     Timer(u64),
     /// Races an activity against a timer of this many milliseconds. The loser is cancelled.
-    Limited(Task, u64),
+    Limited(ActivityScript, u64),
     /// Records a marker, a search attribute and a memo, without waiting.
     Notes,
     /// Signals and cancels a workflow that does not exist, and waits for both failures.
@@ -66,7 +66,7 @@ pub enum Step {
 
 /// What an activity does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Task {
+pub struct ActivityScript {
     /// The number of attempts that fail.
     pub fails: u32,
     /// The number of attempts after those that never respond.
@@ -99,9 +99,11 @@ impl Script {
         let count = 1 + random.below(STEPS_MAX);
         (0..count)
             .map(|_| match random.below(if with_children { 13 } else { 10 }) {
-                0..4 => Step::Activities((0..=random.below(CONCURRENCY_MAX)).map(|_| Task::draw(random)).collect()),
+                0..4 => Step::Activities(
+                    (0..=random.below(CONCURRENCY_MAX)).map(|_| ActivityScript::draw(random)).collect(),
+                ),
                 4..6 => Step::Timer(1 + random.below(4000)),
-                6 | 7 => Step::Limited(Task::draw(random), 1 + random.below(1500)),
+                6 | 7 => Step::Limited(ActivityScript::draw(random), 1 + random.below(1500)),
                 8 => Step::Notes,
                 9 => Step::Strangers,
                 _ => Step::Child(Self::child(random)),
@@ -154,7 +156,7 @@ impl Script {
     }
 }
 
-impl Task {
+impl ActivityScript {
     fn draw(random: &mut impl Random) -> Self {
         let one_in = |random: &mut dyn FnMut(u64) -> u64, of| u32::from(random(of) == 0);
         let mut below = |bound| random.below(bound);

@@ -15,7 +15,7 @@ use super::{
     commands::{ATTEMPT_TIMEOUT, TYPE, retries},
     ledger::Standalone,
     messages,
-    script::Task,
+    script::ActivityScript,
 };
 
 /// How long an activity runs before it is cancelled or terminated.
@@ -23,7 +23,7 @@ const LEFT_ALONE: Duration = Duration::from_millis(700);
 
 /// What happens to an activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PlannedEnd {
+enum ActivityPlan {
     /// It completes undisturbed.
     Completes,
     /// It is started on a queue that no worker polls, and an operator moves it.
@@ -36,7 +36,7 @@ enum PlannedEnd {
     IsDeleted,
 }
 
-impl PlannedEnd {
+impl ActivityPlan {
     const ALL: [Self; 5] = [Self::Completes, Self::GoesAstray, Self::IsCancelled, Self::IsTerminated, Self::IsDeleted];
 
     /// True if it must complete with a result, whatever the faults.
@@ -59,45 +59,45 @@ pub(super) struct ActivityClient {
 
 /// Starts an activity and waits for its outcome.
 pub(super) async fn session(workload: Workload, number: u32) {
-    let planned_end = match PlannedEnd::ALL[number as usize % PlannedEnd::ALL.len()] {
-        PlannedEnd::GoesAstray if !workload.0.load.operators => PlannedEnd::Completes,
+    let planned_end = match ActivityPlan::ALL[number as usize % ActivityPlan::ALL.len()] {
+        ActivityPlan::GoesAstray if !workload.0.load.operators => ActivityPlan::Completes,
         planned_end => planned_end,
     };
     let Some(client) = start(workload, number, planned_end).await else { return };
     match planned_end {
-        PlannedEnd::Completes | PlannedEnd::IsDeleted => {}
-        PlannedEnd::GoesAstray => client.put_right().await,
-        PlannedEnd::IsCancelled => {
+        ActivityPlan::Completes | ActivityPlan::IsDeleted => {}
+        ActivityPlan::GoesAstray => client.put_right().await,
+        ActivityPlan::IsCancelled => {
             sleep(LEFT_ALONE).await;
             client.cancel().await;
         }
-        PlannedEnd::IsTerminated => {
+        ActivityPlan::IsTerminated => {
             sleep(LEFT_ALONE).await;
             client.terminate().await;
         }
     }
     client.wait(planned_end).await;
-    if planned_end == PlannedEnd::IsDeleted {
+    if planned_end == ActivityPlan::IsDeleted {
         client.delete().await;
     }
 }
 
 /// Starts an activity that no operator interferes with.
 pub(super) async fn start_plain(workload: Workload, number: u32) -> Option<ActivityClient> {
-    start(workload, number, PlannedEnd::Completes).await
+    start(workload, number, ActivityPlan::Completes).await
 }
 
-async fn start(workload: Workload, number: u32, planned_end: PlannedEnd) -> Option<ActivityClient> {
+async fn start(workload: Workload, number: u32, planned_end: ActivityPlan) -> Option<ActivityClient> {
     let activity_id = format!("{}-activity-{number}", workload.0.queue);
     workload.0.ledger.borrow_mut().activities.entry(activity_id.clone()).or_default();
     let queue = match planned_end {
-        PlannedEnd::GoesAstray => format!("{}-nobody", workload.0.queue),
-        PlannedEnd::Completes | PlannedEnd::IsCancelled | PlannedEnd::IsTerminated | PlannedEnd::IsDeleted => {
+        ActivityPlan::GoesAstray => format!("{}-nobody", workload.0.queue),
+        ActivityPlan::Completes | ActivityPlan::IsCancelled | ActivityPlan::IsTerminated | ActivityPlan::IsDeleted => {
             workload.0.queue.clone()
         }
     };
     // Heartbeats keep it running long enough to be stopped.
-    let task = Task { beats: if planned_end.has_result() { 0 } else { 8 }, ..Task::default() };
+    let task = ActivityScript { beats: if planned_end.has_result() { 0 } else { 8 }, ..ActivityScript::default() };
     let request = StartActivityExecutionRequest {
         namespace: workload.0.namespace.clone(),
         identity: TYPE.to_owned(),
@@ -123,7 +123,7 @@ impl ActivityClient {
         change(self.workload.0.ledger.borrow_mut().activities.entry(self.activity_id.clone()).or_default());
     }
 
-    async fn wait(&self, planned_end: PlannedEnd) {
+    async fn wait(&self, planned_end: ActivityPlan) {
         let request = PollActivityExecutionRequest {
             namespace: self.workload.0.namespace.clone(),
             activity_id: self.activity_id.clone(),

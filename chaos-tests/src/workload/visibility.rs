@@ -41,10 +41,10 @@ const ABOUT: &str = "visibility";
 const WITHIN: (usize, Duration, Duration) = (0, RETRY_LIMIT, SHORT_CALL);
 
 /// The workflow id and status that visibility has for each run id.
-pub(super) type Shown = BTreeMap<String, (String, WorkflowExecutionStatus)>;
+pub(super) type ListedRun = BTreeMap<String, (String, WorkflowExecutionStatus)>;
 
 /// Lists all runs once they have closed. The children of a stopped workflow may take a moment.
-pub(super) async fn settled(workload: &Workload) -> Option<Shown> {
+pub(super) async fn settled(workload: &Workload) -> Option<ListedRun> {
     let give_up = Instant::now() + ORPHANS_END_WITHIN;
     loop {
         let shown = list(workload).await?;
@@ -57,7 +57,7 @@ pub(super) async fn settled(workload: &Workload) -> Option<Shown> {
 }
 
 /// Checks that visibility has the correct status of every run.
-pub(super) async fn verify(workload: &Workload, runs: &Runs, shown: &Shown) {
+pub(super) async fn verify(workload: &Workload, runs: &Runs, shown: &ListedRun) {
     for (run_id, (workflow_id, _)) in
         shown.iter().filter(|(_, (_, status))| *status == WorkflowExecutionStatus::Running)
     {
@@ -115,7 +115,7 @@ fn query(workload: &Workload) -> String {
 }
 
 /// Adds a page of results. A duplicate run is a violation.
-fn add(workload: &Workload, shown: &mut Shown, page: Vec<WorkflowExecutionInfo>) {
+fn add(workload: &Workload, shown: &mut ListedRun, page: Vec<WorkflowExecutionInfo>) {
     for info in page {
         let status = info.status();
         let WorkflowExecution { workflow_id, run_id } = info.execution.unwrap_or_default();
@@ -125,14 +125,14 @@ fn add(workload: &Workload, shown: &mut Shown, page: Vec<WorkflowExecutionInfo>)
     }
 }
 
-async fn list(workload: &Workload) -> Option<Shown> {
+async fn list(workload: &Workload) -> Option<ListedRun> {
     let mut request = ListWorkflowExecutionsRequest {
         namespace: workload.0.namespace.clone(),
         query: query(workload),
         page_size: PAGE_SIZE,
         ..Default::default()
     };
-    let mut shown = Shown::new();
+    let mut shown = ListedRun::new();
     loop {
         let answer = workload.retry(WITHIN, &request, rpc!(list_workflow_executions)).await;
         let page = workload.answered(ABOUT, "list executions", answer, &[])?;
@@ -144,7 +144,7 @@ async fn list(workload: &Workload) -> Option<Shown> {
     }
 }
 
-async fn verify_scan(workload: &Workload, shown: &Shown) {
+async fn verify_scan(workload: &Workload, shown: &ListedRun) {
     let request = ScanWorkflowExecutionsRequest {
         namespace: workload.0.namespace.clone(),
         query: query(workload),
@@ -153,7 +153,7 @@ async fn verify_scan(workload: &Workload, shown: &Shown) {
     };
     let answer = workload.retry(WITHIN, &request, rpc!(scan_workflow_executions)).await;
     let Some(page) = workload.answered(ABOUT, "scan executions", answer, &[]) else { return };
-    let mut scanned = Shown::new();
+    let mut scanned = ListedRun::new();
     add(workload, &mut scanned, page.executions);
     // A server may cap the page size.
     if scanned != *shown && page.next_page_token.is_empty() {
@@ -162,7 +162,7 @@ async fn verify_scan(workload: &Workload, shown: &Shown) {
     }
 }
 
-async fn verify_counts(workload: &Workload, shown: &Shown) {
+async fn verify_counts(workload: &Workload, shown: &ListedRun) {
     let request = CountWorkflowExecutionsRequest {
         namespace: workload.0.namespace.clone(),
         query: format!("{} GROUP BY ExecutionStatus", query(workload)),
@@ -182,7 +182,7 @@ async fn verify_counts(workload: &Workload, shown: &Shown) {
 }
 
 /// Checks the legacy list APIs, which take no query, for one workflow.
-async fn verify_older_lists(workload: &Workload, shown: &Shown) {
+async fn verify_older_lists(workload: &Workload, shown: &ListedRun) {
     let Some((workflow_id, _)) = shown.values().next() else { return };
     let filter = || WorkflowExecutionFilter { workflow_id: workflow_id.clone(), run_id: String::new() };
     let request = ListOpenWorkflowExecutionsRequest {

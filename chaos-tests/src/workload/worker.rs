@@ -25,11 +25,11 @@ use super::{
     Workload,
     calls::{POLL, RETRY_PAUSE, Rpc, SHORT_CALL, with_deadline},
     heartbeats,
-    ledger::Part,
+    ledger::RunPart,
     messages,
     progress::Progress,
-    reports::Reporter,
-    script::Task,
+    reports::ActivityReporter,
+    script::ActivityScript,
     updates,
 };
 
@@ -177,9 +177,9 @@ impl Worker {
             result
         };
         let (mut commands, messages) = updates::accept_and_complete(&task.messages, |update_id| {
-            messages::payloads(&result(Part::Update(update_id.to_owned())))
+            messages::payloads(&result(RunPart::Update(update_id.to_owned())))
         });
-        commands.extend(progress.next(&execution.workflow_id, &self.workload.0.queue, || result(Part::Run)));
+        commands.extend(progress.next(&execution.workflow_id, &self.workload.0.queue, || result(RunPart::Run)));
         let answered = |text: &str| WorkflowQueryResult {
             result_type: QueryResultType::Answered.into(),
             answer: Some(messages::payloads(text)),
@@ -328,9 +328,9 @@ impl Worker {
     }
 
     async fn activity_task(&self, turn: usize, given: PollActivityTaskQueueResponse) {
-        let task: Task = serde_json::from_str(&messages::text(given.input.as_ref())).unwrap_or_default();
+        let task: ActivityScript = serde_json::from_str(&messages::text(given.input.as_ref())).unwrap_or_default();
         let by_ids = self.one_in(BY_IDS_ONE_IN);
-        let reporter = Reporter::new(&self.workload, turn, &self.name, &given, by_ids);
+        let reporter = ActivityReporter::new(&self.workload, turn, &self.name, &given, by_ids);
         let (ledger, run_id) = (&self.workload.0.ledger, &reporter.run_id);
         ledger.borrow_mut().given(run_id, &given.activity_id, given.attempt, self.workload.0.load.calm);
         let attempt = u32::try_from(given.attempt).unwrap_or(0);
@@ -348,7 +348,7 @@ impl Worker {
                 None => return,
             }
         }
-        let result = ledger.borrow_mut().result(run_id, Part::Activity(given.activity_id));
+        let result = ledger.borrow_mut().result(run_id, RunPart::Activity(given.activity_id));
         if reporter.completes(&result).await {
             ledger.borrow_mut().acknowledge(&result);
         }

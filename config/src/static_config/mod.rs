@@ -49,13 +49,13 @@ pub use stores::*;
 pub use tls::{ClientTls, ExpirationChecks, GroupTls, RootTls, ServerTls, WorkerTls};
 
 use crate::{
-    node::Node,
+    node::YamlNode,
     problem::{Cause, Position, Problem},
     template::{self, template_line},
     wrapped,
 };
-use read::{Read, Section};
-use read::{Reader, section};
+use read::{ConfigReader, section};
+use read::{FromYaml, Section};
 
 section! {
     /// The contents of a static configuration file, with defaults for unset keys.
@@ -95,7 +95,7 @@ impl StaticConfig {
     /// problems, in file order.
     pub fn read(texts: &[&str]) -> (Self, Vec<Problem>) {
         let mut config = Self::default();
-        let mut reader = Reader::default();
+        let mut reader = ConfigReader::default();
         let mut whole = true;
         for (file, text) in texts.iter().enumerate() {
             if let Some(line) = template_line(text) {
@@ -103,7 +103,7 @@ impl StaticConfig {
                     .problems
                     .add(Position { file, line, column: 1 }, Cause::Template { marker: template::MARKER, line });
                 whole = false;
-            } else if let Some(node) = Node::parse(text, file, &mut reader.problems) {
+            } else if let Some(node) = YamlNode::parse(text, file, &mut reader.problems) {
                 if let Some(instead) = wrapped::instead(&node) {
                     reader.problems.add(node.at, Cause::Form(instead.to_owned()));
                     whole = false;
@@ -124,8 +124,8 @@ impl StaticConfig {
     }
 
     /// Reports invalid and unsupported settings in a partial configuration. Missing keys are not reported.
-    pub(crate) fn check_parts(root: &Node) -> Vec<Problem> {
-        let (mut config, mut reader) = (Self::default(), Reader::default());
+    pub(crate) fn check_parts(root: &YamlNode) -> Vec<Problem> {
+        let (mut config, mut reader) = (Self::default(), ConfigReader::default());
         reader.file(&mut config, root);
         let mut problems = reader.problems.into_sorted();
         problems.extend(config.unserved(&[]));
@@ -135,12 +135,12 @@ impl StaticConfig {
     /// Validates a configuration that a program has built.
     pub fn checked(mut self) -> (Self, Vec<Problem>) {
         self.locate("");
-        let mut reader = Reader::default();
+        let mut reader = ConfigReader::default();
         self.check(&mut reader);
         (self, reader.problems.into_sorted())
     }
 
-    fn check(&self, reader: &mut Reader) {
+    fn check(&self, reader: &mut ConfigReader) {
         let problems = &mut reader.problems;
         self.log.check(problems);
         self.persistence.check(&self.visibility, problems);

@@ -67,17 +67,17 @@ impl Persistence {
     }
 
     /// The keys that are set to a datastore name, with their roles.
-    fn roles(&self) -> impl Iterator<Item = (&'static str, Role, &Item<String>)> {
+    fn roles(&self) -> impl Iterator<Item = (&'static str, StoreRole, &Item<String>)> {
         [
-            ("persistence.defaultStore", Role::Main, &self.default_store),
-            ("persistence.visibilityStore", Role::Visibility, &self.visibility_store),
-            ("persistence.secondaryVisibilityStore", Role::Visibility, &self.secondary_visibility_store),
+            ("persistence.defaultStore", StoreRole::Main, &self.default_store),
+            ("persistence.visibilityStore", StoreRole::Visibility, &self.visibility_store),
+            ("persistence.secondaryVisibilityStore", StoreRole::Visibility, &self.secondary_visibility_store),
         ]
         .into_iter()
         .filter(|(_, _, store)| store.is_given())
     }
 
-    fn check_role(&self, key: &str, role: Role, name: &Item<String>, problems: &mut Problems) {
+    fn check_role(&self, key: &str, role: StoreRole, name: &Item<String>, problems: &mut Problems) {
         let at = name.place(&self.origin);
         let Some(store) = self.datastores.get(&name.value) else {
             let names: Vec<&str> = self.datastores.keys().map(String::as_str).collect();
@@ -90,20 +90,20 @@ impl Persistence {
             return;
         };
         match (role, store.kind()) {
-            (Role::Main, Some(StoreKind::Elasticsearch)) => {
+            (StoreRole::Main, Some(StoreKind::Elasticsearch)) => {
                 problems.contradiction(
                     at,
                     format!("{key} names {:?}, which is Elasticsearch; write the name of an SQL or Cassandra datastore, Elasticsearch serves only visibility", name.value),
                 );
             }
-            (Role::Visibility, Some(StoreKind::Cassandra)) => {
+            (StoreRole::Visibility, Some(StoreKind::Cassandra)) => {
                 problems.contradiction(
                     at,
                     format!("{key} names {:?}, which is Cassandra; write the name of an SQL or Elasticsearch datastore, Cassandra no longer serves visibility", name.value),
                 );
             }
-            (Role::Main, Some(StoreKind::Cassandra | StoreKind::Sql | StoreKind::Custom) | None)
-            | (Role::Visibility, Some(StoreKind::Elasticsearch | StoreKind::Sql | StoreKind::Custom) | None) => {}
+            (StoreRole::Main, Some(StoreKind::Cassandra | StoreKind::Sql | StoreKind::Custom) | None)
+            | (StoreRole::Visibility, Some(StoreKind::Elasticsearch | StoreKind::Sql | StoreKind::Custom) | None) => {}
         }
     }
 
@@ -139,7 +139,7 @@ impl Persistence {
 
     /// True if every visibility store is Elasticsearch.
     fn elasticsearch_alone(&self) -> bool {
-        let mut stores = self.roles().filter(|(_, role, _)| *role == Role::Visibility).peekable();
+        let mut stores = self.roles().filter(|(_, role, _)| *role == StoreRole::Visibility).peekable();
         stores.peek().is_some()
             && stores.all(|(_, _, name)| {
                 self.datastores.get(&name.value).is_some_and(|store| store.kind() == Some(StoreKind::Elasticsearch))
@@ -175,7 +175,7 @@ impl Persistence {
 
 /// What a datastore is used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Role {
+enum StoreRole {
     Main,
     Visibility,
 }

@@ -6,11 +6,11 @@ use std::{collections::BTreeMap, fmt, ops::Deref};
 use crate::{
     Value,
     keys::nearest,
-    node::{Data, Entry, Node, joined},
+    node::{Data, MapEntry, YamlNode, joined},
     problem::{Cause, Position, Problems},
 };
 
-use super::{authorization::ExternalTls, scalar::Scalar};
+use super::{authorization::ExternalTls, scalar::YamlScalar};
 
 /// A value and its position in a file.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -52,15 +52,15 @@ pub type Entries<T> = BTreeMap<String, T>;
 
 /// Reads files one after the other.
 #[derive(Debug, Default)]
-pub(crate) struct Reader {
+pub(crate) struct ConfigReader {
     pub(crate) problems: Problems,
     path: String,
 }
 
 /// A type that can be read from a YAML node.
-pub(crate) trait Read: Default {
+pub(crate) trait FromYaml: Default {
     /// Merges the node into `self`, and records problems in the reader.
-    fn read(&mut self, key: Position, node: &Node, reader: &mut Reader);
+    fn read(&mut self, key: Position, node: &YamlNode, reader: &mut ConfigReader);
 
     /// Assigns key paths to the sections that no file sets.
     fn locate(&mut self, _path: &str) {}
@@ -77,17 +77,17 @@ pub(crate) trait Section: Default {
     fn origin(&mut self) -> &mut Origin;
 
     /// Reads the value of one of the keys.
-    fn read_key(&mut self, key: &str, at: Position, node: &Node, reader: &mut Reader);
+    fn read_key(&mut self, key: &str, at: Position, node: &YamlNode, reader: &mut ConfigReader);
 }
 
-impl Reader {
+impl ConfigReader {
     /// Reads a whole file.
-    pub(crate) fn file<S: Section>(&mut self, root: &mut S, node: &Node) {
+    pub(crate) fn file<S: Section>(&mut self, root: &mut S, node: &YamlNode) {
         self.path.clear();
         self.section(root, Position::start(node.at.file), node);
     }
 
-    pub(crate) fn section<S: Section>(&mut self, section: &mut S, key: Position, node: &Node) {
+    pub(crate) fn section<S: Section>(&mut self, section: &mut S, key: Position, node: &YamlNode) {
         let refused = matches!(node.data, Data::Scalar(..) | Data::List(_));
         let entries = self.entries(node);
         let is_empty = |data: &Data| *data == Data::Null || matches!(data, Data::List(items) if items.is_empty());
@@ -106,7 +106,7 @@ impl Reader {
     }
 
     /// Reports a key that the section does not have.
-    fn stray<S: Section>(&mut self, entry: &Entry) {
+    fn stray<S: Section>(&mut self, entry: &MapEntry) {
         let key = self.path.clone();
         let cause = if let Some((_, why)) = S::UNREAD.iter().find(|(unread, _)| *unread == entry.key) {
             Cause::Doubt(format!("{key} has no effect: {why}"))
@@ -118,7 +118,7 @@ impl Reader {
         self.problems.add(entry.at, cause);
     }
 
-    fn entries<'n>(&mut self, node: &'n Node) -> &'n [Entry] {
+    fn entries<'n>(&mut self, node: &'n YamlNode) -> &'n [MapEntry] {
         match &node.data {
             Data::Map(entries) => entries,
             Data::Null => &[],
@@ -129,7 +129,7 @@ impl Reader {
         }
     }
 
-    pub(crate) fn refuse(&mut self, takes: &str, node: &Node) {
+    pub(crate) fn refuse(&mut self, takes: &str, node: &YamlNode) {
         let key = if self.path.is_empty() { "the file".to_owned() } else { self.path.clone() };
         self.problems.add(node.at, Cause::Value { key, takes: takes.to_owned(), given: node.to_string() });
     }
@@ -142,8 +142,8 @@ impl Reader {
     }
 }
 
-impl<T: Scalar> Read for Item<T> {
-    fn read(&mut self, _key: Position, node: &Node, reader: &mut Reader) {
+impl<T: YamlScalar> FromYaml for Item<T> {
+    fn read(&mut self, _key: Position, node: &YamlNode, reader: &mut ConfigReader) {
         let parsed = match &node.data {
             // As in Temporal, a key without a value keeps the previous value.
             Data::Null => return,
@@ -159,8 +159,8 @@ impl<T: Scalar> Read for Item<T> {
     }
 }
 
-impl<T: Read> Read for Vec<T> {
-    fn read(&mut self, _key: Position, node: &Node, reader: &mut Reader) {
+impl<T: FromYaml> FromYaml for Vec<T> {
+    fn read(&mut self, _key: Position, node: &YamlNode, reader: &mut ConfigReader) {
         self.clear();
         match &node.data {
             Data::Null => {}
@@ -185,8 +185,8 @@ impl<T: Read> Read for Vec<T> {
     }
 }
 
-impl<T: Read> Read for Entries<T> {
-    fn read(&mut self, _key: Position, node: &Node, reader: &mut Reader) {
+impl<T: FromYaml> FromYaml for Entries<T> {
+    fn read(&mut self, _key: Position, node: &YamlNode, reader: &mut ConfigReader) {
         if node.data == Data::Null {
             self.clear();
         }
@@ -205,8 +205,8 @@ impl<T: Read> Read for Entries<T> {
 }
 
 /// An optional section, whose presence matters even if it is empty.
-impl<T: Read> Read for Option<T> {
-    fn read(&mut self, key: Position, node: &Node, reader: &mut Reader) {
+impl<T: FromYaml> FromYaml for Option<T> {
+    fn read(&mut self, key: Position, node: &YamlNode, reader: &mut ConfigReader) {
         match node.data {
             Data::Null => *self = None,
             Data::Scalar(..) | Data::List(_) | Data::Map(_) => self.get_or_insert_default().read(key, node, reader),
@@ -221,8 +221,8 @@ impl<T: Read> Read for Option<T> {
 }
 
 /// Accepts any value. Used for the options of custom components.
-impl Read for Option<Value> {
-    fn read(&mut self, _key: Position, node: &Node, _reader: &mut Reader) {
+impl FromYaml for Option<Value> {
+    fn read(&mut self, _key: Position, node: &YamlNode, _reader: &mut ConfigReader) {
         *self = Some(node.value());
     }
 }
@@ -355,14 +355,14 @@ macro_rules! section {
                 &mut self,
                 key: &str,
                 at: $crate::problem::Position,
-                node: &$crate::node::Node,
-                reader: &mut $crate::static_config::read::Reader,
+                node: &$crate::node::YamlNode,
+                reader: &mut $crate::static_config::read::ConfigReader,
             ) {
                 match key {
-                    $($key => $crate::static_config::read::Read::read(&mut self.$field, at, node, reader),)*
+                    $($key => $crate::static_config::read::FromYaml::read(&mut self.$field, at, node, reader),)*
                     $($($added_key => {
                         let value = &mut self.origin.added.get_or_insert_default().$added;
-                        $crate::static_config::read::Read::read(value, at, node, reader);
+                        $crate::static_config::read::FromYaml::read(value, at, node, reader);
                     })*)?
                     // The reader only passes the section's own keys.
                     _ => {}
@@ -370,12 +370,12 @@ macro_rules! section {
             }
         }
 
-        impl $crate::static_config::read::Read for $name {
+        impl $crate::static_config::read::FromYaml for $name {
             fn read(
                 &mut self,
                 key: $crate::problem::Position,
-                node: &$crate::node::Node,
-                reader: &mut $crate::static_config::read::Reader,
+                node: &$crate::node::YamlNode,
+                reader: &mut $crate::static_config::read::ConfigReader,
             ) {
                 reader.section(self, key, node);
             }
@@ -384,10 +384,10 @@ macro_rules! section {
                 if self.origin.path.is_empty() {
                     self.origin.path = path.to_owned();
                 }
-                $($crate::static_config::read::Read::locate(&mut self.$field, &$crate::node::joined(path, $key));)*
+                $($crate::static_config::read::FromYaml::locate(&mut self.$field, &$crate::node::joined(path, $key));)*
                 $($(if let Some(added) = &mut self.origin.added {
                     let path = $crate::node::joined(path, $added_key);
-                    $crate::static_config::read::Read::locate(&mut added.$added, &path);
+                    $crate::static_config::read::FromYaml::locate(&mut added.$added, &path);
                 })*)?
             }
         }

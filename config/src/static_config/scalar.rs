@@ -4,19 +4,19 @@ use std::{net::IpAddr, time::Duration};
 
 use perdure_kernel::go_duration;
 
-use crate::{keys::nearest, node::Kind};
+use crate::{keys::nearest, node::ScalarType};
 
 /// A scalar value.
-pub(crate) trait Scalar: Sized + Default {
+pub(crate) trait YamlScalar: Sized + Default {
     /// What the key takes, as in "takes true or false".
     fn takes() -> String;
 
     /// Reads the value; the error says what the key takes.
-    fn parse(kind: Kind, text: &str) -> Result<Self, String>;
+    fn parse(kind: ScalarType, text: &str) -> Result<Self, String>;
 }
 
 /// An enumeration of keywords.
-pub(crate) trait Choice: Sized + Copy + 'static {
+pub(crate) trait Keywords: Sized + Copy + 'static {
     /// The words and what they mean.
     const WORDS: &'static [(&'static str, Self)];
     /// Aliases that are accepted but not suggested.
@@ -25,48 +25,48 @@ pub(crate) trait Choice: Sized + Copy + 'static {
     const ANY_CASE: bool;
 }
 
-impl Scalar for bool {
+impl YamlScalar for bool {
     fn takes() -> String {
         "true or false".to_owned()
     }
 
-    fn parse(kind: Kind, text: &str) -> Result<Self, String> {
+    fn parse(kind: ScalarType, text: &str) -> Result<Self, String> {
         match kind {
-            Kind::Bool(value) => Ok(value),
+            ScalarType::Bool(value) => Ok(value),
             // YAML 1.1's other booleans, which Temporal's parser still accepts.
-            Kind::Text => match text {
+            ScalarType::Text => match text {
                 "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" => Ok(true),
                 "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" => Ok(false),
                 "true" | "false" => Err("true or false without quotes".to_owned()),
                 _ => Err(Self::takes()),
             },
-            Kind::Int(_) | Kind::Float(_) => Err(Self::takes()),
+            ScalarType::Int(_) | ScalarType::Float(_) => Err(Self::takes()),
         }
     }
 }
 
-impl Scalar for String {
+impl YamlScalar for String {
     fn takes() -> String {
         "text".to_owned()
     }
 
     /// Numbers and booleans are accepted as their source text.
-    fn parse(_kind: Kind, text: &str) -> Result<Self, String> {
+    fn parse(_kind: ScalarType, text: &str) -> Result<Self, String> {
         Ok(text.to_owned())
     }
 }
 
-impl Scalar for f64 {
+impl YamlScalar for f64 {
     fn takes() -> String {
         "a number".to_owned()
     }
 
-    fn parse(kind: Kind, text: &str) -> Result<Self, String> {
+    fn parse(kind: ScalarType, text: &str) -> Result<Self, String> {
         match kind {
-            Kind::Int(value) => Ok(value as f64),
-            Kind::Float(value) => Ok(value),
-            Kind::Text if text.parse::<f64>().is_ok() => Err("a number without quotes".to_owned()),
-            Kind::Text | Kind::Bool(_) => Err(Self::takes()),
+            ScalarType::Int(value) => Ok(value as f64),
+            ScalarType::Float(value) => Ok(value),
+            ScalarType::Text if text.parse::<f64>().is_ok() => Err("a number without quotes".to_owned()),
+            ScalarType::Text | ScalarType::Bool(_) => Err(Self::takes()),
         }
     }
 }
@@ -74,12 +74,12 @@ impl Scalar for f64 {
 /// Whole numbers of a type's range.
 macro_rules! whole {
     ($($kind:ty: $takes:literal;)*) => {$(
-        impl Scalar for $kind {
+        impl YamlScalar for $kind {
             fn takes() -> String {
                 $takes.to_owned()
             }
 
-            fn parse(kind: Kind, text: &str) -> Result<Self, String> {
+            fn parse(kind: ScalarType, text: &str) -> Result<Self, String> {
                 whole(kind, text, $takes)?.try_into().map_err(|_| $takes.to_owned())
             }
         }
@@ -92,48 +92,48 @@ whole! {
     i64: "a whole number";
 }
 
-fn whole(kind: Kind, text: &str, takes: &str) -> Result<i64, String> {
+fn whole(kind: ScalarType, text: &str, takes: &str) -> Result<i64, String> {
     let digits = text.trim_start_matches(['-', '+']);
     match kind {
         // Temporal's parser reads 010 as octal 8.
-        Kind::Int(_) | Kind::Float(_)
+        ScalarType::Int(_) | ScalarType::Float(_)
             if digits.len() > 1 && digits.starts_with('0') && digits.bytes().all(|b| b.is_ascii_digit()) =>
         {
             Err(format!("{takes} that does not begin with 0"))
         }
-        Kind::Int(value) => Ok(value),
-        Kind::Text if text.parse::<i64>().is_ok() => Err(format!("{takes} without quotes")),
-        Kind::Text | Kind::Bool(_) | Kind::Float(_) => Err(takes.to_owned()),
+        ScalarType::Int(value) => Ok(value),
+        ScalarType::Text if text.parse::<i64>().is_ok() => Err(format!("{takes} without quotes")),
+        ScalarType::Text | ScalarType::Bool(_) | ScalarType::Float(_) => Err(takes.to_owned()),
     }
 }
 
-impl Scalar for Duration {
+impl YamlScalar for Duration {
     fn takes() -> String {
         "a duration such as 10s, 1m30s or 24h".to_owned()
     }
 
     /// Parses Go's notation, which has no days and requires a unit.
-    fn parse(kind: Kind, text: &str) -> Result<Self, String> {
+    fn parse(kind: ScalarType, text: &str) -> Result<Self, String> {
         match kind {
-            Kind::Int(_) => Err(format!("a duration with a unit, such as {text}s")),
-            Kind::Text => match go_duration::parse(text).map(u64::try_from) {
+            ScalarType::Int(_) => Err(format!("a duration with a unit, such as {text}s")),
+            ScalarType::Text => match go_duration::parse(text).map(u64::try_from) {
                 Some(Ok(nanos)) => Ok(Self::from_nanos(nanos)),
                 Some(Err(_)) => Err("a duration of 0 or more".to_owned()),
                 None if text.ends_with('d') => Err(format!("{}, without days", Self::takes())),
                 None => Err(Self::takes()),
             },
-            Kind::Bool(_) | Kind::Float(_) => Err(Self::takes()),
+            ScalarType::Bool(_) | ScalarType::Float(_) => Err(Self::takes()),
         }
     }
 }
 
 /// An empty string is `None`.
-impl Scalar for Option<IpAddr> {
+impl YamlScalar for Option<IpAddr> {
     fn takes() -> String {
         "an IP address such as 127.0.0.1".to_owned()
     }
 
-    fn parse(_kind: Kind, text: &str) -> Result<Self, String> {
+    fn parse(_kind: ScalarType, text: &str) -> Result<Self, String> {
         match text {
             "" => Ok(None),
             _ => text.parse().map(Some).map_err(|_| Self::takes()),
@@ -142,7 +142,7 @@ impl Scalar for Option<IpAddr> {
 }
 
 /// An empty string is `None`.
-impl<C: Choice> Scalar for Option<C> {
+impl<C: Keywords> YamlScalar for Option<C> {
     fn takes() -> String {
         let words: Vec<&str> = C::WORDS.iter().map(|(word, _)| *word).collect();
         match words.split_last() {
@@ -152,7 +152,7 @@ impl<C: Choice> Scalar for Option<C> {
         }
     }
 
-    fn parse(_kind: Kind, text: &str) -> Result<Self, String> {
+    fn parse(_kind: ScalarType, text: &str) -> Result<Self, String> {
         if text.is_empty() {
             return Ok(None);
         }
@@ -183,7 +183,7 @@ macro_rules! choice {
             $($(#[$doc])* $variant,)*
         }
 
-        impl $crate::static_config::scalar::Choice for $name {
+        impl $crate::static_config::scalar::Keywords for $name {
             const WORDS: &'static [(&'static str, Self)] = &[$(($word, Self::$variant)),*];
             const ODD: &'static [(&'static str, Self)] = &[$($(($odd, Self::$meant)),*)?];
             const ANY_CASE: bool = $any;

@@ -119,16 +119,16 @@ fn serves_http(name: &str) -> bool {
 }
 
 /// A port that is listened on.
-struct Listener {
+struct ListenPort {
     key: String,
     at: Position,
     port: u16,
-    address: Address,
+    address: BindAddress,
     instead: String,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Address {
+enum BindAddress {
     /// A configured address, which may be the wildcard.
     Ip(IpAddr),
     /// The machine's own address.
@@ -194,15 +194,15 @@ fn check_trust(services: &Entries<Service>, global: &Global, has_peers: bool, pr
 }
 
 /// Adds the pprof and Prometheus listeners.
-fn others(global: &Global, listeners: &mut Vec<Listener>) {
+fn others(global: &Global, listeners: &mut Vec<ListenPort>) {
     let ip = |host: &str| match host {
-        "" => Address::Ip(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),
-        "localhost" => Address::Ip(IpAddr::V4(Ipv4Addr::LOCALHOST)),
-        _ => host.trim_matches(['[', ']']).parse().map_or(Address::Chosen, Address::Ip),
+        "" => BindAddress::Ip(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),
+        "localhost" => BindAddress::Ip(IpAddr::V4(Ipv4Addr::LOCALHOST)),
+        _ => host.trim_matches(['[', ']']).parse().map_or(BindAddress::Chosen, BindAddress::Ip),
     };
     let pprof = &global.pprof;
     let mut add = |key: String, at, port, address| {
-        listeners.push(Listener { key, at, port, address, instead: String::new() });
+        listeners.push(ListenPort { key, at, port, address, instead: String::new() });
     };
     if *pprof.port != 0 {
         add(pprof.origin.key("port"), pprof.port.place(&pprof.origin), *pprof.port, ip(&pprof.host));
@@ -215,13 +215,13 @@ fn others(global: &Global, listeners: &mut Vec<Listener>) {
     }
 }
 
-impl Listener {
+impl ListenPort {
     fn collides(&self, other: &Self) -> bool {
         self.port == other.port && self.address.meets(other.address)
     }
 }
 
-impl Address {
+impl BindAddress {
     fn meets(self, other: Self) -> bool {
         let all = |address: Self| match address {
             Self::Ip(ip) => ip.is_unspecified(),
@@ -263,12 +263,12 @@ impl Service {
         }
     }
 
-    fn listeners(&self, name: &str, listeners: &mut Vec<Listener>) {
+    fn listeners(&self, name: &str, listeners: &mut Vec<ListenPort>) {
         let rpc = &self.rpc;
         let address = match *rpc.bind_on_ip {
-            _ if *rpc.bind_on_localhost => Address::Ip(IpAddr::V4(Ipv4Addr::LOCALHOST)),
-            Some(ip) => Address::Ip(ip),
-            None => Address::Chosen,
+            _ if *rpc.bind_on_localhost => BindAddress::Ip(IpAddr::V4(Ipv4Addr::LOCALHOST)),
+            Some(ip) => BindAddress::Ip(ip),
+            None => BindAddress::Chosen,
         };
         let usual = SERVICES.iter().find(|(known, ..)| *known == name);
         for (key, item, usual) in [
@@ -278,7 +278,7 @@ impl Service {
         ] {
             let idle = if name == CONSOLE { key != "httpPort" } else { key == "httpPort" && !serves_http(name) };
             if **item != 0 && !idle {
-                listeners.push(Listener {
+                listeners.push(ListenPort {
                     key: rpc.origin.key(key),
                     at: item.place(&rpc.origin),
                     port: **item,

@@ -8,12 +8,12 @@ pub(super) enum Piece<'a> {
     /// Literal text.
     Text { line: u64, text: &'a str },
     /// An action.
-    Action { line: u64, tokens: Vec<Token> },
+    Action { line: u64, tokens: Vec<TemplateToken> },
 }
 
 /// A token of an action.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Token {
+pub(super) enum TemplateToken {
     /// A function or a keyword.
     Name(String),
     /// `$name`, without the `$`.
@@ -95,28 +95,28 @@ fn end_of(action: &str) -> Option<usize> {
     None
 }
 
-fn tokens(action: &str, line: u64) -> Result<Vec<Token>, TemplateError> {
+fn tokens(action: &str, line: u64) -> Result<Vec<TemplateToken>, TemplateError> {
     let (mut tokens, mut rest) = (Vec::new(), action.trim_start());
     while let Some(first) = rest.chars().next() {
         let (token, length) = match first {
-            '(' => (Token::Open, 1),
-            ')' => (Token::Close, 1),
-            '|' => (Token::Pipe, 1),
-            ',' => (Token::Comma, 1),
-            '=' => (Token::Assign, 1),
-            ':' if rest.starts_with(":=") => (Token::Declare, 2),
+            '(' => (TemplateToken::Open, 1),
+            ')' => (TemplateToken::Close, 1),
+            '|' => (TemplateToken::Pipe, 1),
+            ',' => (TemplateToken::Comma, 1),
+            '=' => (TemplateToken::Assign, 1),
+            ':' if rest.starts_with(":=") => (TemplateToken::Declare, 2),
             '$' => {
                 let name = word(&rest[1..]);
-                (Token::Variable(name.to_owned()), 1 + name.len())
+                (TemplateToken::Variable(name.to_owned()), 1 + name.len())
             }
             '.' => {
                 let length = rest.find(|c: char| !is_word(c) && c != '.').unwrap_or(rest.len());
-                (Token::Dot(rest[..length].to_owned()), length)
+                (TemplateToken::Dot(rest[..length].to_owned()), length)
             }
             '`' => {
                 let end =
                     rest[1..].find('`').ok_or_else(|| TemplateError::new(line, "a string is not closed; write `"))?;
-                (Token::Text(rest[1..=end].to_owned()), end + 2)
+                (TemplateToken::Text(rest[1..=end].to_owned()), end + 2)
             }
             '"' => quoted(rest, line)?,
             '0'..='9' | '-' | '+' => {
@@ -125,11 +125,11 @@ fn tokens(action: &str, line: u64) -> Result<Vec<Token>, TemplateError> {
                 let value = number.parse().map_err(|_| {
                     TemplateError::new(line, format!("{number} is not a whole number; write it as a quoted string"))
                 })?;
-                (Token::Int(value), length)
+                (TemplateToken::Int(value), length)
             }
             _ if is_word(first) => {
                 let name = word(rest);
-                (Token::Name(name.to_owned()), name.len())
+                (TemplateToken::Name(name.to_owned()), name.len())
             }
             _ => return Err(TemplateError::new(line, format!("{first:?} is not valid in an action"))),
         };
@@ -148,12 +148,12 @@ fn word(text: &str) -> &str {
 }
 
 /// Scans a double-quoted string. Returns it and its length, including the quotes.
-fn quoted(text: &str, line: u64) -> Result<(Token, usize), TemplateError> {
+fn quoted(text: &str, line: u64) -> Result<(TemplateToken, usize), TemplateError> {
     let mut value = String::new();
     let mut characters = text.char_indices().skip(1);
     while let Some((at, character)) = characters.next() {
         match character {
-            '"' => return Ok((Token::Text(value), at + 1)),
+            '"' => return Ok((TemplateToken::Text(value), at + 1)),
             '\\' => match characters.next().map(|(_, escape)| escape) {
                 Some('n') => value.push('\n'),
                 Some('t') => value.push('\t'),

@@ -8,8 +8,8 @@ mod parse;
 mod value;
 
 use crate::problem::{Cause, Position, Problem};
-use parse::{Command, Operand, Parser, Pipeline, Step};
-use value::Value;
+use parse::{Pipeline, TemplateCommand, TemplateOperand, TemplateParser, TemplateStep};
+use value::TemplateValue;
 
 /// Looks up an environment variable by name.
 pub type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -62,10 +62,16 @@ pub fn render(source: &str, environment: Environment<'_>) -> Result<Rendered, Pr
 }
 
 fn render_always(source: &str, environment: Environment<'_>) -> Result<Rendered, TemplateError> {
-    let steps = Parser::new(lex::pieces(source)?).template()?;
+    let steps = TemplateParser::new(lex::pieces(source)?).template()?;
     let for_dockerize = dockerize_line(source).is_some();
-    let mut run =
-        Run { environment, for_dockerize, variables: Vec::new(), dot: Value::Nil, output: Output::default(), steps: 0 };
+    let mut run = Evaluation {
+        environment,
+        for_dockerize,
+        variables: Vec::new(),
+        dot: TemplateValue::Nil,
+        output: RenderBuffer::default(),
+        steps: 0,
+    };
     run.all(&steps)?;
     let source: Vec<&str> = source.lines().collect();
     let mut last = 1;
@@ -132,20 +138,20 @@ impl TemplateError {
 }
 
 /// The state of a template's evaluation.
-struct Run<'a> {
+struct Evaluation<'a> {
     environment: Environment<'a>,
     /// In dockerize templates, `default` and `split` take their two arguments in reverse order.
     for_dockerize: bool,
     /// Names and values, the innermost last.
-    variables: Vec<(String, Value)>,
-    dot: Value,
-    output: Output,
+    variables: Vec<(String, TemplateValue)>,
+    dot: TemplateValue,
+    output: RenderBuffer,
     steps: usize,
 }
 
 /// The output so far.
 #[derive(Default)]
-struct Output {
+struct RenderBuffer {
     text: String,
     /// The template line on which each completed output line begins.
     lines: Vec<Option<u64>>,
@@ -153,7 +159,7 @@ struct Output {
     line: Option<u64>,
 }
 
-impl Output {
+impl RenderBuffer {
     fn add(&mut self, text: &str, mut line: u64, moves: bool) -> Result<(), TemplateError> {
         if self.text.len() + text.len() > RENDERED_MAX {
             return Err(TemplateError::new(line, format!("it renders to more than {RENDERED_MAX} bytes")));
@@ -171,9 +177,9 @@ impl Output {
     }
 }
 
-impl Run<'_> {
+impl Evaluation<'_> {
     /// Runs steps in a new variable scope.
-    fn all(&mut self, steps: &[Step<'_>]) -> Result<(), TemplateError> {
+    fn all(&mut self, steps: &[TemplateStep<'_>]) -> Result<(), TemplateError> {
         let outer = self.variables.len();
         for step in steps {
             self.steps += 1;
@@ -186,14 +192,14 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn step(&mut self, step: &Step<'_>) -> Result<(), TemplateError> {
+    fn step(&mut self, step: &TemplateStep<'_>) -> Result<(), TemplateError> {
         match step {
-            Step::Text { line, text } => self.output.add(text, *line, true),
-            Step::Print { line, pipeline } => {
+            TemplateStep::Text { line, text } => self.output.add(text, *line, true),
+            TemplateStep::Print { line, pipeline } => {
                 let value = self.value(*line, pipeline)?;
                 self.output.add(&value.to_string(), *line, false)
             }
-            Step::Set { line, name, fresh, pipeline } => {
+            TemplateStep::Set { line, name, fresh, pipeline } => {
                 let value = self.value(*line, pipeline)?;
                 if *fresh {
                     self.variables.push((name.clone(), value));
@@ -203,20 +209,20 @@ impl Run<'_> {
                 known.ok_or_else(|| undeclared(*line, name))?.1 = value;
                 Ok(())
             }
-            Step::If { line, condition, then, otherwise } => {
+            TemplateStep::If { line, condition, then, otherwise } => {
                 let holds = self.value(*line, condition)?.holds();
                 self.all(if holds { then } else { otherwise })
             }
-            Step::With { line, name, value, then, otherwise } => {
+            TemplateStep::With { line, name, value, then, otherwise } => {
                 let value = self.value(*line, value)?;
                 if value.holds() { self.within(name.as_deref(), value, then) } else { self.all(otherwise) }
             }
-            Step::Range { line, name, values, each, otherwise } => match self.value(*line, values)? {
-                Value::List(items) if !items.is_empty() => {
+            TemplateStep::Range { line, name, values, each, otherwise } => match self.value(*line, values)? {
+                TemplateValue::List(items) if !items.is_empty() => {
                     items.into_iter().try_for_each(|item| self.within(name.as_deref(), item, each))
                 }
-                Value::List(_) | Value::Nil => self.all(otherwise),
-                other @ (Value::Bool(_) | Value::Int(_) | Value::Text(_)) => {
+                TemplateValue::List(_) | TemplateValue::Nil => self.all(otherwise),
+                other @ (TemplateValue::Bool(_) | TemplateValue::Int(_) | TemplateValue::Text(_)) => {
                     Err(TemplateError::new(*line, format!("range takes a list, not {other}")))
                 }
             },
@@ -224,7 +230,12 @@ impl Run<'_> {
     }
 
     /// Runs steps with `value` bound to `.` and to `name`.
-    fn within(&mut self, name: Option<&str>, value: Value, steps: &[Step<'_>]) -> Result<(), TemplateError> {
+    fn within(
+        &mut self,
+        name: Option<&str>,
+        value: TemplateValue,
+        steps: &[TemplateStep<'_>],
+    ) -> Result<(), TemplateError> {
         let outer = self.variables.len();
         if let Some(name) = name {
             self.variables.push((name.to_owned(), value.clone()));
@@ -236,25 +247,25 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn value(&mut self, line: u64, pipeline: &Pipeline) -> Result<Value, TemplateError> {
+    fn value(&mut self, line: u64, pipeline: &Pipeline) -> Result<TemplateValue, TemplateError> {
         let mut last = None;
         for command in &pipeline.0 {
             last = Some(match command {
-                Command::Value(operand) if last.is_none() => self.operand(line, operand)?,
-                Command::Value(_) => return Err(TemplateError::new(line, "after | a function is missing")),
-                Command::Call { function, arguments } => self.call(line, function, arguments, last)?,
+                TemplateCommand::Value(operand) if last.is_none() => self.operand(line, operand)?,
+                TemplateCommand::Value(_) => return Err(TemplateError::new(line, "after | a function is missing")),
+                TemplateCommand::Call { function, arguments } => self.call(line, function, arguments, last)?,
             });
         }
-        Ok(last.unwrap_or(Value::Nil))
+        Ok(last.unwrap_or(TemplateValue::Nil))
     }
 
     fn call(
         &mut self,
         line: u64,
         function: &str,
-        arguments: &[Operand],
-        piped: Option<Value>,
-    ) -> Result<Value, TemplateError> {
+        arguments: &[TemplateOperand],
+        piped: Option<TemplateValue>,
+    ) -> Result<TemplateValue, TemplateError> {
         let mut values = Vec::with_capacity(arguments.len() + 1);
         for argument in arguments {
             let value = self.operand(line, argument)?;
@@ -277,20 +288,20 @@ impl Run<'_> {
         }
     }
 
-    fn operand(&mut self, line: u64, operand: &Operand) -> Result<Value, TemplateError> {
+    fn operand(&mut self, line: u64, operand: &TemplateOperand) -> Result<TemplateValue, TemplateError> {
         Ok(match operand {
-            Operand::Text(text) => Value::Text(text.clone()),
-            Operand::Int(value) => Value::Int(*value),
-            Operand::Bool(value) => Value::Bool(*value),
-            Operand::Nil => Value::Nil,
-            Operand::Dot => self.dot.clone(),
+            TemplateOperand::Text(text) => TemplateValue::Text(text.clone()),
+            TemplateOperand::Int(value) => TemplateValue::Int(*value),
+            TemplateOperand::Bool(value) => TemplateValue::Bool(*value),
+            TemplateOperand::Nil => TemplateValue::Nil,
+            TemplateOperand::Dot => self.dot.clone(),
             // `$` is the template's data, which is always nil.
-            Operand::Variable(name) if name.is_empty() => Value::Nil,
-            Operand::Variable(name) => {
+            TemplateOperand::Variable(name) if name.is_empty() => TemplateValue::Nil,
+            TemplateOperand::Variable(name) => {
                 let known = self.variables.iter().rev().find(|(known, _)| known == name);
                 known.ok_or_else(|| undeclared(line, name))?.1.clone()
             }
-            Operand::Nested(pipeline) => self.value(line, pipeline)?,
+            TemplateOperand::Nested(pipeline) => self.value(line, pipeline)?,
         })
     }
 }

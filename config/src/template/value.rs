@@ -7,12 +7,12 @@ use crate::keys::nearest;
 
 /// A value.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Value {
+pub(super) enum TemplateValue {
     Nil,
     Bool(bool),
     Int(i64),
     Text(String),
-    List(Vec<Value>),
+    List(Vec<TemplateValue>),
 }
 
 /// The supported functions. `and` and `or` are evaluated elsewhere, because they short-circuit.
@@ -40,7 +40,7 @@ pub(super) const FUNCTIONS: &[&str] = &[
     "upper",
 ];
 
-impl Value {
+impl TemplateValue {
     /// Whether it counts as true.
     pub(super) fn holds(&self) -> bool {
         match self {
@@ -62,7 +62,7 @@ impl Value {
     }
 }
 
-impl fmt::Display for Value {
+impl fmt::Display for TemplateValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Nil => f.write_str("<no value>"),
@@ -78,35 +78,42 @@ impl fmt::Display for Value {
 }
 
 /// Calls a function; the error says what is wrong with the call.
-pub(super) fn call(function: &str, arguments: &[Value], environment: Environment<'_>) -> Result<Value, String> {
-    let text = |value: &Value| value.text(function).map(str::to_owned);
-    let map = |value: &Value, change: fn(&str) -> String| text(value).map(|text| Value::Text(change(&text)));
+pub(super) fn call(
+    function: &str,
+    arguments: &[TemplateValue],
+    environment: Environment<'_>,
+) -> Result<TemplateValue, String> {
+    let text = |value: &TemplateValue| value.text(function).map(str::to_owned);
+    let map =
+        |value: &TemplateValue, change: fn(&str) -> String| text(value).map(|text| TemplateValue::Text(change(&text)));
     Ok(match (function, arguments) {
-        ("env", [name]) => Value::Text(environment(name.text(function)?).unwrap_or_default()),
+        ("env", [name]) => TemplateValue::Text(environment(name.text(function)?).unwrap_or_default()),
         ("default", [default, value]) if !value.holds() => default.clone(),
         ("default", [_, value]) => value.clone(),
         ("default", [default]) => default.clone(),
-        ("coalesce", values) => values.iter().find(|value| value.holds()).cloned().unwrap_or(Value::Nil),
-        ("empty" | "not", [value]) => Value::Bool(!value.holds()),
-        ("eq", [first, others @ ..]) if !others.is_empty() => Value::Bool(others.contains(first)),
-        ("ne", [one, other]) => Value::Bool(one != other),
+        ("coalesce", values) => values.iter().find(|value| value.holds()).cloned().unwrap_or(TemplateValue::Nil),
+        ("empty" | "not", [value]) => TemplateValue::Bool(!value.holds()),
+        ("eq", [first, others @ ..]) if !others.is_empty() => TemplateValue::Bool(others.contains(first)),
+        ("ne", [one, other]) => TemplateValue::Bool(one != other),
         ("ternary", [yes, no, condition]) => if condition.holds() { yes } else { no }.clone(),
         ("lower", [value]) => map(value, str::to_lowercase)?,
         ("upper", [value]) => map(value, str::to_uppercase)?,
         ("trim", [value]) => map(value, |text| text.trim().to_owned())?,
         ("quote", values) => joined(values, |value| serde_json::Value::from(value.to_string()).to_string()),
         ("squote", values) => joined(values, |value| format!("'{value}'")),
-        ("replace", [from, to, value]) => Value::Text(text(value)?.replace(from.text(function)?, to.text(function)?)),
+        ("replace", [from, to, value]) => {
+            TemplateValue::Text(text(value)?.replace(from.text(function)?, to.text(function)?))
+        }
         ("split" | "splitList", [separator, value]) => {
             let parts = value.text(function)?.split(separator.text(function)?);
-            Value::List(parts.map(|part| Value::Text(part.to_owned())).collect())
+            TemplateValue::List(parts.map(|part| TemplateValue::Text(part.to_owned())).collect())
         }
-        ("join", [separator, Value::List(items)]) => {
-            let items: Vec<String> = items.iter().map(Value::to_string).collect();
-            Value::Text(items.join(separator.text(function)?))
+        ("join", [separator, TemplateValue::List(items)]) => {
+            let items: Vec<String> = items.iter().map(TemplateValue::to_string).collect();
+            TemplateValue::Text(items.join(separator.text(function)?))
         }
         ("join", [_, value]) => value.clone(),
-        ("print", values) => Value::Text(printed(values)),
+        ("print", values) => TemplateValue::Text(printed(values)),
         ("fail", [reason]) => return Err(reason.to_string()),
         (known, given) if FUNCTIONS.contains(&known) => {
             return Err(format!("{known} does not take {} values", given.len()));
@@ -121,16 +128,16 @@ pub(super) fn call(function: &str, arguments: &[Value], environment: Environment
     })
 }
 
-fn joined(values: &[Value], shown: fn(&Value) -> String) -> Value {
-    let shown: Vec<String> = values.iter().filter(|value| **value != Value::Nil).map(shown).collect();
-    Value::Text(shown.join(" "))
+fn joined(values: &[TemplateValue], shown: fn(&TemplateValue) -> String) -> TemplateValue {
+    let shown: Vec<String> = values.iter().filter(|value| **value != TemplateValue::Nil).map(shown).collect();
+    TemplateValue::Text(shown.join(" "))
 }
 
 /// Concatenates values, with a space between two neighbours if neither is a string.
-fn printed(values: &[Value]) -> String {
+fn printed(values: &[TemplateValue]) -> String {
     let mut text = String::new();
     for (index, value) in values.iter().enumerate() {
-        let is_text = |value: &Value| matches!(value, Value::Text(_));
+        let is_text = |value: &TemplateValue| matches!(value, TemplateValue::Text(_));
         if index > 0 && !is_text(value) && !is_text(&values[index - 1]) {
             text.push(' ');
         }

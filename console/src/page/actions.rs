@@ -12,22 +12,22 @@ use perdure_proto::api::{
     workflowservice as ws,
 };
 
-use super::{Answer, Page, Problem, Section, execution, parts};
+use super::{HandlerResult, MenuSection, Page, PageError, execution, parts};
 use crate::{
-    address::Address,
+    address::UrlBuilder,
     caller::{IDENTITY, ask},
     events,
-    history::{self, EVENTS_MAX, Moment, Run},
+    history::{self, EVENTS_MAX, EventView, RunRef},
     page_request::PageRequest,
     payload::{self, Extent},
-    reply::Reply,
+    reply::PageResponse,
     state::reset_point,
     values, words,
 };
 
 /// An action on an execution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Action {
+enum ExecutionAction {
     Signal,
     Query,
     Update,
@@ -37,13 +37,13 @@ enum Action {
 }
 
 /// Each action with its last URL segment, name, description, and whether the run must be open.
-const ACTIONS: [(Action, &str, &str, &str, bool); 6] = [
-    (Action::Signal, "signal", "Signal", "Send a signal to the workflow", true),
-    (Action::Update, "update", "Update", "Send an update and wait for its result", true),
-    (Action::Query, "query", "Query", "Read the workflow's state without changing it", false),
-    (Action::Reset, "reset", "Reset", "Start a new run from an earlier event", false),
-    (Action::Cancel, "cancel", "Cancel", "Request cancellation; the workflow can clean up", true),
-    (Action::Terminate, "terminate", "Terminate", "Terminate the workflow immediately", true),
+const ACTIONS: [(ExecutionAction, &str, &str, &str, bool); 6] = [
+    (ExecutionAction::Signal, "signal", "Signal", "Send a signal to the workflow", true),
+    (ExecutionAction::Update, "update", "Update", "Send an update and wait for its result", true),
+    (ExecutionAction::Query, "query", "Query", "Read the workflow's state without changing it", false),
+    (ExecutionAction::Reset, "reset", "Reset", "Start a new run from an earlier event", false),
+    (ExecutionAction::Cancel, "cancel", "Cancel", "Request cancellation; the workflow can clean up", true),
+    (ExecutionAction::Terminate, "terminate", "Terminate", "Terminate the workflow immediately", true),
 ];
 
 /// The confirmation that the execution's page shows after each action.
@@ -55,18 +55,18 @@ pub(crate) const DONE: &[(&str, &str)] = &[
 ];
 
 /// Links to the actions that are currently available.
-pub(crate) fn links(address: &Address, is_open: bool) -> Markup {
+pub(crate) fn links(address: &UrlBuilder, is_open: bool) -> Markup {
     html! {
         nav.actions aria-label="Workflow actions" {
             @for (action, path, name, about, _) in ACTIONS.iter().filter(|(.., needs_open)| is_open || !needs_open) {
-                a.button.danger[*action == Action::Terminate] href=(address.clone().to(path)) title=(about) { (name) }
+                a.button.danger[*action == ExecutionAction::Terminate] href=(address.clone().to(path)) title=(about) { (name) }
             }
         }
     }
 }
 
 /// The result of an action, or why it was rejected.
-enum Outcome {
+enum ActionResult {
     Result(Markup),
     Mistake(String),
 }
@@ -76,20 +76,20 @@ pub(crate) async fn page(
     visit: &PageRequest,
     (namespace, workflow, run_id): (&str, &str, &str),
     path: &str,
-) -> Result<Answer, Problem> {
+) -> Result<HandlerResult, PageError> {
     let Some((action, _, name, about, needs_open)) = ACTIONS.into_iter().find(|(_, known, ..)| *known == path) else {
-        return Err(Problem::NoPage);
+        return Err(PageError::NoPage);
     };
     let run = execution::run(namespace, workflow, run_id);
-    let address = Address::execution(namespace, workflow, run_id);
+    let address = UrlBuilder::execution(namespace, workflow, run_id);
     let outcome = if visit.is_post {
         match act(visit, action, &run).await {
-            Ok(Done::Shown(result)) => Some(Outcome::Result(result)),
-            Ok(Done::Changed(run)) => {
-                let there = Address::execution(namespace, workflow, &run).with("done", path);
-                return Ok(Reply::see(&there.to_string()).into());
+            Ok(ActionSuccess::Shown(result)) => Some(ActionResult::Result(result)),
+            Ok(ActionSuccess::Changed(run)) => {
+                let there = UrlBuilder::execution(namespace, workflow, &run).with("done", path);
+                return Ok(PageResponse::see(&there.to_string()).into());
             }
-            Err(problem) => Some(Outcome::Mistake(problem.about_input()?)),
+            Err(problem) => Some(ActionResult::Mistake(problem.about_input()?)),
         }
     } else {
         None
@@ -108,14 +108,14 @@ pub(crate) async fn page(
         p { a href=(address) { (workflow) } }
         div.title { h1 { (name) " " (workflow) } (parts::status(info.status())) }
         p.lead { (about) "." }
-        @if let Some(Outcome::Mistake(mistake)) = &outcome { p.mistake role="alert" { (mistake) } }
+        @if let Some(ActionResult::Mistake(mistake)) = &outcome { p.mistake role="alert" { (mistake) } }
         @if is_possible {
             form.stacked method="post" action=(address.clone().to(path)) {
                 (parts::token(visit))
                 (fields)
                 div.consequence { @for text in consequence(action, workflow, pending) { p { (text) } } }
                 div.buttons {
-                    button.danger[action == Action::Terminate].primary[action != Action::Terminate] { (name) }
+                    button.danger[action == ExecutionAction::Terminate].primary[action != ExecutionAction::Terminate] { (name) }
                     a.button href=(address) { "Back" }
                 }
             }
@@ -123,27 +123,27 @@ pub(crate) async fn page(
             p.mistake { "The workflow is closed, so this action is no longer available." }
             p { a.button href=(address) { "Back" } }
         }
-        @if let Some(Outcome::Result(result)) = &outcome { section role="status" { h2 { "Result" } (result) } }
+        @if let Some(ActionResult::Result(result)) = &outcome { section role="status" { h2 { "Result" } (result) } }
     };
-    Ok(Page::new(Section::Executions, namespace, format!("{name} {workflow}"), body).into())
+    Ok(Page::new(MenuSection::Executions, namespace, format!("{name} {workflow}"), body).into())
 }
 
 /// Describes the effect of an action.
-fn consequence(action: Action, workflow: &str, pending: usize) -> Vec<String> {
+fn consequence(action: ExecutionAction, workflow: &str, pending: usize) -> Vec<String> {
     match action {
-        Action::Signal => vec![format!(
+        ExecutionAction::Signal => vec![format!(
             "The signal is recorded in the history of {workflow} and delivered to its code. This cannot be undone."
         )],
-        Action::Update => {
+        ExecutionAction::Update => {
             vec![format!("A worker runs the update handler of {workflow}. If it rejects the update, nothing changes.")]
         }
-        Action::Query => {
+        ExecutionAction::Query => {
             vec!["A worker answers the query. The workflow and its history do not change.".to_owned()]
         }
-        Action::Cancel => vec![format!(
+        ExecutionAction::Cancel => vec![format!(
             "{workflow} receives a cancellation request. Its code may finish its work, clean up, or ignore it."
         )],
-        Action::Terminate => {
+        ExecutionAction::Terminate => {
             let in_flight = words::many(
                 i64::try_from(pending).unwrap_or(i64::MAX),
                 "activity or child workflow is pending",
@@ -156,7 +156,7 @@ fn consequence(action: Action, workflow: &str, pending: usize) -> Vec<String> {
             let last = "To let it clean up, cancel it instead.".to_owned();
             std::iter::once(first).chain(pending).chain([last]).collect()
         }
-        Action::Reset => vec![
+        ExecutionAction::Reset => vec![
             format!(
                 "A new run of {workflow} starts with the history up to the event you choose and continues from \
                  there. The current run is terminated if it is open."
@@ -166,7 +166,7 @@ fn consequence(action: Action, workflow: &str, pending: usize) -> Vec<String> {
     }
 }
 
-async fn fields(visit: &PageRequest, action: Action, run: &Run) -> Result<Markup, Problem> {
+async fn fields(visit: &PageRequest, action: ExecutionAction, run: &RunRef) -> Result<Markup, PageError> {
     let name = |label: &str, hint: &str| {
         html! {
             label {
@@ -183,14 +183,14 @@ async fn fields(visit: &PageRequest, action: Action, run: &Run) -> Result<Markup
         p.hint { "Recorded in the event history." }
     };
     Ok(match action {
-        Action::Signal => html! { (name("Signal name", "")) (input) },
-        Action::Update => html! { (name("Update name", "")) (input) },
-        Action::Query => html! {
+        ExecutionAction::Signal => html! { (name("Signal name", "")) (input) },
+        ExecutionAction::Update => html! { (name("Update name", "")) (input) },
+        ExecutionAction::Query => html! {
             (name("Query type", "__stack_trace returns the call stack in every SDK."))
             (input)
         },
-        Action::Cancel | Action::Terminate => reason,
-        Action::Reset => {
+        ExecutionAction::Cancel | ExecutionAction::Terminate => reason,
+        ExecutionAction::Reset => {
             let ResetPoints { points, chosen } = reset_points(visit, run).await?;
             html! {
                 label {
@@ -221,14 +221,14 @@ struct ResetPoints {
 }
 
 /// Finds completed workflow tasks around the event in the URL, or else at the end of the history.
-async fn reset_points(visit: &PageRequest, run: &Run) -> Result<ResetPoints, Problem> {
+async fn reset_points(visit: &PageRequest, run: &RunRef) -> Result<ResetPoints, PageError> {
     let named = if visit.is_post { visit.field("event") } else { visit.parameter("event") };
     let named = match named.parse() {
         Ok(event) => history::at(&visit.caller, run, event).await?,
         Err(_) => None,
     };
     let (events, chosen) = match named {
-        Some(Moment { event, state, around }) => {
+        Some(EventView { event, state, around }) => {
             let chosen = reset_point(&event, &around, state.decided);
             (around, chosen)
         }
@@ -250,22 +250,22 @@ async fn reset_points(visit: &PageRequest, run: &Run) -> Result<ResetPoints, Pro
 }
 
 /// The result of a successful action.
-enum Done {
+enum ActionSuccess {
     /// A result to display.
     Shown(Markup),
     /// The execution changed: redirect to this run.
     Changed(String),
 }
 
-async fn act(visit: &PageRequest, action: Action, run: &Run) -> Result<Done, Problem> {
-    let Run { namespace, execution } = run.clone();
+async fn act(visit: &PageRequest, action: ExecutionAction, run: &RunRef) -> Result<ActionSuccess, PageError> {
+    let RunRef { namespace, execution } = run.clone();
     let caller = &visit.caller;
     let input = || parts::input(visit);
     let (identity, request_id, reason) =
         (IDENTITY.to_owned(), visit.request_id.clone(), visit.field("reason").to_owned());
     let (run_id, name, execution) = (execution.run_id.clone(), visit.field("name").to_owned(), Some(execution));
     match action {
-        Action::Signal => {
+        ExecutionAction::Signal => {
             let request = ws::SignalWorkflowExecutionRequest {
                 namespace,
                 workflow_execution: execution,
@@ -277,7 +277,7 @@ async fn act(visit: &PageRequest, action: Action, run: &Run) -> Result<Done, Pro
             };
             ask!(caller, workflows, signal_workflow_execution, request)?;
         }
-        Action::Query => {
+        ExecutionAction::Query => {
             return query(
                 visit,
                 namespace,
@@ -286,11 +286,11 @@ async fn act(visit: &PageRequest, action: Action, run: &Run) -> Result<Done, Pro
             )
             .await;
         }
-        Action::Update => {
+        ExecutionAction::Update => {
             return change(visit, namespace, execution, update::Input { name, args: input()?, ..Default::default() })
                 .await;
         }
-        Action::Cancel => {
+        ExecutionAction::Cancel => {
             let request = ws::RequestCancelWorkflowExecutionRequest {
                 namespace,
                 workflow_execution: execution,
@@ -301,7 +301,7 @@ async fn act(visit: &PageRequest, action: Action, run: &Run) -> Result<Done, Pro
             };
             ask!(caller, workflows, request_cancel_workflow_execution, request)?;
         }
-        Action::Terminate => {
+        ExecutionAction::Terminate => {
             let request = ws::TerminateWorkflowExecutionRequest {
                 namespace,
                 workflow_execution: execution,
@@ -311,9 +311,9 @@ async fn act(visit: &PageRequest, action: Action, run: &Run) -> Result<Done, Pro
             };
             ask!(caller, workflows, terminate_workflow_execution, request)?;
         }
-        Action::Reset => {
+        ExecutionAction::Reset => {
             let event = visit.field("event").parse();
-            let event = event.map_err(|_| Problem::Wrong("Choose the event to reset to.".to_owned()))?;
+            let event = event.map_err(|_| PageError::Wrong("Choose the event to reset to.".to_owned()))?;
             let reapply =
                 if visit.field("reapply").is_empty() { ResetReapplyType::None } else { ResetReapplyType::AllEligible };
             let request = ws::ResetWorkflowExecutionRequest {
@@ -326,10 +326,10 @@ async fn act(visit: &PageRequest, action: Action, run: &Run) -> Result<Done, Pro
                 identity,
                 ..Default::default()
             };
-            return Ok(Done::Changed(ask!(caller, workflows, reset_workflow_execution, request)?.run_id));
+            return Ok(ActionSuccess::Changed(ask!(caller, workflows, reset_workflow_execution, request)?.run_id));
         }
     }
-    Ok(Done::Changed(run_id))
+    Ok(ActionSuccess::Changed(run_id))
 }
 
 async fn query(
@@ -337,7 +337,7 @@ async fn query(
     namespace: String,
     execution: Option<WorkflowExecution>,
     query: WorkflowQuery,
-) -> Result<Done, Problem> {
+) -> Result<ActionSuccess, PageError> {
     let caller = &visit.caller;
     let request = ws::QueryWorkflowRequest {
         namespace,
@@ -346,7 +346,7 @@ async fn query(
         query_reject_condition: QueryRejectCondition::None.into(),
     };
     let answer = ask!(caller, workflows, query_workflow, request)?;
-    Ok(Done::Shown(result(answer.query_result.as_ref())))
+    Ok(ActionSuccess::Shown(result(answer.query_result.as_ref())))
 }
 
 /// Sends an update and waits for its outcome, up to the call's timeout.
@@ -355,7 +355,7 @@ async fn change(
     namespace: String,
     workflow_execution: Option<WorkflowExecution>,
     input: update::Input,
-) -> Result<Done, Problem> {
+) -> Result<ActionSuccess, PageError> {
     let caller = &visit.caller;
     let meta = update::Meta { update_id: visit.request_id.clone(), identity: IDENTITY.to_owned() };
     let request = ws::UpdateWorkflowExecutionRequest {
@@ -366,7 +366,7 @@ async fn change(
         ..Default::default()
     };
     let answer = ask!(caller, workflows, update_workflow_execution, request)?;
-    Ok(Done::Shown(match answer.outcome.and_then(|outcome| outcome.value) {
+    Ok(ActionSuccess::Shown(match answer.outcome.and_then(|outcome| outcome.value) {
         Some(outcome::Value::Success(payloads)) => result(Some(&payloads)),
         Some(outcome::Value::Failure(failure)) => values::failure(&failure, Extent::Whole),
         None => html! { p { "The update was accepted and is still running. See the workflow's page." } },

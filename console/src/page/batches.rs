@@ -7,14 +7,14 @@ use perdure_proto::api::{
 };
 
 use super::{
-    Answer, Page, Problem, Section,
-    parts::{self, Column::Text},
+    HandlerResult, MenuSection, Page, PageError,
+    parts::{self, TableColumn::Text},
 };
 use crate::{
-    address::{Address, token_text},
+    address::{UrlBuilder, token_text},
     caller::{IDENTITY, ask},
     page_request::PageRequest,
-    reply::Reply,
+    reply::PageResponse,
     words,
 };
 
@@ -24,7 +24,7 @@ const PAGE_SIZE: i32 = 50;
 const DONE: &[(&str, &str)] = &[("stop", "Batch operation stopped. Its changes are not rolled back.")];
 
 /// Lists the batch operations of a namespace.
-pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, PageError> {
     let request = ListBatchOperationsRequest {
         namespace: namespace.to_owned(),
         page_size: PAGE_SIZE,
@@ -33,7 +33,7 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
     let is_first = request.next_page_token.is_empty();
     let caller = &visit.caller;
     let answer = ask!(caller, workflows, list_batch_operations, request)?;
-    let own = Address::of(namespace, "batch-operations");
+    let own = UrlBuilder::of(namespace, "batch-operations");
     let next =
         (!answer.next_page_token.is_empty()).then(|| own.clone().with("page", &token_text(&answer.next_page_token)));
     let body = html! {
@@ -43,7 +43,7 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
                 (parts::nothing("No batch operations in this namespace.", &html! {
                     p {
                         "A batch operation acts on every workflow that matches a filter. Start one from the "
-                        a href=(Address::of(namespace, "workflows")) { "workflow list" } ", or with " code { "temporal" } ":"
+                        a href=(UrlBuilder::of(namespace, "workflows")) { "workflow list" } ", or with " code { "temporal" } ":"
                     }
                     pre {
                         "temporal workflow cancel --query 'WorkflowType = \"Order\"' --reason 'sold out' \\\n    \
@@ -69,7 +69,7 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
         }
         (parts::pages((!is_first).then_some(&own), next.as_ref()))
     };
-    let page = Page::new(Section::Batches, namespace, format!("Batch operations in {namespace}"), body);
+    let page = Page::new(MenuSection::Batches, namespace, format!("Batch operations in {namespace}"), body);
     Ok(if is_first { page.live() } else { page })
 }
 
@@ -87,8 +87,8 @@ fn does(kind: BatchOperationType) -> String {
 }
 
 /// Shows one batch operation, or stops it on POST.
-pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Result<Answer, Problem> {
-    let address = Address::of(namespace, "batch-operations").to(id);
+pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Result<HandlerResult, PageError> {
+    let address = UrlBuilder::of(namespace, "batch-operations").to(id);
     let caller = &visit.caller;
     if visit.is_post {
         let reason =
@@ -100,13 +100,13 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Resu
             identity: IDENTITY.to_owned(),
         };
         ask!(caller, workflows, stop_batch_operation, request)?;
-        return Ok(Reply::see(&address.with("done", "stop").to_string()).into());
+        return Ok(PageResponse::see(&address.with("done", "stop").to_string()).into());
     }
     let request = DescribeBatchOperationRequest { namespace: namespace.to_owned(), job_id: id.to_owned() };
     let batch = ask!(caller, workflows, describe_batch_operation, request)?;
     let (all, done, failed) =
         (batch.total_operation_count, batch.complete_operation_count, batch.failure_operation_count);
-    let executions = Address::of(namespace, "workflows").with("query", &batch.query);
+    let executions = UrlBuilder::of(namespace, "workflows").with("query", &batch.query);
     let severity = match batch.state() {
         _ if failed > 0 => "troubled",
         State::Completed => "done",
@@ -145,6 +145,6 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Resu
             }
         }
     };
-    let page = Page::new(Section::Batches, namespace, format!("Batch operation {id}"), body);
+    let page = Page::new(MenuSection::Batches, namespace, format!("Batch operation {id}"), body);
     Ok(if batch.state() == State::Running { page.live() } else { page }.into())
 }

@@ -11,10 +11,10 @@ use perdure_proto::{
 };
 
 use super::{
-    Page, Problem, Section,
+    MenuSection, Page, PageError,
     parts::{
         self,
-        Column::{Number, Text},
+        TableColumn::{Number, Text},
     },
 };
 use crate::{caller::ask, page_request::PageRequest, words};
@@ -23,7 +23,7 @@ use crate::{caller::ask, page_request::PageRequest, words};
 const SHARDS_MAX: u32 = 64;
 
 /// Renders the cluster as the serving node sees it.
-pub(crate) async fn page(visit: &PageRequest) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest) -> Result<Page, PageError> {
     let caller = &visit.caller;
     let cluster = async { ask!(caller, admins, describe_cluster, DescribeClusterRequest {}) };
     let node = async { ask!(caller, admins, describe_node, DescribeNodeRequest {}) };
@@ -76,13 +76,13 @@ pub(crate) async fn page(visit: &PageRequest) -> Result<Page, Problem> {
             @if cluster.shards > SHARDS_MAX { p.quiet { "and " (cluster.shards - SHARDS_MAX) " more" } }
         }
     };
-    Ok(Page::new(Section::Cluster, "", "Cluster", body).live())
+    Ok(Page::new(MenuSection::Cluster, "", "Cluster", body).live())
 }
 
-type Shard = (u32, Option<DescribeShardResponse>);
+type ShardRow = (u32, Option<DescribeShardResponse>);
 
 /// Describes each current problem in a sentence.
-fn problems(cluster: &DescribeClusterResponse, node: &DescribeNodeResponse, shards: &[Shard]) -> Vec<String> {
+fn problems(cluster: &DescribeClusterResponse, node: &DescribeNodeResponse, shards: &[ShardRow]) -> Vec<String> {
     let mut problems = cluster.problems.clone();
     let silent = cluster.nodes.iter().filter(|node| node.told.is_none() && !node.internal_address.is_empty());
     problems.extend(silent.map(|node| format!("The node at {} is not responding.", node.internal_address)));
@@ -153,7 +153,7 @@ fn nodes(visit: &PageRequest, nodes: &[ClusterNode], own: &DescribeNodeResponse)
     }
 }
 
-fn shards_table(visit: &PageRequest, shards: &[Shard]) -> Markup {
+fn shards_table(visit: &PageRequest, shards: &[ShardRow]) -> Markup {
     html! {
         table.list {
             (parts::head(&[

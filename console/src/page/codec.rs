@@ -2,25 +2,25 @@
 
 use maud::html;
 
-use super::{Answer, Page, Problem, Section, parts};
+use super::{HandlerResult, MenuSection, Page, PageError, parts};
 use crate::{
     codec::Codec,
-    connection::Acceptor,
+    connection::ListenerContext,
     page_request::{PageRequest, cookie_name},
-    reply::Reply,
+    reply::PageResponse,
 };
 
 /// Shows the settings, or saves or clears them on POST.
-pub(crate) fn page(visit: &PageRequest, acceptor: Acceptor) -> Result<Answer, Problem> {
+pub(crate) fn page(visit: &PageRequest, acceptor: ListenerContext) -> Result<HandlerResult, PageError> {
     let (token, credentials) = (visit.field("takes-token") == "yes", visit.field("takes-credentials") == "yes");
     let mistake = if !visit.is_post {
         None
     } else if visit.field("endpoint").is_empty() {
-        return Ok(Reply::see("/codec").keep(&cookie_name("codec", acceptor), "", acceptor.secure).into());
+        return Ok(PageResponse::see("/codec").keep(&cookie_name("codec", acceptor), "", acceptor.secure).into());
     } else {
         match Codec::typed(visit.field("endpoint"), token, credentials) {
             Ok(codec) => {
-                let reply = Reply::see("/codec?done=kept");
+                let reply = PageResponse::see("/codec?done=kept");
                 return Ok(reply.keep(&cookie_name("codec", acceptor), &codec.to_keep(), acceptor.secure).into());
             }
             Err(mistake) => Some(mistake),
@@ -53,5 +53,5 @@ pub(crate) fn page(visit: &PageRequest, acceptor: Acceptor) -> Result<Answer, Pr
             button.primary { "Save" }
         }
     };
-    Ok(Page::new(Section::Elsewhere, "", "Codec server", body).into())
+    Ok(Page::new(MenuSection::Elsewhere, "", "Codec server", body).into())
 }

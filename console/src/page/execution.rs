@@ -13,21 +13,21 @@ use perdure_proto::api::{
 };
 
 use super::{
-    Answer, Page, Problem, Section, actions,
-    history::{Source, data, line, moment, row},
-    parts::{self, Column::Text},
+    HandlerResult, MenuSection, Page, PageError, actions,
+    history::{HistorySource, data, line, moment, row},
+    parts::{self, TableColumn::Text},
 };
 use crate::{
-    address::{Address, token_text},
-    caller::{Caller, ask},
+    address::{UrlBuilder, token_text},
+    caller::{ServiceCaller, ask},
     events,
-    history::{self, EVENTS_MAX, Events, Run},
+    history::{self, EVENTS_MAX, EventPage, RunRef},
     page_request::PageRequest,
     payload::{self, Extent},
-    reply::Reply,
+    reply::PageResponse,
     spans::spans,
     values,
-    waits::{self, Queue, Situation, Wait},
+    waits::{self, DiagnosisInput, QueueStatus, Wait},
     words,
 };
 
@@ -45,26 +45,29 @@ enum Order {
 }
 
 /// Identifies an execution in requests.
-pub(crate) fn run(namespace: &str, workflow: &str, run: &str) -> Run {
+pub(crate) fn run(namespace: &str, workflow: &str, run: &str) -> RunRef {
     let execution = WorkflowExecution { workflow_id: workflow.to_owned(), run_id: run.to_owned() };
-    Run { namespace: namespace.to_owned(), execution }
+    RunRef { namespace: namespace.to_owned(), execution }
 }
 
 /// Calls `DescribeWorkflowExecution`.
-pub(crate) async fn describe(caller: &Caller, run: &Run) -> Result<DescribeWorkflowExecutionResponse, Problem> {
+pub(crate) async fn describe(
+    caller: &ServiceCaller,
+    run: &RunRef,
+) -> Result<DescribeWorkflowExecutionResponse, PageError> {
     let request =
         DescribeWorkflowExecutionRequest { namespace: run.namespace.clone(), execution: Some(run.execution.clone()) };
     ask!(caller, workflows, describe_workflow_execution, request)
 }
 
 /// Redirects a workflow id to its open run, or else its latest run.
-pub(crate) async fn latest(visit: &PageRequest, namespace: &str, workflow: &str) -> Result<Answer, Problem> {
+pub(crate) async fn latest(visit: &PageRequest, namespace: &str, workflow: &str) -> Result<HandlerResult, PageError> {
     let described = describe(&visit.caller, &run(namespace, workflow, "")).await?;
     let execution = described.workflow_execution_info.and_then(|info| info.execution).unwrap_or_default();
     if execution.run_id.is_empty() {
-        return Err(Problem::Missing(format!("Workflow {workflow} has no runs.")));
+        return Err(PageError::Missing(format!("Workflow {workflow} has no runs.")));
     }
-    Ok(Reply::see(&Address::execution(namespace, workflow, &execution.run_id).to_string()).into())
+    Ok(PageResponse::see(&UrlBuilder::execution(namespace, workflow, &execution.run_id).to_string()).into())
 }
 
 /// Streams the history as a download. The first page is read before responding, so an error gets an error page.
@@ -73,14 +76,19 @@ pub(crate) async fn download(
     namespace: &str,
     workflow: &str,
     run_id: &str,
-) -> Result<Reply, Problem> {
+) -> Result<PageResponse, PageError> {
     let mut parts = Box::pin(history::json(visit.caller.clone(), run(namespace, workflow, run_id)));
     let first = parts.try_next().await?;
-    Ok(Reply::download(&format!("{workflow}.json"), stream::iter(first.map(Ok)).chain(parts)))
+    Ok(PageResponse::download(&format!("{workflow}.json"), stream::iter(first.map(Ok)).chain(parts)))
 }
 
 /// The page of a run.
-pub(crate) async fn page(visit: &PageRequest, namespace: &str, workflow: &str, run_id: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(
+    visit: &PageRequest,
+    namespace: &str,
+    workflow: &str,
+    run_id: &str,
+) -> Result<Page, PageError> {
     let (caller, run) = (&visit.caller, run(namespace, workflow, run_id));
     let described = describe(caller, &run).await?;
     let info = described.workflow_execution_info.clone().unwrap_or_default();
@@ -107,8 +115,8 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, workflow: &str, r
         None => history::forward(caller, &run, Default::default(), 1).await?.events.into_iter().next(),
     };
     let wait = wait(visit, &run, &described, last).await;
-    let address = Address::execution(namespace, workflow, run_id);
-    let source = Source::Execution(address.clone());
+    let address = UrlBuilder::execution(namespace, workflow, run_id);
+    let source = HistorySource::Execution(address.clone());
     let is_open = info.status() == WorkflowExecutionStatus::Running || info.status() == WorkflowExecutionStatus::Paused;
     let body = html! {
         (parts::done(visit, actions::DONE))
@@ -125,23 +133,23 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, workflow: &str, r
         div #data data-live { (data(&source, first.as_ref(), last.last())) }
         (events_of(&address, &info, &shown, (order, is_first)))
     };
-    let page = Page::new(Section::Executions, namespace, workflow, body);
+    let page = Page::new(MenuSection::Executions, namespace, workflow, body);
     Ok(if is_open && is_first && !(is_long && order == Order::Oldest) { page.live() } else { page })
 }
 
 fn severity(wait: &Wait) -> &'static str {
     match wait.severity {
-        waits::Severity::Done => "done",
-        waits::Severity::Well => "well",
-        waits::Severity::Troubled => "troubled",
-        waits::Severity::Stuck => "stuck",
+        waits::DiagnosisLevel::Done => "done",
+        waits::DiagnosisLevel::Well => "well",
+        waits::DiagnosisLevel::Troubled => "troubled",
+        waits::DiagnosisLevel::Stuck => "stuck",
     }
 }
 
 /// Builds the diagnosis. Task queues are described only if it may depend on their pollers.
 async fn wait(
     visit: &PageRequest,
-    run: &Run,
+    run: &RunRef,
     described: &DescribeWorkflowExecutionResponse,
     events: &[HistoryEvent],
 ) -> Wait {
@@ -154,7 +162,7 @@ async fn wait(
         };
         let caller = &visit.caller;
         let pollers = if is_needed { ask!(caller, workflows, describe_task_queue, request).ok() } else { None };
-        Queue { name, pollers: pollers.map(|answer| answer.pollers) }
+        QueueStatus { name, pollers: pollers.map(|answer| answer.pollers) }
     };
     let own = described.workflow_execution_info.as_ref().map(|info| info.task_queue.clone()).unwrap_or_default();
     let awaited = waits::awaited(described).filter(|activity| activity.state() == PendingActivityState::Scheduled);
@@ -165,7 +173,7 @@ async fn wait(
         queue(theirs.unwrap_or(own), TaskQueueType::Activity, awaited.is_some()),
     );
     let spans = spans(events);
-    waits::sentence(Situation {
+    waits::sentence(DiagnosisInput {
         described,
         events,
         spans: &spans,
@@ -182,7 +190,7 @@ fn facts(
     described: &DescribeWorkflowExecutionResponse,
 ) -> Markup {
     let run_id = info.execution.as_ref().map(|execution| execution.run_id.clone()).unwrap_or_default();
-    let queue = html! { a href=(Address::of(namespace, "task-queues").to(&info.task_queue)) { (info.task_queue) } };
+    let queue = html! { a href=(UrlBuilder::of(namespace, "task-queues").to(&info.task_queue)) { (info.task_queue) } };
     let parent = info.parent_execution.as_ref().filter(|parent| !parent.workflow_id.is_empty());
     let parent =
         parent.map(|parent| parts::execution(namespace, &parent.workflow_id, &parent.run_id)).unwrap_or_default();
@@ -289,9 +297,9 @@ fn next(info: &PendingActivityInfo, now: Timestamp) -> Markup {
 }
 
 fn events_of(
-    address: &Address,
+    address: &UrlBuilder,
     info: &WorkflowExecutionInfo,
-    shown: &Events,
+    shown: &EventPage,
     (order, is_first): (Order, bool),
 ) -> Markup {
     let (own, other, other_text) = match order {
@@ -317,7 +325,7 @@ fn events_of(
         }
         _ => words::count(info.history_length),
     };
-    let source = Source::Execution(address.clone());
+    let source = HistorySource::Execution(address.clone());
     html! {
         div.bar {
             h2 { "Events " span.quiet #range data-live { (range) } }
@@ -337,14 +345,14 @@ pub(crate) async fn event(
     visit: &PageRequest,
     (namespace, workflow, run_id): (&str, &str, &str),
     id: &str,
-) -> Result<Page, Problem> {
-    let number: i64 = id.parse().map_err(|_| Problem::Wrong(format!("{id:?} is not an event ID.")))?;
+) -> Result<Page, PageError> {
+    let number: i64 = id.parse().map_err(|_| PageError::Wrong(format!("{id:?} is not an event ID.")))?;
     let found = history::at(&visit.caller, &run(namespace, workflow, run_id), number).await?;
-    let found = found.ok_or_else(|| Problem::Missing(format!("{workflow} has no event {number}.")))?;
-    let address = Address::execution(namespace, workflow, run_id);
+    let found = found.ok_or_else(|| PageError::Missing(format!("{workflow} has no event {number}.")))?;
+    let address = UrlBuilder::execution(namespace, workflow, run_id);
     let body = html! {
         p { a href=(address) { (workflow) } }
-        (moment(&found, &Source::Execution(address)))
+        (moment(&found, &HistorySource::Execution(address)))
     };
-    Ok(Page::new(Section::Executions, namespace, format!("Event {number} of {workflow}"), body))
+    Ok(Page::new(MenuSection::Executions, namespace, format!("Event {number} of {workflow}"), body))
 }

@@ -13,22 +13,22 @@ use perdure_proto::api::{
 };
 
 use super::{
-    Page, Problem, Section,
-    filter::{self, Filter},
+    MenuSection, Page, PageError,
+    filter::{self, FilterForm},
     namespaces,
     parts::{
         self,
-        Column::{Number, Text},
+        TableColumn::{Number, Text},
     },
 };
 use crate::{
     Console,
-    address::{Address, token_text},
+    address::{UrlBuilder, token_text},
     caller::ask,
     events::workflow,
     page_request::PageRequest,
     payload,
-    reply::Reply,
+    reply::PageResponse,
     words,
 };
 
@@ -36,16 +36,16 @@ use crate::{
 const PAGE_SIZE: i32 = 50;
 
 /// Redirects `/` to the `default` namespace, or else to the first visible one.
-pub(crate) async fn first(visit: &PageRequest) -> Result<Reply, Problem> {
+pub(crate) async fn first(visit: &PageRequest) -> Result<PageResponse, PageError> {
     let names = namespaces::names(&visit.caller).await;
     let usual = names.iter().find(|name| *name == "default").or(names.first()).map_or("default", String::as_str);
-    Ok(Reply::see(&Address::of(usual, "workflows").to_string()))
+    Ok(PageResponse::see(&UrlBuilder::of(usual, "workflows").to_string()))
 }
 
 /// Renders the list.
-pub(crate) async fn page(console: &Console, visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(console: &Console, visit: &PageRequest, namespace: &str) -> Result<Page, PageError> {
     let caller = &visit.caller;
-    let filter = Filter { text: visit.parameter("query"), status: visit.parameter("status") };
+    let filter = FilterForm { text: visit.parameter("query"), status: visit.parameter("status") };
     let page_token = visit.page_token()?;
     let is_first = page_token.is_empty();
     let request = ListWorkflowExecutionsRequest {
@@ -82,8 +82,8 @@ pub(crate) async fn page(console: &Console, visit: &PageRequest, namespace: &str
             @if !executions.is_empty() {
                 (table(visit, namespace, &executions))
                 nav.actions aria-label="Actions on these workflows" {
-                    a.button href=(Address::of(namespace, "failures").with("query", filter.text)) { "Failure summary" }
-                    a.button href=(Address::of(namespace, "start-batch").with("query", filter.text).with("status", filter.status)) {
+                    a.button href=(UrlBuilder::of(namespace, "failures").with("query", filter.text)) { "Failure summary" }
+                    a.button href=(UrlBuilder::of(namespace, "start-batch").with("query", filter.text).with("status", filter.status)) {
                         "Batch operation"
                     }
                 }
@@ -93,12 +93,12 @@ pub(crate) async fn page(console: &Console, visit: &PageRequest, namespace: &str
         }
         (parts::pages(beginning.as_ref(), next.as_ref()))
     };
-    let page = Page::new(Section::Executions, namespace, format!("Workflows in {namespace}"), body);
+    let page = Page::new(MenuSection::Executions, namespace, format!("Workflows in {namespace}"), body);
     Ok(if is_first && mistake.is_none() { page.live() } else { page })
 }
 
 /// Counts by status, each linking to the filtered list.
-fn statuses(namespace: &str, filter: &Filter<'_>, counted: &CountWorkflowExecutionsResponse) -> Markup {
+fn statuses(namespace: &str, filter: &FilterForm<'_>, counted: &CountWorkflowExecutionsResponse) -> Markup {
     let name = |payloads: &[Payload]| {
         payloads.first().map(|payload| payload::text(payload).trim_matches('"').to_owned()).unwrap_or_default()
     };
@@ -165,7 +165,7 @@ pub(crate) fn took(info: &WorkflowExecutionInfo, visit: &PageRequest) -> String 
 /// The empty state of the list.
 fn nothing(console: &Console, namespace: &str, is_filtered: bool) -> Markup {
     if is_filtered {
-        let advice = html! { p { a href=(Address::of(namespace, "workflows")) { "Show all" } } };
+        let advice = html! { p { a href=(UrlBuilder::of(namespace, "workflows")) { "Show all" } } };
         return parts::nothing("No workflows match this filter.", &advice);
     }
     let server = &console.server;

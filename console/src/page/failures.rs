@@ -7,16 +7,16 @@ use perdure_proto::api::{
 };
 
 use super::{
-    Page, Problem, Section, execution,
-    filter::Filter,
+    MenuSection, Page, PageError, execution,
+    filter::FilterForm,
     parts::{
         self,
-        Column::{Number, Text},
+        TableColumn::{Number, Text},
     },
 };
 use crate::{
-    caller::{Caller, ask},
-    failures::{FailureSource, Tally},
+    caller::{ServiceCaller, ask},
+    failures::{FailureCounts, FailureSource},
     history,
     page_request::PageRequest,
     words,
@@ -29,9 +29,9 @@ const EXECUTIONS_MAX: i32 = 200;
 const CALLS_AT_ONCE: usize = 8;
 
 /// Renders the summary.
-pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Page, PageError> {
     let caller = &visit.caller;
-    let filter = Filter { text: visit.parameter("query"), status: "" };
+    let filter = FilterForm { text: visit.parameter("query"), status: "" };
     let request = ListWorkflowExecutionsRequest {
         namespace: namespace.to_owned(),
         page_size: EXECUTIONS_MAX,
@@ -42,10 +42,10 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Page, P
     let looked_at = executions.len();
     let looks = executions.into_iter().map(|info| look(caller, namespace, info));
     let tally = stream::iter(looks).buffer_unordered(CALLS_AT_ONCE);
-    let tally = tally.fold(Tally::default(), async |mut tally, found| {
+    let tally = tally.fold(FailureCounts::default(), async |mut tally, found| {
         match found {
-            Some(Found::Open(described)) => tally.open(&described),
-            Some(Found::Failed(info, last)) => tally.failed(&info, &last),
+            Some(FailureData::Open(described)) => tally.open(&described),
+            Some(FailureData::Failed(info, last)) => tally.failed(&info, &last),
             None => {}
         }
         tally
@@ -88,22 +88,22 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Page, P
             }
         }
     };
-    Ok(Page::new(Section::Executions, namespace, format!("Failures in {namespace}"), body))
+    Ok(Page::new(MenuSection::Executions, namespace, format!("Failures in {namespace}"), body))
 }
 
 /// The failure data of one execution.
-enum Found {
+enum FailureData {
     Open(Box<perdure_proto::api::workflowservice::DescribeWorkflowExecutionResponse>),
     Failed(Box<WorkflowExecutionInfo>, Box<perdure_proto::api::history::HistoryEvent>),
 }
 
 /// Reads an execution's failure data; `None` if that fails, for example because it was deleted.
-async fn look(caller: &Caller, namespace: &str, info: WorkflowExecutionInfo) -> Option<Found> {
+async fn look(caller: &ServiceCaller, namespace: &str, info: WorkflowExecutionInfo) -> Option<FailureData> {
     let id = info.execution.clone().unwrap_or_default();
     let run = execution::run(namespace, &id.workflow_id, &id.run_id);
     if info.status() == WorkflowExecutionStatus::Failed {
         let last = history::backward(caller, &run, Default::default(), 1).await.ok()?.events.pop()?;
-        return Some(Found::Failed(Box::new(info), Box::new(last)));
+        return Some(FailureData::Failed(Box::new(info), Box::new(last)));
     }
-    execution::describe(caller, &run).await.ok().map(Box::new).map(Found::Open)
+    execution::describe(caller, &run).await.ok().map(Box::new).map(FailureData::Open)
 }

@@ -5,20 +5,20 @@ use perdure_kernel::Timestamp;
 use perdure_proto::api::history::{HistoryEvent, history_event::Attributes};
 
 use super::{
-    Page, Problem, Section,
-    history::{Source, data, line, moment, row},
+    MenuSection, Page, PageError,
+    history::{HistorySource, data, line, moment, row},
     parts,
 };
 use crate::{
-    address::Address,
+    address::UrlBuilder,
     events,
-    file::{self, EVENTS_MAX, Part, SIZE_MAX},
+    file::{self, EVENTS_MAX, FilePage, SIZE_MAX},
     page_request::PageRequest,
     words,
 };
 
 /// Renders the file picker, and the history if a file was uploaded.
-pub(crate) async fn page(visit: &PageRequest) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest) -> Result<Page, PageError> {
     let shown = match &visit.file {
         Some(file) => match shown(visit, &file.bytes).await {
             Ok(shown) => shown,
@@ -37,14 +37,16 @@ pub(crate) async fn page(visit: &PageRequest) -> Result<Page, Problem> {
         noscript { p.mistake { "This page needs JavaScript." } }
         div #file aria-live="polite" { (shown) }
     };
-    Ok(Page::new(Section::Elsewhere, "", "Import history", body))
+    Ok(Page::new(MenuSection::Elsewhere, "", "Import history", body))
 }
 
 async fn shown(visit: &PageRequest, bytes: &[u8]) -> Result<Markup, String> {
     let text = file::text(bytes).await?;
     if let Ok(id) = visit.parameter("event").parse() {
         let found = file::moment(&text, id).await?.ok_or_else(|| format!("The file has no event {id}."))?;
-        return Ok(html! { p { a href=(Address::file()) { "Full history" } } (moment(&found, &Source::File)) });
+        return Ok(
+            html! { p { a href=(UrlBuilder::file()) { "Full history" } } (moment(&found, &HistorySource::File)) },
+        );
     }
     let from = visit.parameter("from").parse().unwrap_or_default();
     let part = file::part(&text, from).await?;
@@ -54,19 +56,20 @@ async fn shown(visit: &PageRequest, bytes: &[u8]) -> Result<Markup, String> {
     Ok(history(&part, from))
 }
 
-fn history(part: &Part, from: usize) -> Markup {
-    let Part { length, first, last, events } = part;
+fn history(part: &FilePage, from: usize) -> Markup {
+    let FilePage { length, first, last, events } = part;
     let at = |event: Option<&HistoryEvent>| event.and_then(|event| words::timestamp(event.event_time.as_ref()));
     let began = at(first.as_ref()).unwrap_or_default();
     let end = at(last.as_ref()).unwrap_or_default();
-    let has_ended = last.as_ref().is_some_and(|last| events::kind(last) == events::Kind::Execution && *length > 1);
+    let has_ended =
+        last.as_ref().is_some_and(|last| events::kind(last) == events::EventCategory::Execution && *length > 1);
     let started = first.as_ref().and_then(|first| match &first.attributes {
         Some(Attributes::WorkflowExecutionStartedEventAttributes(started)) => Some(started),
         _ => None,
     });
     let queue = started.and_then(|started| started.task_queue.as_ref()).map(|queue| queue.name.as_str());
     let count = |number: usize| words::count(i64::try_from(number).unwrap_or(i64::MAX));
-    let there = |from: usize| Address::file().with("from", &from.to_string());
+    let there = |from: usize| UrlBuilder::file().with("from", &from.to_string());
     let next = from + EVENTS_MAX;
     html! {
         h2 { (started.map(|started| events::workflow(started.workflow_type.as_ref())).unwrap_or("Event history")) }
@@ -78,7 +81,7 @@ fn history(part: &Part, from: usize) -> Markup {
             ("Duration", parts::text(words::duration(end.since(began)))),
         ]))
         (line(events, false, end))
-        (data(&Source::File, first.as_ref(), last.as_ref()))
+        (data(&HistorySource::File, first.as_ref(), last.as_ref()))
         div.bar {
             h2 {
                 "Events "
@@ -89,7 +92,7 @@ fn history(part: &Part, from: usize) -> Markup {
             }
             label.switch { input type="checkbox" id="tasks"; "Workflow tasks" }
         }
-        ol.events { @for event in events { (row(event, &Source::File, began)) } }
-        (parts::pages((from > 0).then(Address::file).as_ref(), (next < *length).then(|| there(next)).as_ref()))
+        ol.events { @for event in events { (row(event, &HistorySource::File, began)) } }
+        (parts::pages((from > 0).then(UrlBuilder::file).as_ref(), (next < *length).then(|| there(next)).as_ref()))
     }
 }

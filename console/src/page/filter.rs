@@ -9,8 +9,8 @@ use perdure_proto::api::{
 
 use super::parts;
 use crate::{
-    address::Address,
-    caller::{Caller, ask},
+    address::UrlBuilder,
+    caller::{ServiceCaller, ask},
     events::workflow,
     words,
 };
@@ -29,14 +29,14 @@ const EXAMPLES: [(&str, &str); 5] = [
 
 /// The user's filter.
 #[derive(Clone, Debug)]
-pub(crate) struct Filter<'a> {
+pub(crate) struct FilterForm<'a> {
     /// The text as typed.
     pub(crate) text: &'a str,
     /// The selected status; empty for all.
     pub(crate) status: &'a str,
 }
 
-impl Filter<'_> {
+impl FilterForm<'_> {
     /// The query for the list.
     pub(crate) fn query(&self) -> String {
         format!("{} {}", self.condition(None), split_order(self.text).1).trim().to_owned()
@@ -59,8 +59,8 @@ impl Filter<'_> {
     }
 
     /// The URL of the list with this text and `status`.
-    pub(crate) fn address(&self, namespace: &str, status: &str) -> Address {
-        Address::of(namespace, "workflows").with("query", self.text).with("status", status)
+    pub(crate) fn address(&self, namespace: &str, status: &str) -> UrlBuilder {
+        UrlBuilder::of(namespace, "workflows").with("query", self.text).with("status", status)
     }
 }
 
@@ -86,27 +86,28 @@ fn split_order(text: &str) -> (&str, &str) {
 
 /// A search attribute.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Attribute {
+pub(crate) struct FilterAttribute {
     pub(crate) kind: IndexedValueType,
     /// True for a custom attribute, false for a system attribute.
     pub(crate) is_own: bool,
 }
 
 /// Search attributes by name.
-pub(crate) type Attributes = BTreeMap<String, Attribute>;
+pub(crate) type FilterAttributes = BTreeMap<String, FilterAttribute>;
 
 /// The search attributes of a namespace; empty if the user may not list them.
-pub(crate) async fn attributes(caller: &Caller, namespace: &str) -> Attributes {
+pub(crate) async fn attributes(caller: &ServiceCaller, namespace: &str) -> FilterAttributes {
     let request = ListSearchAttributesRequest { namespace: namespace.to_owned() };
     let Ok(answer) = ask!(caller, operators, list_search_attributes, request) else { return BTreeMap::new() };
     let system = answer.system_attributes.into_iter().map(|attribute| (attribute, false));
     let all = system.chain(answer.custom_attributes.into_iter().map(|attribute| (attribute, true)));
-    let attribute = |kind, is_own| Attribute { kind: IndexedValueType::try_from(kind).unwrap_or_default(), is_own };
+    let attribute =
+        |kind, is_own| FilterAttribute { kind: IndexedValueType::try_from(kind).unwrap_or_default(), is_own };
     all.map(|((name, kind), is_own)| (name, attribute(kind, is_own))).collect()
 }
 
 /// Completion data for the script, as JSON: attributes with their types and known values.
-fn completions(attributes: &Attributes, shown: &[WorkflowExecutionInfo]) -> String {
+fn completions(attributes: &FilterAttributes, shown: &[WorkflowExecutionInfo]) -> String {
     let mut seen: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for name in parts::status_names() {
         seen.entry("ExecutionStatus").or_default().insert(name);
@@ -135,12 +136,12 @@ pub(crate) fn type_name(kind: IndexedValueType) -> String {
 /// The filter field and its help. Only completion needs JavaScript.
 pub(crate) fn form(
     namespace: &str,
-    filter: &Filter<'_>,
-    attributes: &Attributes,
+    filter: &FilterForm<'_>,
+    attributes: &FilterAttributes,
     shown: &[WorkflowExecutionInfo],
 ) -> Markup {
     html! {
-        form.filter role="search" action=(Address::of(namespace, "workflows")) {
+        form.filter role="search" action=(UrlBuilder::of(namespace, "workflows")) {
             @if !filter.status.is_empty() { input type="hidden" name="status" value=(filter.status); }
             div.field {
                 input type="text" name="query" value=(filter.text) aria-label="Filter"
@@ -149,7 +150,7 @@ pub(crate) fn form(
             }
             button.primary { "Filter" }
             @if !filter.text.is_empty() || !filter.status.is_empty() {
-                a.button href=(Address::of(namespace, "workflows")) { "Clear" }
+                a.button href=(UrlBuilder::of(namespace, "workflows")) { "Clear" }
             }
         }
         details.help {
@@ -158,7 +159,7 @@ pub(crate) fn form(
             ul.examples {
                 @for (what, example) in EXAMPLES {
                     li {
-                        (what) ": " a href=(Address::of(namespace, "workflows").with("query", example)) {
+                        (what) ": " a href=(UrlBuilder::of(namespace, "workflows").with("query", example)) {
                             code { (example) }
                         }
                     }
@@ -183,7 +184,7 @@ mod tests {
 
     #[test]
     fn a_status_is_added_to_what_was_typed() {
-        let query = |text, status| Filter { text, status }.query();
+        let query = |text, status| FilterForm { text, status }.query();
         assert_eq!(query("a = 1 OR b = 2", ""), "a = 1 OR b = 2");
         assert_eq!(query("", "Failed"), "ExecutionStatus = \"Failed\"");
         assert_eq!(query("a = 1 OR b = 2", "Failed"), "ExecutionStatus = \"Failed\" AND (a = 1 OR b = 2)");
@@ -193,7 +194,7 @@ mod tests {
 
     #[test]
     fn counts_have_no_order() {
-        let counts = |text| Filter { text, status: "Failed" }.counts();
+        let counts = |text| FilterForm { text, status: "Failed" }.counts();
         assert_eq!(counts("a = 'order by' ORDER BY a"), "a = 'order by' GROUP BY ExecutionStatus");
         assert_eq!(counts(""), "GROUP BY ExecutionStatus");
         assert_eq!(counts("ä = 'ö'"), "ä = 'ö' GROUP BY ExecutionStatus");

@@ -9,12 +9,12 @@ use perdure_proto::api::{
 
 use super::time_line;
 use crate::{
-    address::Address,
+    address::UrlBuilder,
     events,
-    history::Moment,
+    history::EventView,
     payload::{self, Extent},
-    spans::{Span, spans},
-    state::{Code, State, reset_point},
+    spans::{TimelineSpan, spans},
+    state::{ReplayedState, WorkflowTaskState, reset_point},
     values, words,
 };
 
@@ -23,25 +23,25 @@ const IN_FLIGHT_MAX: usize = 100;
 
 /// The source of a history, which determines the URLs of its events.
 #[derive(Clone, Debug)]
-pub(crate) enum Source {
+pub(crate) enum HistorySource {
     /// The page of an execution.
-    Execution(Address),
+    Execution(UrlBuilder),
     /// An imported file.
     File,
 }
 
-impl Source {
+impl HistorySource {
     /// The URL of an event's page.
-    pub(crate) fn event(&self, id: i64) -> Address {
+    pub(crate) fn event(&self, id: i64) -> UrlBuilder {
         match self {
             Self::Execution(address) => address.clone().to("events").to(&id.to_string()),
-            Self::File => Address::file().with("event", &id.to_string()),
+            Self::File => UrlBuilder::file().with("event", &id.to_string()),
         }
     }
 }
 
 /// The workflow's input, and its result or failure.
-pub(crate) fn data(source: &Source, first: Option<&HistoryEvent>, last: Option<&HistoryEvent>) -> Markup {
+pub(crate) fn data(source: &HistorySource, first: Option<&HistoryEvent>, last: Option<&HistoryEvent>) -> Markup {
     let started = first.and_then(|event| match &event.attributes {
         Some(Attributes::WorkflowExecutionStartedEventAttributes(it)) => it.input.as_ref(),
         _ => None,
@@ -85,7 +85,7 @@ pub(crate) fn line(events: &[HistoryEvent], goes_on: bool, now: Timestamp) -> Ma
 }
 
 /// An event as a one-line summary that expands to its details.
-pub(crate) fn row(event: &HistoryEvent, source: &Source, began: Timestamp) -> Markup {
+pub(crate) fn row(event: &HistoryEvent, source: &HistorySource, began: Timestamp) -> Markup {
     let at = words::timestamp(event.event_time.as_ref()).unwrap_or(began);
     let whole = source.event(event.event_id);
     let noise = matches!(
@@ -115,8 +115,8 @@ pub(crate) fn row(event: &HistoryEvent, source: &Source, began: Timestamp) -> Ma
 }
 
 /// One event with its full payloads, and the state after it.
-pub(crate) fn moment(moment: &Moment, source: &Source) -> Markup {
-    let Moment { event, state, around } = moment;
+pub(crate) fn moment(moment: &EventView, source: &HistorySource) -> Markup {
+    let EventView { event, state, around } = moment;
     let (id, at) = (event.event_id, words::timestamp(event.event_time.as_ref()).unwrap_or_default());
     let has = |id: i64| around.iter().any(|event| event.event_id == id);
     let step = |id: i64, name: &str, rel: &str, key: &str| {
@@ -129,9 +129,9 @@ pub(crate) fn moment(moment: &Moment, source: &Source) -> Markup {
         }
     };
     let reset = match source {
-        Source::Execution(address) => reset_point(event, around, state.decided)
+        HistorySource::Execution(address) => reset_point(event, around, state.decided)
             .map(|_| address.clone().to("reset").with("event", &id.to_string())),
-        Source::File => None,
+        HistorySource::File => None,
     };
     html! {
         div.title { h1 { (events::name(event)) } span.quiet { "event " (id) ", " (words::time(at)) } }
@@ -147,16 +147,20 @@ pub(crate) fn moment(moment: &Moment, source: &Source) -> Markup {
     }
 }
 
-fn stood(state: &State, source: &Source, now: Timestamp) -> Markup {
+fn stood(state: &ReplayedState, source: &HistorySource, now: Timestamp) -> Markup {
     let (severity, code) = match &state.code {
-        Code::Idle => ("well", "No workflow task was pending.".to_owned()),
-        Code::Due(since) if *since == now => ("well", "A workflow task had just been scheduled.".to_owned()),
-        Code::Due(since) => {
+        WorkflowTaskState::Idle => ("well", "No workflow task was pending.".to_owned()),
+        WorkflowTaskState::Due(since) if *since == now => {
+            ("well", "A workflow task had just been scheduled.".to_owned())
+        }
+        WorkflowTaskState::Due(since) => {
             ("troubled", format!("A workflow task had waited {} for a worker.", words::duration(now.since(*since))))
         }
-        Code::Runs(worker) if worker.is_empty() => ("well", "A worker was running a workflow task.".to_owned()),
-        Code::Runs(worker) => ("well", format!("Worker {worker} was running a workflow task.")),
-        Code::Ended => ("done", "The workflow was closed.".to_owned()),
+        WorkflowTaskState::Runs(worker) if worker.is_empty() => {
+            ("well", "A worker was running a workflow task.".to_owned())
+        }
+        WorkflowTaskState::Runs(worker) => ("well", format!("Worker {worker} was running a workflow task.")),
+        WorkflowTaskState::Ended => ("done", "The workflow was closed.".to_owned()),
     };
     html! {
         p.wait.(severity) { (code) }
@@ -166,7 +170,12 @@ fn stood(state: &State, source: &Source, now: Timestamp) -> Markup {
     }
 }
 
-fn things<'a>(name: &str, spans: impl ExactSizeIterator<Item = &'a Span>, source: &Source, now: Timestamp) -> Markup {
+fn things<'a>(
+    name: &str,
+    spans: impl ExactSizeIterator<Item = &'a TimelineSpan>,
+    source: &HistorySource,
+    now: Timestamp,
+) -> Markup {
     let more = spans.len().saturating_sub(IN_FLIGHT_MAX);
     html! {
         @if spans.len() > 0 {
@@ -185,7 +194,7 @@ fn things<'a>(name: &str, spans: impl ExactSizeIterator<Item = &'a Span>, source
 }
 
 /// The elapsed or remaining time of a pending operation.
-fn since(span: &Span, now: Timestamp) -> String {
+fn since(span: &TimelineSpan, now: Timestamp) -> String {
     let so_far = words::duration(now.since(span.from));
     match span.due {
         Some(due) if due > now => format!("{} left", words::duration(due.since(now))),

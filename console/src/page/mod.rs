@@ -22,12 +22,12 @@ mod time_line;
 use http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
-use crate::{Console, address::Address, assets, page_request::PageRequest, reply::Reply};
-pub(crate) use problem::Problem;
+use crate::{Console, address::UrlBuilder, assets, page_request::PageRequest, reply::PageResponse};
+pub(crate) use problem::PageError;
 
 /// Parts of the console, in the order of the menu.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Section {
+pub(crate) enum MenuSection {
     Executions,
     Schedules,
     Queues,
@@ -39,23 +39,23 @@ pub(crate) enum Section {
 }
 
 /// Menu entries of a namespace, with their last URL segment.
-const OF_NAMESPACE: [(Section, &str, &str); 4] = [
-    (Section::Executions, "workflows", "Workflows"),
-    (Section::Schedules, "schedules", "Schedules"),
-    (Section::Queues, "task-queues", "Task queues"),
-    (Section::Batches, "batch-operations", "Batch operations"),
+const OF_NAMESPACE: [(MenuSection, &str, &str); 4] = [
+    (MenuSection::Executions, "workflows", "Workflows"),
+    (MenuSection::Schedules, "schedules", "Schedules"),
+    (MenuSection::Queues, "task-queues", "Task queues"),
+    (MenuSection::Batches, "batch-operations", "Batch operations"),
 ];
 
 /// Menu entries of the cluster.
-const OF_SERVER: [(Section, &str, &str); 2] =
-    [(Section::Namespaces, "/namespaces", "Namespaces"), (Section::Cluster, "/cluster", "Cluster")];
+const OF_SERVER: [(MenuSection, &str, &str); 2] =
+    [(MenuSection::Namespaces, "/namespaces", "Namespaces"), (MenuSection::Cluster, "/cluster", "Cluster")];
 
 /// A page without the shared layout.
 #[derive(Clone, Debug)]
 pub(crate) struct Page {
     pub(crate) status: StatusCode,
     pub(crate) title: String,
-    pub(crate) section: Section,
+    pub(crate) section: MenuSection,
     /// The page's namespace; empty for none.
     pub(crate) namespace: String,
     /// Whether the page refreshes itself while it is visible.
@@ -65,7 +65,7 @@ pub(crate) struct Page {
 
 impl Page {
     /// A page that does not refresh.
-    pub(crate) fn new(section: Section, namespace: &str, title: impl Into<String>, body: Markup) -> Self {
+    pub(crate) fn new(section: MenuSection, namespace: &str, title: impl Into<String>, body: Markup) -> Self {
         let (title, namespace) = (title.into(), namespace.to_owned());
         Self { status: StatusCode::OK, title, section, namespace, is_live: false, body }
     }
@@ -78,20 +78,20 @@ impl Page {
 
 /// The result of a handler.
 #[derive(Debug)]
-pub(crate) enum Answer {
+pub(crate) enum HandlerResult {
     Page(Page),
     /// A download or a redirect.
-    Other(Reply),
+    Other(PageResponse),
 }
 
 /// A page with the menu.
-pub(crate) fn framed(console: &Console, visit: &PageRequest, page: &Page, namespaces: &[String]) -> Reply {
+pub(crate) fn framed(console: &Console, visit: &PageRequest, page: &Page, namespaces: &[String]) -> PageResponse {
     let namespace = if page.namespace.is_empty() { "default" } else { &page.namespace };
     let current = |section| (section == page.section).then_some("page");
     let menu = html! {
         nav aria-label="Pages" {
             @for (section, path, name) in OF_NAMESPACE {
-                a href=(Address::of(namespace, path)) aria-current=[current(section)] { (name) }
+                a href=(UrlBuilder::of(namespace, path)) aria-current=[current(section)] { (name) }
             }
             span.apart {}
             @for (section, path, name) in OF_SERVER {
@@ -107,7 +107,7 @@ pub(crate) fn framed(console: &Console, visit: &PageRequest, page: &Page, namesp
             ul {
                 @for name in namespaces {
                     li {
-                        a href=(Address::of(name, same)) aria-current=[(name == namespace).then_some("true")] { (name) }
+                        a href=(UrlBuilder::of(name, same)) aria-current=[(name == namespace).then_some("true")] { (name) }
                     }
                 }
                 li.last { a href="/namespaces" { "All namespaces" } }
@@ -116,15 +116,15 @@ pub(crate) fn framed(console: &Console, visit: &PageRequest, page: &Page, namesp
     };
     let foot = html! {
         a href="/codec" { "Codec server" }
-        a href=(Address::file()) { "Import history" }
+        a href=(UrlBuilder::file()) { "Import history" }
         a href="/sign-in" { (if visit.credential.is_some() { "Sign out" } else { "Sign in" }) }
     };
-    Reply::page(page.status, document(console, page, Some(visit), &html! { (chooser) (menu) }, &foot))
+    PageResponse::page(page.status, document(console, page, Some(visit), &html! { (chooser) (menu) }, &foot))
 }
 
 /// A page without the menu, for requests that were rejected before routing.
-pub(crate) fn bare(console: &Console, page: &Page) -> Reply {
-    Reply::page(page.status, document(console, page, None, &html! {}, &html! {}))
+pub(crate) fn bare(console: &Console, page: &Page) -> PageResponse {
+    PageResponse::page(page.status, document(console, page, None, &html! {}, &html! {}))
 }
 
 fn document(console: &Console, page: &Page, visit: Option<&PageRequest>, menu: &Markup, foot: &Markup) -> Markup {

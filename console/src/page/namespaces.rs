@@ -10,12 +10,12 @@ use perdure_proto::api::{
 };
 
 use super::{
-    Page, Problem, Section, filter,
-    parts::{self, Column::Text},
+    MenuSection, Page, PageError, filter,
+    parts::{self, TableColumn::Text},
 };
 use crate::{
-    address::Address,
-    caller::{Caller, ask},
+    address::UrlBuilder,
+    caller::{ServiceCaller, ask},
     page_request::PageRequest,
     words,
 };
@@ -24,7 +24,7 @@ use crate::{
 const NAMESPACES_MAX: i32 = 200;
 
 /// The names of the namespaces that the caller may read; empty on an error.
-pub(crate) async fn names(caller: &Caller) -> Vec<String> {
+pub(crate) async fn names(caller: &ServiceCaller) -> Vec<String> {
     let request = ListNamespacesRequest { page_size: NAMESPACES_MAX, ..Default::default() };
     let Ok(answer) = ask!(caller, workflows, list_namespaces, request) else { return Vec::new() };
     let names = answer.namespaces.into_iter().filter_map(|namespace| namespace.namespace_info);
@@ -34,7 +34,7 @@ pub(crate) async fn names(caller: &Caller) -> Vec<String> {
 }
 
 /// All namespaces.
-pub(crate) async fn list(visit: &PageRequest) -> Result<Page, Problem> {
+pub(crate) async fn list(visit: &PageRequest) -> Result<Page, PageError> {
     let caller = &visit.caller;
     let request = ListNamespacesRequest { page_size: NAMESPACES_MAX, ..Default::default() };
     let mut namespaces = ask!(caller, workflows, list_namespaces, request)?.namespaces;
@@ -51,7 +51,7 @@ pub(crate) async fn list(visit: &PageRequest) -> Result<Page, Problem> {
                     @let info = namespace.namespace_info.clone().unwrap_or_default();
                     tr {
                         td { (state(info.state())) }
-                        td.main { a href=(Address::default().to("namespaces").to(&info.name)) { (info.name) } }
+                        td.main { a href=(UrlBuilder::default().to("namespaces").to(&info.name)) { (info.name) } }
                         td data-name="Retention" { (retention(namespace)) }
                         td data-name="Description" { (info.description) }
                     }
@@ -59,7 +59,7 @@ pub(crate) async fn list(visit: &PageRequest) -> Result<Page, Problem> {
             }
         }
     };
-    Ok(Page::new(Section::Namespaces, "", "Namespaces", body))
+    Ok(Page::new(MenuSection::Namespaces, "", "Namespaces", body))
 }
 
 fn state(state: NamespaceState) -> maud::Markup {
@@ -78,7 +78,7 @@ fn retention(namespace: &perdure_proto::api::workflowservice::DescribeNamespaceR
 }
 
 /// The page of one namespace.
-pub(crate) async fn page(visit: &PageRequest, name: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest, name: &str) -> Result<Page, PageError> {
     let caller = &visit.caller;
     let request = DescribeNamespaceRequest { namespace: name.to_owned(), ..Default::default() };
     let (described, attributes) =
@@ -86,7 +86,7 @@ pub(crate) async fn page(visit: &PageRequest, name: &str) -> Result<Page, Proble
     let described = described?;
     let info = described.namespace_info.clone().unwrap_or_default();
     let (own, everywhere): (Vec<_>, Vec<_>) = attributes.iter().partition(|(_, attribute)| attribute.is_own);
-    let named = |attributes: Vec<(&String, &filter::Attribute)>| {
+    let named = |attributes: Vec<(&String, &filter::FilterAttribute)>| {
         attributes.into_iter().map(|(name, attribute)| (name.clone(), attribute.kind)).collect::<Vec<_>>()
     };
     let (own, everywhere) = (named(own), named(everywhere));
@@ -94,7 +94,7 @@ pub(crate) async fn page(visit: &PageRequest, name: &str) -> Result<Page, Proble
         div.title { h1 { (name) } (state(info.state())) }
         nav.actions {
             @for (path, text) in [("workflows", "Workflows"), ("schedules", "Schedules"), ("task-queues", "Task queues"), ("batch-operations", "Batch operations")] {
-                a.button href=(Address::of(name, path)) { (text) }
+                a.button href=(UrlBuilder::of(name, path)) { (text) }
             }
         }
         (parts::facts([
@@ -132,5 +132,5 @@ pub(crate) async fn page(visit: &PageRequest, name: &str) -> Result<Page, Proble
             }
         }
     };
-    Ok(Page::new(Section::Namespaces, name, format!("Namespace {name}"), body))
+    Ok(Page::new(MenuSection::Namespaces, name, format!("Namespace {name}"), body))
 }

@@ -3,8 +3,8 @@
 use maud::{Markup, html};
 use perdure_proto::api::{common::Payloads, enums::WorkflowExecutionStatus as Status};
 
-use super::Problem;
-use crate::{address::Address, json, page_request::PageRequest, payload};
+use super::PageError;
+use crate::{address::UrlBuilder, json, page_request::PageRequest, payload};
 
 /// The hidden field with the CSRF token.
 pub(crate) fn token(visit: &PageRequest) -> Markup {
@@ -24,10 +24,10 @@ pub(crate) fn input_field(visit: &PageRequest) -> Markup {
 }
 
 /// A form's input: the codec server's encoding if present, or else the typed JSON.
-pub(crate) fn input(visit: &PageRequest) -> Result<Option<Payloads>, Problem> {
+pub(crate) fn input(visit: &PageRequest) -> Result<Option<Payloads>, PageError> {
     match json::payloads_from_json(visit.field("encoded")) {
         Some(encoded) => Ok(Some(encoded)),
-        None => payload::typed(visit.field("input")).map_err(Problem::Wrong),
+        None => payload::typed(visit.field("input")).map_err(PageError::Wrong),
     }
 }
 
@@ -62,21 +62,21 @@ pub(crate) fn status(status: Status) -> Markup {
 
 /// A table column and its heading.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Column {
+pub(crate) enum TableColumn {
     Text(&'static str),
     /// Right-aligned.
     Number(&'static str),
 }
 
 /// A table's header row.
-pub(crate) fn head(columns: &[Column]) -> Markup {
+pub(crate) fn head(columns: &[TableColumn]) -> Markup {
     html! {
         thead {
             tr {
                 @for column in columns {
                     @match column {
-                        Column::Text(name) => th { (name) },
-                        Column::Number(name) => th.number { (name) },
+                        TableColumn::Text(name) => th { (name) },
+                        TableColumn::Number(name) => th.number { (name) },
                     }
                 }
             }
@@ -91,7 +91,7 @@ pub(crate) fn badge(text: &str, class: &str) -> Markup {
 
 /// A link to an execution, labelled with its workflow id.
 pub(crate) fn execution(namespace: &str, workflow: &str, run: &str) -> Markup {
-    html! { a href=(Address::execution(namespace, workflow, run)) { (workflow) } }
+    html! { a href=(UrlBuilder::execution(namespace, workflow, run)) { (workflow) } }
 }
 
 /// The confirmation selected by the `done` parameter, which is set by the redirect after a change.
@@ -123,7 +123,7 @@ pub(crate) fn nothing(what: &str, advice: &Markup) -> Markup {
 }
 
 /// Links to a list's first and next page.
-pub(crate) fn pages(first: Option<&Address>, next: Option<&Address>) -> Markup {
+pub(crate) fn pages(first: Option<&UrlBuilder>, next: Option<&UrlBuilder>) -> Markup {
     html! {
         @if first.is_some() || next.is_some() {
             nav.pages aria-label="Pagination" {

@@ -4,12 +4,12 @@ use http::StatusCode;
 use maud::html;
 use tonic::{Code, Status};
 
-use super::{Page, Section, sign_in};
+use super::{MenuSection, Page, sign_in};
 use crate::page_request::PageRequest;
 
 /// Why a page or an action failed.
 #[derive(Clone, Debug)]
-pub(crate) enum Problem {
+pub(crate) enum PageError {
     /// A service returned an error.
     Refused(Status),
     /// No route matches the URL.
@@ -24,13 +24,13 @@ pub(crate) enum Problem {
     Stranger,
 }
 
-impl From<Status> for Problem {
+impl From<Status> for PageError {
     fn from(status: Status) -> Self {
         Self::Refused(status)
     }
 }
 
-impl Problem {
+impl PageError {
     /// Converts the problem to a gRPC status.
     pub(crate) fn into_status(self) -> Status {
         match self {
@@ -59,31 +59,31 @@ fn is_about_the_caller(status: &Status) -> bool {
 }
 
 /// Renders the error page.
-pub(crate) fn page(problem: &Problem, visit: Option<&PageRequest>) -> Page {
+pub(crate) fn page(problem: &PageError, visit: Option<&PageRequest>) -> Page {
     let (status, title, what, advice) = match problem {
-        Problem::Refused(refusal) => refused(refusal),
-        Problem::NoPage => (
+        PageError::Refused(refusal) => refused(refusal),
+        PageError::NoPage => (
             StatusCode::NOT_FOUND,
             "Page not found",
             "There is no page at this URL.".to_owned(),
             "Start from Workflows in the menu.",
         ),
-        Problem::Missing(what) => (
+        PageError::Missing(what) => (
             StatusCode::NOT_FOUND,
             "Not found",
             what.clone(),
             "It may have been deleted: closed workflows are kept only for the namespace's retention period.",
         ),
-        Problem::Wrong(what) => {
+        PageError::Wrong(what) => {
             (StatusCode::BAD_REQUEST, "Invalid request", what.clone(), "Go back, change it and try again.")
         }
-        Problem::NotOurForm => (
+        PageError::NotOurForm => (
             StatusCode::FORBIDDEN,
             "Nothing was changed",
             "The request did not come from this console, or the page had expired (CSRF check).".to_owned(),
             "Go back, reload the page and try again. Cookies must be enabled for this site.",
         ),
-        Problem::Stranger => (
+        PageError::Stranger => (
             StatusCode::MISDIRECTED_REQUEST,
             "This console is only available on localhost",
             "It listens on a loopback address, but the request named another host.".to_owned(),
@@ -99,7 +99,7 @@ pub(crate) fn page(problem: &Problem, visit: Option<&PageRequest>) -> Page {
         }
     };
     let namespace = visit.and_then(|visit| visit.path.get(1)).map(String::as_str).unwrap_or_default();
-    Page { status, ..Page::new(Section::Elsewhere, namespace, title, body) }
+    Page { status, ..Page::new(MenuSection::Elsewhere, namespace, title, body) }
 }
 
 fn refused(refusal: &Status) -> (StatusCode, &'static str, String, &'static str) {
@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn error_messages_are_escaped() {
-        let shown = page(&Problem::Refused(Status::invalid_argument("<img src=x>")), None);
+        let shown = page(&PageError::Refused(Status::invalid_argument("<img src=x>")), None);
         assert_eq!(shown.status, StatusCode::BAD_REQUEST);
         let text = shown.body.into_string();
         assert!(text.contains("&lt;img src=x&gt;") && !text.contains("<img"), "{text}");
@@ -151,8 +151,8 @@ mod tests {
 
     #[test]
     fn input_errors_are_shown_in_the_form() {
-        assert_eq!(Problem::Refused(Status::not_found("gone")).about_input().ok().as_deref(), Some("gone"));
-        assert!(Problem::Refused(Status::permission_denied("no")).about_input().is_err());
-        assert!(Problem::NotOurForm.about_input().is_err());
+        assert_eq!(PageError::Refused(Status::not_found("gone")).about_input().ok().as_deref(), Some("gone"));
+        assert!(PageError::Refused(Status::permission_denied("no")).about_input().is_err());
+        assert!(PageError::NotOurForm.about_input().is_err());
     }
 }

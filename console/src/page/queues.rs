@@ -14,15 +14,15 @@ use perdure_proto::api::{
 };
 
 use super::{
-    Page, Problem, Section,
+    MenuSection, Page, PageError,
     parts::{
         self,
-        Column::{Number, Text},
+        TableColumn::{Number, Text},
     },
 };
 use crate::{
-    address::Address,
-    caller::{Caller, ask},
+    address::UrlBuilder,
+    caller::{ServiceCaller, ask},
     page_request::PageRequest,
     waits::POLL_TIME,
     words,
@@ -39,9 +39,9 @@ const TYPES: [(TaskQueueType, &str); 2] =
     [(TaskQueueType::Workflow, "workflows"), (TaskQueueType::Activity, "activities")];
 
 /// A queue of one type.
-type Side = (&'static str, DescribeTaskQueueResponse);
+type TypedQueue = (&'static str, DescribeTaskQueueResponse);
 
-async fn describe(caller: &Caller, namespace: &str, name: &str) -> Result<Vec<Side>, Problem> {
+async fn describe(caller: &ServiceCaller, namespace: &str, name: &str) -> Result<Vec<TypedQueue>, PageError> {
     let sides = TYPES.map(|(kind, text)| {
         let request = DescribeTaskQueueRequest {
             namespace: namespace.to_owned(),
@@ -56,7 +56,7 @@ async fn describe(caller: &Caller, namespace: &str, name: &str) -> Result<Vec<Si
 }
 
 /// Names of the queues that open executions and workers use.
-async fn names(caller: &Caller, namespace: &str) -> Result<Vec<String>, Problem> {
+async fn names(caller: &ServiceCaller, namespace: &str) -> Result<Vec<String>, PageError> {
     let open = ListWorkflowExecutionsRequest {
         namespace: namespace.to_owned(),
         page_size: SOURCES_MAX,
@@ -82,11 +82,11 @@ async fn names(caller: &Caller, namespace: &str) -> Result<Vec<String>, Problem>
 }
 
 /// Lists the task queues in use.
-pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, PageError> {
     let caller = &visit.caller;
     let names = names(caller, namespace).await?;
     let described = join_all(names.iter().map(|name| describe(caller, namespace, name))).await;
-    let queues: Vec<(&String, Vec<Side>)> =
+    let queues: Vec<(&String, Vec<TypedQueue>)> =
         names.iter().zip(described).filter_map(|(name, sides)| Some((name, sides.ok()?))).collect();
     let body = html! {
         h1 { "Task queues" }
@@ -108,7 +108,7 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
                             @let trouble = sides.iter().find_map(|(kind, side)| trouble(kind, side, visit.now));
                             tr {
                                 td { (state(trouble.as_deref(), sides, visit.now)) }
-                                td.main { a href=(Address::of(namespace, "task-queues").to(name)) { (name) } }
+                                td.main { a href=(UrlBuilder::of(namespace, "task-queues").to(name)) { (name) } }
                                 td.number data-name="Backlog" { (words::count(backlog)) }
                                 td.number data-name="Backlog age" {
                                     @if backlog > 0 { (words::duration(age.unwrap_or_default())) }
@@ -121,7 +121,7 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
             }
         }
     };
-    Ok(Page::new(Section::Queues, namespace, format!("Task queues in {namespace}"), body).live())
+    Ok(Page::new(MenuSection::Queues, namespace, format!("Task queues in {namespace}"), body).live())
 }
 
 fn stats(side: &DescribeTaskQueueResponse) -> TaskQueueStats {
@@ -154,7 +154,7 @@ fn trouble(kind: &str, side: &DescribeTaskQueueResponse, now: Timestamp) -> Opti
     })
 }
 
-fn state(trouble: Option<&str>, sides: &[Side], now: Timestamp) -> Markup {
+fn state(trouble: Option<&str>, sides: &[TypedQueue], now: Timestamp) -> Markup {
     let is_polled = sides.iter().any(|(_, side)| side.pollers.iter().any(|poller| polls(poller, now)));
     match (trouble, is_polled) {
         (Some(_), true) => parts::badge("Backlogged", "s-stuck"),
@@ -164,7 +164,7 @@ fn state(trouble: Option<&str>, sides: &[Side], now: Timestamp) -> Markup {
     }
 }
 
-fn pollers(sides: &[Side], now: Timestamp) -> String {
+fn pollers(sides: &[TypedQueue], now: Timestamp) -> String {
     let mut known: Vec<&str> = sides
         .iter()
         .flat_map(|(_, side)| &side.pollers)
@@ -177,7 +177,7 @@ fn pollers(sides: &[Side], now: Timestamp) -> String {
 }
 
 /// The page of one task queue.
-pub(crate) async fn page(visit: &PageRequest, namespace: &str, name: &str) -> Result<Page, Problem> {
+pub(crate) async fn page(visit: &PageRequest, namespace: &str, name: &str) -> Result<Page, PageError> {
     let sides = describe(&visit.caller, namespace, name).await?;
     let troubles: Vec<String> = sides.iter().filter_map(|(kind, side)| trouble(kind, side, visit.now)).collect();
     let query = format!("TaskQueue = \"{}\"", name.replace('\\', "\\\\").replace('"', "\\\""));
@@ -219,7 +219,7 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, name: &str) -> Re
                 }
             }
         }
-        p { a.button href=(Address::of(namespace, "workflows").with("query", &query)) { "View workflows" } }
+        p { a.button href=(UrlBuilder::of(namespace, "workflows").with("query", &query)) { "View workflows" } }
     };
-    Ok(Page::new(Section::Queues, namespace, format!("Task queue {name}"), body).live())
+    Ok(Page::new(MenuSection::Queues, namespace, format!("Task queue {name}"), body).live())
 }

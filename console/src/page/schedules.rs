@@ -11,16 +11,16 @@ use perdure_proto::api::{
 };
 
 use super::{
-    Answer, Page, Problem, Section,
-    parts::{self, Column::Text},
+    HandlerResult, MenuSection, Page, PageError,
+    parts::{self, TableColumn::Text},
 };
 use crate::{
-    address::{Address, token_text},
+    address::{UrlBuilder, token_text},
     caller::{IDENTITY, ask},
     events::workflow,
     page_request::PageRequest,
     payload::Extent,
-    reply::Reply,
+    reply::PageResponse,
     values, words,
 };
 
@@ -37,7 +37,7 @@ const DONE: &[(&str, &str)] = &[
 ];
 
 /// Lists the schedules of a namespace.
-pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, Problem> {
+pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, PageError> {
     let request = ListSchedulesRequest {
         namespace: namespace.to_owned(),
         maximum_page_size: PAGE_SIZE,
@@ -47,7 +47,7 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
     let is_first = request.next_page_token.is_empty();
     let caller = &visit.caller;
     let answer = ask!(caller, workflows, list_schedules, request)?;
-    let own = Address::of(namespace, "schedules");
+    let own = UrlBuilder::of(namespace, "schedules");
     let next =
         (!answer.next_page_token.is_empty()).then(|| own.clone().with("page", &token_text(&answer.next_page_token)));
     let body = html! {
@@ -84,7 +84,7 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
         }
         (parts::pages((!is_first).then_some(&own), next.as_ref()))
     };
-    let page = Page::new(Section::Schedules, namespace, format!("Schedules in {namespace}"), body);
+    let page = Page::new(MenuSection::Schedules, namespace, format!("Schedules in {namespace}"), body);
     Ok(if is_first { page.live() } else { page })
 }
 
@@ -93,12 +93,12 @@ fn state(paused: bool) -> Markup {
 }
 
 /// Shows one schedule, or applies an action on POST.
-pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Result<Answer, Problem> {
-    let address = Address::of(namespace, "schedules").to(id);
+pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Result<HandlerResult, PageError> {
+    let address = UrlBuilder::of(namespace, "schedules").to(id);
     if visit.is_post {
         let done = act(visit, namespace, id).await?;
-        let there = if done == "delete" { Address::of(namespace, "schedules") } else { address };
-        return Ok(Reply::see(&there.with("done", done).to_string()).into());
+        let there = if done == "delete" { UrlBuilder::of(namespace, "schedules") } else { address };
+        return Ok(PageResponse::see(&there.with("done", done).to_string()).into());
     }
     let caller = &visit.caller;
     let request = DescribeScheduleRequest { namespace: namespace.to_owned(), schedule_id: id.to_owned() };
@@ -167,7 +167,7 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Resu
             summary { "Full definition" } (values::message("temporal.api.schedule.v1.Schedule", &schedule, Extent::Whole))
         }
     };
-    Ok(Page::new(Section::Schedules, namespace, format!("Schedule {id}"), body).live().into())
+    Ok(Page::new(MenuSection::Schedules, namespace, format!("Schedule {id}"), body).live().into())
 }
 
 fn some(count: i64) -> String {
@@ -227,7 +227,7 @@ fn calendar_text(calendar: &StructuredCalendarSpec) -> String {
 }
 
 /// The action forms, each with a description of its effect.
-fn hand(visit: &PageRequest, address: &Address, paused: bool) -> Markup {
+fn hand(visit: &PageRequest, address: &UrlBuilder, paused: bool) -> Markup {
     let form = |action: &str, name: &str, what: &str, asks: Option<&str>, danger: bool| {
         html! {
             details.act {
@@ -259,7 +259,7 @@ fn hand(visit: &PageRequest, address: &Address, paused: bool) -> Markup {
     }
 }
 
-async fn act(visit: &PageRequest, namespace: &str, id: &str) -> Result<&'static str, Problem> {
+async fn act(visit: &PageRequest, namespace: &str, id: &str) -> Result<&'static str, PageError> {
     let caller = &visit.caller;
     let (namespace, schedule_id, identity) = (namespace.to_owned(), id.to_owned(), IDENTITY.to_owned());
     let note = |usual: &str| Some(visit.field("reason")).filter(|text| !text.is_empty()).unwrap_or(usual).to_owned();
@@ -276,7 +276,7 @@ async fn act(visit: &PageRequest, namespace: &str, id: &str) -> Result<&'static 
             ask!(caller, workflows, delete_schedule, request)?;
             return Ok("delete");
         }
-        _ => return Err(Problem::Wrong("A schedule can be paused, unpaused, triggered or deleted.".to_owned())),
+        _ => return Err(PageError::Wrong("A schedule can be paused, unpaused, triggered or deleted.".to_owned())),
     };
     let request = PatchScheduleRequest {
         namespace,

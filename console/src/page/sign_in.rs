@@ -2,18 +2,18 @@
 
 use maud::{Markup, html};
 
-use super::{Answer, Page, Problem, Section, parts};
+use super::{HandlerResult, MenuSection, Page, PageError, parts};
 use crate::{
-    connection::Acceptor,
+    connection::ListenerContext,
     page_request::{PageRequest, cookie_name},
-    reply::Reply,
+    reply::PageResponse,
 };
 
 /// Maximum token length in bytes, to fit in a cookie.
 const TOKEN_MAX: usize = 4000;
 
 /// Shows the form, or stores or clears the token on POST.
-pub(crate) fn page(visit: &PageRequest, acceptor: Acceptor) -> Result<Answer, Problem> {
+pub(crate) fn page(visit: &PageRequest, acceptor: ListenerContext) -> Result<HandlerResult, PageError> {
     if !visit.is_post {
         let body = html! {
             section.problem {
@@ -31,17 +31,17 @@ pub(crate) fn page(visit: &PageRequest, acceptor: Acceptor) -> Result<Answer, Pr
                 (form(visit, "/"))
             }
         };
-        return Ok(Page::new(Section::Elsewhere, "", "Sign in", body).into());
+        return Ok(Page::new(MenuSection::Elsewhere, "", "Sign in", body).into());
     }
     let token = visit.field("credential");
     let token = token.strip_prefix("Bearer ").unwrap_or(token);
     if token.len() > TOKEN_MAX || !token.bytes().all(|byte| byte.is_ascii_graphic() && !b";,\"\\%".contains(&byte)) {
-        return Err(Problem::Wrong(format!(
+        return Err(PageError::Wrong(format!(
             "A token is at most {TOKEN_MAX} letters, digits and punctuation marks, without spaces."
         )));
     }
     let then = Some(visit.field("then")).filter(|then| is_local_path(then));
-    Ok(Reply::see(then.unwrap_or("/")).keep(&cookie_name("token", acceptor), token, acceptor.secure).into())
+    Ok(PageResponse::see(then.unwrap_or("/")).keep(&cookie_name("token", acceptor), token, acceptor.secure).into())
 }
 
 /// Whether a redirect to `target` stays on this host. Browsers read `//host` as another host, and before that they turn

@@ -9,12 +9,12 @@ use perdure_proto::api::{
     },
 };
 
-use super::{Answer, Page, Problem, Section, filter::Filter, parts};
+use super::{HandlerResult, MenuSection, Page, PageError, filter::FilterForm, parts};
 use crate::{
-    address::Address,
+    address::UrlBuilder,
     caller::{IDENTITY, ask},
     page_request::PageRequest,
-    reply::Reply,
+    reply::PageResponse,
     words,
 };
 
@@ -48,15 +48,15 @@ const ALL: [(BatchAction, &str, &str, &str); 4] = [
 ];
 
 /// Shows the confirmation page on GET, and starts the batch on POST.
-pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Answer, Problem> {
+pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<HandlerResult, PageError> {
     let given = |name| if visit.is_post { visit.field(name) } else { visit.parameter(name) };
-    let filter = Filter { text: given("query"), status: given("status") };
+    let filter = FilterForm { text: given("query"), status: given("status") };
     let (does, path, name, consequence) =
         ALL.into_iter().find(|(_, path, ..)| *path == given("does")).unwrap_or(ALL[0]);
     let mistake = if visit.is_post {
         match start(visit, namespace, does, &filter).await {
             Ok(id) => {
-                return Ok(Reply::see(&Address::of(namespace, "batch-operations").to(&id).to_string()).into());
+                return Ok(PageResponse::see(&UrlBuilder::of(namespace, "batch-operations").to(&id).to_string()).into());
             }
             Err(problem) => Some(problem.about_input()?),
         }
@@ -67,7 +67,7 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Answer,
     let (caller, query) = (&visit.caller, condition(&filter, does, build));
     let request = CountWorkflowExecutionsRequest { namespace: namespace.to_owned(), query: query.clone() };
     let count = ask!(caller, workflows, count_workflow_executions, request)?.count;
-    let own = Address::of(namespace, "start-batch");
+    let own = UrlBuilder::of(namespace, "start-batch");
     let body = html! {
         h1 { "Batch operation on " (words::many(count, "workflow", "workflows")) }
         p.lead {
@@ -123,11 +123,11 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Answer,
             }
         }
     };
-    Ok(Page::new(Section::Batches, namespace, "Start a batch operation", body).into())
+    Ok(Page::new(MenuSection::Batches, namespace, "Start a batch operation", body).into())
 }
 
 /// The batch's visibility query. Only running executions can be signalled, cancelled or terminated.
-fn condition(filter: &Filter<'_>, does: BatchAction, build: &str) -> String {
+fn condition(filter: &FilterForm<'_>, does: BatchAction, build: &str) -> String {
     match does {
         BatchAction::Undo if build.is_empty() => filter.condition(None),
         // `BuildIds` records workers without a deployment as `unversioned:ID`. The value is quoted as JSON.
@@ -154,12 +154,12 @@ async fn start(
     visit: &PageRequest,
     namespace: &str,
     does: BatchAction,
-    filter: &Filter<'_>,
-) -> Result<String, Problem> {
+    filter: &FilterForm<'_>,
+) -> Result<String, PageError> {
     let identity = IDENTITY.to_owned();
     let operation = match does {
         BatchAction::Undo if visit.field("build").is_empty() => {
-            return Err(Problem::Wrong("Enter the build ID to reset by.".to_owned()));
+            return Err(PageError::Wrong("Enter the build ID to reset by.".to_owned()));
         }
         BatchAction::Undo => {
             let target = Some(Target::BuildId(visit.field("build").to_owned()));

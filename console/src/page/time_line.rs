@@ -5,8 +5,8 @@ use maud::{Markup, html};
 use perdure_kernel::Timestamp;
 
 use crate::{
-    effects::End,
-    spans::{Scale, Span},
+    effects::OperationOutcome,
+    spans::{Scale, TimelineSpan},
     words,
 };
 
@@ -17,7 +17,7 @@ const WIDTH_MIN: f64 = 0.5;
 const MARKS: u32 = 4;
 
 /// Renders `spans` as bars on an axis from `first` to `last`.
-pub(crate) fn bars(spans: &[Span], (first, last): (Timestamp, Timestamp), now: Timestamp) -> Markup {
+pub(crate) fn bars(spans: &[TimelineSpan], (first, last): (Timestamp, Timestamp), now: Timestamp) -> Markup {
     let scale = Scale::of(spans, first, last);
     html! {
         div.scale aria-hidden="true" {
@@ -51,7 +51,7 @@ fn percent(value: f64) -> String {
     format!("{value:.2}%")
 }
 
-fn bar(span: &Span, scale: &Scale, now: Timestamp) -> Markup {
+fn bar(span: &TimelineSpan, scale: &Scale, now: Timestamp) -> Markup {
     let from = scale.place(span.from);
     let until = span.until.map_or(100.0, |until| scale.place(until));
     let width = (until - from).max(WIDTH_MIN);
@@ -64,10 +64,10 @@ fn bar(span: &Span, scale: &Scale, now: Timestamp) -> Markup {
         (None, _) => format!("{} so far", words::duration(now.since(span.from))),
     };
     let (class, end) = match span.end {
-        End::Open => ("open", "pending"),
-        End::Well => ("well", "completed"),
-        End::Badly => ("badly", "failed"),
-        End::GivenUp => ("given-up", "canceled"),
+        OperationOutcome::Open => ("open", "pending"),
+        OperationOutcome::Well => ("well", "completed"),
+        OperationOutcome::Badly => ("badly", "failed"),
+        OperationOutcome::GivenUp => ("given-up", "canceled"),
     };
     let attempts = if span.attempt > 1 { format!(", attempt {}", span.attempt) } else { String::new() };
     html! {

@@ -35,7 +35,7 @@ pub struct Expected {
 
 /// The data that was actually found for a run.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Found {
+pub struct StoredFacts {
     /// The id's current run.
     pub current: Option<String>,
     /// First and last event ids of the history's batches, in order; `None` when it was not read.
@@ -48,7 +48,7 @@ pub struct Found {
 
 /// An inconsistency in a stored run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Problem {
+pub enum Inconsistency {
     /// The record or an item cannot be read.
     Unreadable(String),
     /// The server does not know the run's archetype.
@@ -85,7 +85,7 @@ pub enum Problem {
     NotWoken,
 }
 
-impl Problem {
+impl Inconsistency {
     /// A name for metrics and scripts: lower case with underscores.
     pub fn name(&self) -> &'static str {
         match self {
@@ -115,7 +115,7 @@ impl Problem {
     }
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for Inconsistency {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unreadable(why) => write!(f, "its stored state cannot be read: {why}"),
@@ -149,11 +149,11 @@ pub fn expect(
     key: &ExecutionKey,
     record: &Bytes,
     items: Vec<(ItemName, Bytes)>,
-) -> Result<Expected, Problem> {
+) -> Result<Expected, Inconsistency> {
     let archetype = key.business.archetype;
     if archetype == Archetype::WORKFLOW {
-        let state =
-            items::decode(key.clone(), record, items).map_err(|damage| Problem::Unreadable(damage.to_string()))?;
+        let state = items::decode(key.clone(), record, items)
+            .map_err(|damage| Inconsistency::Unreadable(damage.to_string()))?;
         let run = &state.volatile.run;
         return Ok(Expected {
             is_open: Some(state.is_open()),
@@ -163,10 +163,11 @@ pub fn expect(
             wake: row(run.wake_at, run.wake_id),
         });
     }
-    let machine = registry.machine(archetype).ok_or(Problem::UnknownArchetype(archetype.0))?;
-    let actor = records::Actor::decode(record.clone()).map_err(|error| Problem::Unreadable(error.to_string()))?;
-    let state =
-        machine.restore(key.clone(), actor.record, items).map_err(|damage| Problem::Unreadable(damage.to_string()))?;
+    let machine = registry.machine(archetype).ok_or(Inconsistency::UnknownArchetype(archetype.0))?;
+    let actor = records::Actor::decode(record.clone()).map_err(|error| Inconsistency::Unreadable(error.to_string()))?;
+    let state = machine
+        .restore(key.clone(), actor.record, items)
+        .map_err(|damage| Inconsistency::Unreadable(damage.to_string()))?;
     let shown = machine.visibility(&state);
     Ok(Expected {
         is_open: shown.as_ref().map(|shown| shown.status == WorkflowExecutionStatus::Running),
@@ -200,20 +201,20 @@ fn row(at: i64, id: i64) -> Option<(Timestamp, i64)> {
 
 impl Expected {
     /// Returns every mismatch between the expected and the found data.
-    pub fn compare(&self, found: &Found, run_id: &str, now: Timestamp) -> Vec<Problem> {
+    pub fn compare(&self, found: &StoredFacts, run_id: &str, now: Timestamp) -> Vec<Inconsistency> {
         let mut problems = Vec::new();
         if self.is_open == Some(true) && found.current.as_deref() != Some(run_id) {
-            problems.push(Problem::NotCurrent { current: found.current.clone() });
+            problems.push(Inconsistency::NotCurrent { current: found.current.clone() });
         }
         if let (Some(last), Some(batches)) = (self.last_event_id, &found.history) {
             problems.extend(history_problem(last, batches));
         }
         problems.extend(match (&self.shown, &found.shown) {
             (None, None) => None,
-            (None, Some(_)) => Some(Problem::ShownInVain),
-            (Some(_), None) => Some(Problem::NotShown),
+            (None, Some(_)) => Some(Inconsistency::ShownInVain),
+            (Some(_), None) => Some(Inconsistency::NotShown),
             (Some(expected), Some(found)) => {
-                differing_field(expected, found).map(|field| Problem::ShownWrongly { field })
+                differing_field(expected, found).map(|field| Inconsistency::ShownWrongly { field })
             }
         });
         // A deadline that just passed may be in progress: the record is written only afterwards.
@@ -224,22 +225,22 @@ impl Expected {
                 Some(_) | None => false,
             };
             if !is_woken {
-                problems.push(Problem::NotWoken);
+                problems.push(Inconsistency::NotWoken);
             }
         }
         problems
     }
 }
 
-fn history_problem(last: i64, batches: &[(i64, i64)]) -> Option<Problem> {
+fn history_problem(last: i64, batches: &[(i64, i64)]) -> Option<Inconsistency> {
     let mut next = 1;
     for (first, end) in batches {
         if *first != next {
-            return Some(Problem::HistoryBroken { expected: next, found: *first });
+            return Some(Inconsistency::HistoryBroken { expected: next, found: *first });
         }
         next = end + 1;
     }
-    (next != last + 1).then_some(Problem::HistoryEnd { expected: last, found: next - 1 })
+    (next != last + 1).then_some(Inconsistency::HistoryEnd { expected: last, found: next - 1 })
 }
 
 /// The first field of a visibility record that differs. The state transition count is not compared, because callbacks
@@ -295,7 +296,7 @@ mod tests {
     }
 
     /// A consistent open run with a deadline in one minute.
-    fn whole() -> (Expected, Found) {
+    fn whole() -> (Expected, StoredFacts) {
         let due = NOW + Duration::from_secs(60);
         let expected = Expected {
             is_open: Some(true),
@@ -304,7 +305,7 @@ mod tests {
             due: Some(due),
             wake: Some((due, 7)),
         };
-        let found = Found {
+        let found = StoredFacts {
             current: Some("run".to_owned()),
             history: Some(vec![(1, 2), (3, 5)]),
             shown: Some(shown()),
@@ -314,7 +315,7 @@ mod tests {
     }
 
     #[track_caller]
-    fn check(change: impl FnOnce(&mut Expected, &mut Found), problems: &[Problem]) {
+    fn check(change: impl FnOnce(&mut Expected, &mut StoredFacts), problems: &[Inconsistency]) {
         let (mut expected, mut found) = whole();
         change(&mut expected, &mut found);
         assert_eq!(expected.compare(&found, "run", NOW), problems);
@@ -330,20 +331,20 @@ mod tests {
     #[test]
     fn an_open_run_must_be_current() {
         let current = Some("other".to_owned());
-        check(|_, found| found.current = None, &[Problem::NotCurrent { current: None }]);
-        check(|_, found| found.current.clone_from(&current), &[Problem::NotCurrent { current: current.clone() }]);
+        check(|_, found| found.current = None, &[Inconsistency::NotCurrent { current: None }]);
+        check(|_, found| found.current.clone_from(&current), &[Inconsistency::NotCurrent { current: current.clone() }]);
     }
 
     #[test]
     fn histories_have_every_event_once() {
-        let broken = |expected, found| Problem::HistoryBroken { expected, found };
+        let broken = |expected, found| Inconsistency::HistoryBroken { expected, found };
         for (batches, problem) in [
             (vec![(1, 2), (4, 5)], broken(3, 4)),
             (vec![(1, 2), (2, 5)], broken(3, 2)),
             (vec![(2, 5)], broken(1, 2)),
-            (vec![(1, 2)], Problem::HistoryEnd { expected: 5, found: 2 }),
-            (vec![(1, 6)], Problem::HistoryEnd { expected: 5, found: 6 }),
-            (vec![], Problem::HistoryEnd { expected: 5, found: 0 }),
+            (vec![(1, 2)], Inconsistency::HistoryEnd { expected: 5, found: 2 }),
+            (vec![(1, 6)], Inconsistency::HistoryEnd { expected: 5, found: 6 }),
+            (vec![], Inconsistency::HistoryEnd { expected: 5, found: 0 }),
         ] {
             check(|_, found| found.history = Some(batches), &[problem]);
         }
@@ -351,10 +352,10 @@ mod tests {
 
     #[test]
     fn the_visibility_record_must_match_the_run() {
-        check(|_, found| found.shown = None, &[Problem::NotShown]);
-        check(|expected, _| expected.shown = None, &[Problem::ShownInVain]);
+        check(|_, found| found.shown = None, &[Inconsistency::NotShown]);
+        check(|expected, _| expected.shown = None, &[Inconsistency::ShownInVain]);
         let wrong = |change: fn(&mut VisibilityRecord), field| {
-            check(|_, found| change(found.shown.as_mut().unwrap()), &[Problem::ShownWrongly { field }]);
+            check(|_, found| change(found.shown.as_mut().unwrap()), &[Inconsistency::ShownWrongly { field }]);
         };
         wrong(|row| row.status = WorkflowExecutionStatus::Completed, "status");
         wrong(|row| row.task_queue.clear(), "task queue");
@@ -384,7 +385,7 @@ mod tests {
 
     #[test]
     fn every_deadline_needs_a_timer() {
-        let wrong = [Problem::NotWoken];
+        let wrong = [Inconsistency::NotWoken];
         check(|_, found| found.wake_is_there = false, &wrong);
         check(|expected, _| expected.wake = None, &wrong);
         check(|expected, _| expected.wake = Some((NOW + Duration::from_secs(61), 7)), &wrong);
@@ -392,7 +393,7 @@ mod tests {
         check(|expected, _| expected.wake = Some((NOW + Duration::from_secs(1), 7)), &[]);
         // A deadline that just passed may be in progress; a long overdue one is a problem.
         let at_work = |seconds| {
-            move |expected: &mut Expected, found: &mut Found| {
+            move |expected: &mut Expected, found: &mut StoredFacts| {
                 let due = NOW - Duration::from_secs(seconds);
                 (expected.due, expected.wake, found.wake_is_there) = (Some(due), Some((due, 7)), false);
             }

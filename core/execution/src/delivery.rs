@@ -14,7 +14,7 @@ use perdure_proto::{
 
 use crate::{
     Env,
-    workflow::{CallbackId, NewTask, callbacks::Delivery},
+    workflow::{CallbackId, NewTask, callbacks::CallbackResult},
 };
 
 /// The fraction of a backoff that jitter may subtract.
@@ -36,12 +36,17 @@ pub(crate) fn is_in_flight(progress: &CallbackProgress, attempts: i32) -> bool {
 }
 
 /// The progress after an attempt ends. `attempts` counts the attempts before it.
-pub(crate) fn after_attempt(attempts: i32, delivery: Delivery, now: Timestamp, env: &mut Env<'_>) -> CallbackProgress {
+pub(crate) fn after_attempt(
+    attempts: i32,
+    delivery: CallbackResult,
+    now: Timestamp,
+    env: &mut Env<'_>,
+) -> CallbackProgress {
     let mut progress =
         CallbackProgress { attempt: attempts + 1, last_attempt_complete_time: now.as_nanos(), ..Default::default() };
     match delivery {
-        Delivery::Succeeded => progress.set_state(CallbackState::Succeeded),
-        Delivery::Retry(text) => {
+        CallbackResult::Succeeded => progress.set_state(CallbackState::Succeeded),
+        CallbackResult::Retry(text) => {
             let limits = env.limits();
             let (initial, max) = (limits.callback_retry_interval_initial, limits.callback_retry_interval_max);
             let wait = backoff::jitter_down(
@@ -53,7 +58,7 @@ pub(crate) fn after_attempt(attempts: i32, delivery: Delivery, now: Timestamp, e
             progress.last_attempt_failure = Some(failure(text, false));
             progress.next_attempt_time = (now + wait).as_nanos();
         }
-        Delivery::Failed(text) => {
+        CallbackResult::Failed(text) => {
             progress.set_state(CallbackState::Failed);
             progress.last_attempt_failure = Some(failure(text, true));
         }

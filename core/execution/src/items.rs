@@ -10,7 +10,7 @@ use prost::{DecodeError, Message};
 
 use crate::workflow::{
     CallbackId, Change, Volatile, WorkflowState, beginning, deadline,
-    family::{self, Pending},
+    family::{self, PendingOperation},
     size,
 };
 
@@ -212,9 +212,9 @@ fn touched_by_event(attributes: Option<&Attributes>, event_id: i64, items: &mut 
         // Every other event changes a pending child, signal or cancellation, or only the record. The match need not be
         // exhaustive: tests do a storage round trip after every transition, which catches a missing item.
         other => match family::pending(other) {
-            Some(Pending::Child(id)) => items.extend([Child(id)]),
-            Some(Pending::Signal(id)) => items.extend([ExternalSignal(id)]),
-            Some(Pending::Cancel(id)) => items.extend([ExternalCancel(id)]),
+            Some(PendingOperation::Child(id)) => items.extend([Child(id)]),
+            Some(PendingOperation::Signal(id)) => items.extend([ExternalSignal(id)]),
+            Some(PendingOperation::Cancel(id)) => items.extend([ExternalCancel(id)]),
             None => {}
         },
     }

@@ -16,19 +16,19 @@ pub const OPEN_FOR: Duration = Duration::from_secs(60);
 /// A breaker. Starts closed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CircuitBreaker {
-    state: State,
+    state: BreakerState,
     /// Incremented on every state change. Outcomes of calls from an earlier generation are ignored.
     generation: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum BreakerState {
     Closed { failures: u32 },
     Open { until: Timestamp },
     HalfOpen { trying: bool },
 }
 
-impl Default for State {
+impl Default for BreakerState {
     fn default() -> Self {
         Self::Closed { failures: 0 }
     }
@@ -52,11 +52,11 @@ impl CircuitBreaker {
     /// Requests a permit for one call.
     pub fn enter(&mut self, now: Timestamp) -> Result<Pass, Blocked> {
         match self.state {
-            State::Closed { .. } => {}
-            State::Open { until } if now < until => return Err(Blocked::Until(until)),
-            State::Open { .. } => self.become_state(State::HalfOpen { trying: true }),
-            State::HalfOpen { trying: true } => return Err(Blocked::Trying),
-            State::HalfOpen { trying: false } => self.state = State::HalfOpen { trying: true },
+            BreakerState::Closed { .. } => {}
+            BreakerState::Open { until } if now < until => return Err(Blocked::Until(until)),
+            BreakerState::Open { .. } => self.become_state(BreakerState::HalfOpen { trying: true }),
+            BreakerState::HalfOpen { trying: true } => return Err(Blocked::Trying),
+            BreakerState::HalfOpen { trying: false } => self.state = BreakerState::HalfOpen { trying: true },
         }
         Ok(Pass(self.generation))
     }
@@ -67,36 +67,36 @@ impl CircuitBreaker {
             return;
         }
         match (self.state, succeeded) {
-            (State::Closed { .. }, true) => self.state = State::Closed { failures: 0 },
-            (State::Closed { failures }, false) if failures + 1 < FAILURES_MAX => {
-                self.state = State::Closed { failures: failures + 1 };
+            (BreakerState::Closed { .. }, true) => self.state = BreakerState::Closed { failures: 0 },
+            (BreakerState::Closed { failures }, false) if failures + 1 < FAILURES_MAX => {
+                self.state = BreakerState::Closed { failures: failures + 1 };
             }
-            (State::HalfOpen { .. }, true) => self.become_state(State::default()),
-            (State::Closed { .. } | State::HalfOpen { .. }, false) => {
-                self.become_state(State::Open { until: now + OPEN_FOR });
+            (BreakerState::HalfOpen { .. }, true) => self.become_state(BreakerState::default()),
+            (BreakerState::Closed { .. } | BreakerState::HalfOpen { .. }, false) => {
+                self.become_state(BreakerState::Open { until: now + OPEN_FOR });
             }
-            (State::Open { .. }, true | false) => {}
+            (BreakerState::Open { .. }, true | false) => {}
         }
     }
 
     /// Returns the permit of a call that was never made.
     pub fn cancel(&mut self, pass: Pass) {
-        if pass.0 == self.generation && matches!(self.state, State::HalfOpen { .. }) {
-            self.state = State::HalfOpen { trying: false };
+        if pass.0 == self.generation && matches!(self.state, BreakerState::HalfOpen { .. }) {
+            self.state = BreakerState::HalfOpen { trying: false };
         }
     }
 
     /// True if the breaker is closed, so calls are allowed.
     pub fn is_closed(&self) -> bool {
-        matches!(self.state, State::Closed { .. })
+        matches!(self.state, BreakerState::Closed { .. })
     }
 
     /// True if the breaker is in its initial state, so it can be dropped without losing information.
     pub fn is_fresh(&self) -> bool {
-        self.state == State::default()
+        self.state == BreakerState::default()
     }
 
-    fn become_state(&mut self, state: State) {
+    fn become_state(&mut self, state: BreakerState) {
         self.state = state;
         self.generation += 1;
     }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use jiff::tz::TimeZone;
 
-use self::fields::Fields;
+use self::fields::CronFields;
 use crate::{ServiceError, Timestamp};
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
@@ -28,7 +28,7 @@ pub struct CronSchedule(Recurrence);
 #[derive(Clone, Debug, PartialEq)]
 enum Recurrence {
     /// Whenever the local time of a zone matches.
-    Calendar { fields: Fields, zone: TimeZone },
+    Calendar { fields: CronFields, zone: TimeZone },
     /// A fixed interval after the previous instant: whole seconds, at least one.
     Every { seconds: i64 },
 }

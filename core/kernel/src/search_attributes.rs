@@ -117,7 +117,7 @@ pub fn is_reserved(name: &str) -> bool {
 }
 
 /// The result of looking up a name in a namespace.
-enum Known {
+enum AttributeLookup {
     Settable(IndexedValueType),
     Reserved,
 }
@@ -149,7 +149,7 @@ pub fn check_values(attributes: Option<&SearchAttributes>, namespace: &Namespace
         )));
     }
     for (name, payload) in fields {
-        let Known::Settable(value_type) = lookup(name, namespace)? else {
+        let AttributeLookup::Settable(value_type) = lookup(name, namespace)? else {
             return Err(ServiceError::invalid_argument(format!("{name} attribute can't be set in SearchAttributes")));
         };
         if !values::is_of_type(payload, value_type) {
@@ -184,16 +184,16 @@ pub fn check_sizes(attributes: Option<&SearchAttributes>, namespace: &Namespace)
     Ok(())
 }
 
-fn lookup(name: &str, namespace: &Namespace) -> ServiceResult<Known> {
+fn lookup(name: &str, namespace: &Namespace) -> ServiceResult<AttributeLookup> {
     if let Some(value_type) = namespace.search_attributes.get(name) {
-        return Ok(Known::Settable(*value_type));
+        return Ok(AttributeLookup::Settable(*value_type));
     }
     if let Ok(index) = PREDEFINED.binary_search_by_key(&name, |(known, _, _)| known) {
         let (_, value_type, settable) = PREDEFINED[index];
-        return Ok(if settable { Known::Settable(value_type) } else { Known::Reserved });
+        return Ok(if settable { AttributeLookup::Settable(value_type) } else { AttributeLookup::Reserved });
     }
     if SYSTEM.binary_search_by_key(&name, |(known, _)| known).is_ok() {
-        return Ok(Known::Reserved);
+        return Ok(AttributeLookup::Reserved);
     }
     let namespace = &namespace.name;
     Err(ServiceError::invalid_argument(format!(
@@ -205,7 +205,7 @@ fn lookup(name: &str, namespace: &Namespace) -> ServiceResult<Known> {
 /// on it.
 pub fn add_types(attributes: &mut SearchAttributes, namespace: &Namespace) {
     for (name, payload) in &mut attributes.indexed_fields {
-        if let Ok(Known::Settable(value_type)) = lookup(name, namespace) {
+        if let Ok(AttributeLookup::Settable(value_type)) = lookup(name, namespace) {
             payload.metadata.entry("type".to_owned()).or_insert_with(|| type_name(value_type).as_bytes().into());
         }
     }

@@ -13,7 +13,7 @@ const SPAN_MIN: Duration = Duration::from_secs(1);
 
 /// Tasks counted by the time of their creation.
 #[derive(Debug)]
-pub(crate) struct Ages {
+pub(crate) struct AgeHistogram {
     span: i64,
     buckets: BTreeMap<i64, Bucket>,
     total: u64,
@@ -25,14 +25,14 @@ struct Bucket {
     count: u64,
 }
 
-impl Default for Ages {
+impl Default for AgeHistogram {
     fn default() -> Self {
         let span = i64::try_from(SPAN_MIN.as_nanos()).unwrap_or(i64::MAX);
         Self { span, buckets: BTreeMap::new(), total: 0 }
     }
 }
 
-impl Ages {
+impl AgeHistogram {
     /// Adds `count` tasks, the oldest of which was created at `created`.
     pub(crate) fn add(&mut self, created: Timestamp, count: u64) {
         if count == 0 {
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn tracks_the_count_and_the_oldest_task() {
-        let mut ages = Ages::default();
+        let mut ages = AgeHistogram::default();
         for second in [5, 3, 9, 3] {
             ages.add(at(second), 1);
         }
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn bucket_count_is_bounded() {
-        let mut ages = Ages::default();
+        let mut ages = AgeHistogram::default();
         for second in 0..100_000 {
             ages.add(at(second), 1);
         }

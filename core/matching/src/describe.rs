@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use perdure_kernel::{Timestamp, time::span_to_proto};
 use perdure_proto::api::taskqueue::{PollerInfo, TaskIdBlock, TaskQueueStats, TaskQueueStatus};
 
-use crate::{QueueMachine, settings::LEVELS_MAX, tasks::Entry};
+use crate::{QueueMachine, settings::LEVELS_MAX, tasks::TaskEntry};
 
 /// A snapshot of a partition's pollers and statistics.
 #[derive(Clone, Debug, PartialEq)]
@@ -65,7 +65,7 @@ impl QueueMachine {
 
     /// This partition's tasks that are neither dispatchable nor stored: in backoff, forwarded to the parent, or being
     /// written.
-    fn away(&self, level: usize) -> impl Iterator<Item = &Entry> {
+    fn away(&self, level: usize) -> impl Iterator<Item = &TaskEntry> {
         let away = self.aside.values().chain(self.forwards.tasks()).chain(self.backlog.writing());
         away.filter(move |entry| entry.level == level && !entry.is_guest())
     }
@@ -77,7 +77,7 @@ impl QueueMachine {
 
     /// Creation time of a level's oldest waiting task.
     pub(crate) fn oldest_of(&self, level: usize) -> Option<Timestamp> {
-        let away = self.away(level).map(Entry::created).min();
+        let away = self.away(level).map(TaskEntry::created).min();
         [self.tasks.oldest_of(level), self.backlog.oldest_unread_of(level), away].into_iter().flatten().min()
     }
 }

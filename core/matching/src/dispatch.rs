@@ -6,26 +6,27 @@ use perdure_kernel::Timestamp;
 use perdure_proto::records::QueuedTask;
 
 use crate::{
-    AddRefusal, AskId, Output, PollId, Position, QueryId, QueueMachine, Role, StartId, StartOutcome, TaskSource, Work,
+    AddRefusal, AskId, Output, PartitionRole, PollId, Position, QueryId, QueueMachine, StartId, StartOutcome,
+    TaskSource, Work,
     fairness::key_number,
     settings::{
         START_RETRY_FIRST, START_RETRY_MAX, STICKY_POLLER_WINDOW, UNACKNOWLEDGED_TASKS_MAX, WAITING_POLLS_MAX,
         WAITING_TASKS_MAX, doubling,
     },
-    tasks::{Entry, Place, Source, level_of},
+    tasks::{TaskEntry, TaskKey, TaskOrigin, level_of},
 };
 
 /// A poll matched with work, waiting for history to record the start.
 #[derive(Debug)]
-pub(crate) struct Pair {
+pub(crate) struct PendingMatch {
     poll: PollId,
     deadline: Timestamp,
-    work: Paired,
+    work: MatchedWork,
 }
 
 #[derive(Debug)]
-enum Paired {
-    Task(Entry),
+enum MatchedWork {
+    Task(TaskEntry),
     Query(QueryId),
 }
 
@@ -60,10 +61,10 @@ impl QueueMachine {
     ) {
         let refusal = if self.draining {
             Some(AddRefusal::Stopping)
-        } else if self.role == Role::Sticky && !self.polled_within(now, STICKY_POLLER_WINDOW) {
+        } else if self.role == PartitionRole::Sticky && !self.polled_within(now, STICKY_POLLER_WINDOW) {
             Some(AddRefusal::StickyWorkerUnavailable)
         } else if self.unacknowledged >= UNACKNOWLEDGED_TASKS_MAX
-            || (self.role == Role::Sticky && self.tasks.fresh() >= WAITING_TASKS_MAX)
+            || (self.role == PartitionRole::Sticky && self.tasks.fresh() >= WAITING_TASKS_MAX)
         {
             Some(AddRefusal::Overloaded)
         } else {
@@ -74,10 +75,10 @@ impl QueueMachine {
         }
         let order = self.number();
         let source = match (self.role, until) {
-            (Role::Sticky, _) => Source::Sticky { ask, order, expires_at: end_of(&task) },
-            (Role::Root | Role::Child, Some(until)) => Source::FromChild { ask, order, until },
-            (Role::Root | Role::Child, None) => {
-                Source::Added { ask, order, spill_at: now + self.settings.sync_match_wait }
+            (PartitionRole::Sticky, _) => TaskOrigin::Sticky { ask, order, expires_at: end_of(&task) },
+            (PartitionRole::Root | PartitionRole::Child, Some(until)) => TaskOrigin::FromChild { ask, order, until },
+            (PartitionRole::Root | PartitionRole::Child, None) => {
+                TaskOrigin::Added { ask, order, spill_at: now + self.settings.sync_match_wait }
             }
         };
         self.unacknowledged += 1;
@@ -90,45 +91,47 @@ impl QueueMachine {
         if self.backlog.is_behind(level, pass) {
             self.backlog.spill_through(order);
         }
-        self.tasks.insert(Entry { task, source, level, pass, key, request: None, failures: 0, since: now });
+        self.tasks.insert(TaskEntry { task, source, level, pass, key, request: None, failures: 0, since: now });
     }
 
     /// Matches waiting polls with work until either runs out.
     pub(crate) fn dispatch(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         while !self.line.is_empty() {
             let work = match self.queries.pop_waiting() {
-                Some(query) => Paired::Query(query),
+                Some(query) => MatchedWork::Query(query),
                 None => match self.take_next_task(now, out) {
-                    Some(entry) => Paired::Task(entry),
+                    Some(entry) => MatchedWork::Task(entry),
                     None => return,
                 },
             };
             let Some((poll, deadline)) = self.line.pop() else { return };
             let start = StartId(self.number());
             let (work, shown) = match work {
-                Paired::Query(query) => (Paired::Query(query), Work::Query { query }),
-                Paired::Task(mut entry) => {
+                MatchedWork::Query(query) => (MatchedWork::Query(query), Work::Query { query }),
+                MatchedWork::Task(mut entry) => {
                     let request = *entry.request.get_or_insert(start.0);
                     let source = match entry.source {
-                        Source::Backlog { .. } => TaskSource::Backlog,
-                        Source::Added { .. } | Source::FromChild { .. } | Source::Sticky { .. } => TaskSource::Memory,
+                        TaskOrigin::Backlog { .. } => TaskSource::Backlog,
+                        TaskOrigin::Added { .. } | TaskOrigin::FromChild { .. } | TaskOrigin::Sticky { .. } => {
+                            TaskSource::Memory
+                        }
                     };
                     let (task, waited) = (entry.task.clone(), now.since(entry.since));
-                    (Paired::Task(entry), Work::Task { task, request, source, waited })
+                    (MatchedWork::Task(entry), Work::Task { task, request, source, waited })
                 }
             };
             out.push(Output::Start { start, poll, work: shown });
-            self.starts.insert(start, Pair { poll, deadline, work });
+            self.starts.insert(start, PendingMatch { poll, deadline, work });
         }
     }
 
     /// Takes the next task that may be dispatched now, dropping expired ones.
-    fn take_next_task(&mut self, now: Timestamp, out: &mut Vec<Output>) -> Option<Entry> {
+    fn take_next_task(&mut self, now: Timestamp, out: &mut Vec<Output>) -> Option<TaskEntry> {
         let first = self.next_task(now, out)?;
         if !self.limiter.is_ready(now) {
             return None;
         }
-        let may_go = |(place, key): &(Place, u64)| {
+        let may_go = |(place, key): &(TaskKey, u64)| {
             self.key_limits.is_ready(*key, now) && self.tasks.get(*place).is_some_and(|entry| !entry.is_expired(now))
         };
         // A key at its rate limit does not block other keys, even those of lower priority.
@@ -144,7 +147,7 @@ impl QueueMachine {
     }
 
     /// Finds the next task, ignoring rate limits and dropping expired tasks.
-    pub(crate) fn next_task(&mut self, now: Timestamp, out: &mut Vec<Output>) -> Option<Place> {
+    pub(crate) fn next_task(&mut self, now: Timestamp, out: &mut Vec<Output>) -> Option<TaskKey> {
         loop {
             let place = self.first_task()?;
             if !self.tasks.get(place)?.is_expired(now) {
@@ -158,20 +161,20 @@ impl QueueMachine {
     }
 
     /// Finishes a task: acknowledges it to its sender, or marks it for deletion from the backlog.
-    pub(crate) fn finish(&mut self, now: Timestamp, entry: &Entry, out: &mut Vec<Output>) {
+    pub(crate) fn finish(&mut self, now: Timestamp, entry: &TaskEntry, out: &mut Vec<Output>) {
         match entry.source {
-            Source::Added { ask, .. } | Source::FromChild { ask, .. } | Source::Sticky { ask, .. } => {
+            TaskOrigin::Added { ask, .. } | TaskOrigin::FromChild { ask, .. } | TaskOrigin::Sticky { ask, .. } => {
                 self.unacknowledged -= 1;
                 out.push(Output::AckAdd { ask });
             }
-            Source::Backlog { id } => {
+            TaskOrigin::Backlog { id } => {
                 self.backlog.finish(Position { level: entry.level, pass: entry.pass, id }, now);
             }
         }
     }
 
     /// Returns a task to its sender.
-    pub(crate) fn refuse(&mut self, entry: Entry, refusal: AddRefusal, out: &mut Vec<Output>) {
+    pub(crate) fn refuse(&mut self, entry: TaskEntry, refusal: AddRefusal, out: &mut Vec<Output>) {
         let ask = entry.source.ask();
         self.unacknowledged -= usize::from(ask.is_some());
         let is_begun = !entry.task.start_request_id.is_empty() && !entry.is_guest();
@@ -184,10 +187,10 @@ impl QueueMachine {
     }
 
     pub(crate) fn started(&mut self, now: Timestamp, start: StartId, outcome: StartOutcome, out: &mut Vec<Output>) {
-        let Some(Pair { poll, deadline, work }) = self.starts.remove(&start) else { return };
+        let Some(PendingMatch { poll, deadline, work }) = self.starts.remove(&start) else { return };
         self.last_poll = Some(now);
         match work {
-            Paired::Task(mut entry) => match outcome {
+            MatchedWork::Task(mut entry) => match outcome {
                 StartOutcome::Delivered => {
                     self.dispatched[entry.level].add(now);
                     self.delivering.insert(start, entry);
@@ -208,7 +211,7 @@ impl QueueMachine {
                     self.put_back(now, entry, out);
                 }
             },
-            Paired::Query(query) => match outcome {
+            MatchedWork::Query(query) => match outcome {
                 StartOutcome::Delivered => {}
                 // The actor has already sent the caller the error.
                 StartOutcome::Dropped | StartOutcome::Later => {
@@ -242,10 +245,10 @@ impl QueueMachine {
     ) {
         let Some(mut entry) = self.delivering.remove(&start) else { return };
         Arc::make_mut(&mut entry.task).start_request_id = request_id;
-        if let Source::FromChild { order, .. } = entry.source {
+        if let TaskOrigin::FromChild { order, .. } = entry.source {
             self.finish(now, &entry, out);
             self.unacknowledged += 1;
-            entry.source = Source::Added { ask, order, spill_at: now + self.settings.sync_match_wait };
+            entry.source = TaskOrigin::Added { ask, order, spill_at: now + self.settings.sync_match_wait };
         }
         self.put_back(now, entry, out);
     }
@@ -259,7 +262,7 @@ impl QueueMachine {
         }
     }
 
-    fn put_aside(&mut self, until: Timestamp, entry: Entry, out: &mut Vec<Output>) {
+    fn put_aside(&mut self, until: Timestamp, entry: TaskEntry, out: &mut Vec<Output>) {
         if self.draining {
             return self.refuse(entry, AddRefusal::Stopping, out);
         }
@@ -268,24 +271,27 @@ impl QueueMachine {
     }
 
     /// Requeues an undelivered task at its original position.
-    pub(crate) fn put_back(&mut self, now: Timestamp, entry: Entry, out: &mut Vec<Output>) {
+    pub(crate) fn put_back(&mut self, now: Timestamp, entry: TaskEntry, out: &mut Vec<Output>) {
         if self.draining {
             return self.refuse(entry, AddRefusal::Stopping, out);
         }
         match entry.source {
-            Source::FromChild { until, .. } if until <= now => self.send_home(entry, out),
-            Source::Sticky { expires_at, .. } if expires_at <= now => {
+            TaskOrigin::FromChild { until, .. } if until <= now => self.send_home(entry, out),
+            TaskOrigin::Sticky { expires_at, .. } if expires_at <= now => {
                 self.finish(now, &entry, out);
                 out.push(Output::TaskExpired);
             }
-            Source::Added { .. } | Source::FromChild { .. } | Source::Sticky { .. } | Source::Backlog { .. } => {
+            TaskOrigin::Added { .. }
+            | TaskOrigin::FromChild { .. }
+            | TaskOrigin::Sticky { .. }
+            | TaskOrigin::Backlog { .. } => {
                 self.tasks.insert(entry);
             }
         }
     }
 
     /// Returns a forwarded task that found no poller to the child, and refunds its pass to its fairness key.
-    fn send_home(&mut self, entry: Entry, out: &mut Vec<Output>) {
+    fn send_home(&mut self, entry: TaskEntry, out: &mut Vec<Output>) {
         let weight = self.weight(entry.key, &entry.task);
         self.fairness[entry.level].give_back(entry.key, weight, entry.pass);
         self.refuse(entry, AddRefusal::NoPoller, out);
@@ -299,9 +305,9 @@ impl QueueMachine {
         }
         while let Some(entry) = self.tasks.take_ended(now) {
             match entry.source {
-                Source::FromChild { .. } => self.send_home(entry, out),
+                TaskOrigin::FromChild { .. } => self.send_home(entry, out),
                 // The run's own timer reschedules the task on the normal queue.
-                Source::Sticky { .. } | Source::Added { .. } | Source::Backlog { .. } => {
+                TaskOrigin::Sticky { .. } | TaskOrigin::Added { .. } | TaskOrigin::Backlog { .. } => {
                     self.finish(now, &entry, out);
                     out.push(Output::TaskExpired);
                 }

@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 use perdure_kernel::Timestamp;
 
 use crate::{
-    ForwardId, Forwarded, Output, PollId, QueueMachine, Role,
+    ForwardId, Forwarded, Output, PartitionRole, PollId, QueueMachine,
     settings::FORWARD_PAUSE,
-    tasks::{Entry, Source},
+    tasks::{TaskEntry, TaskOrigin},
 };
 
 #[derive(Debug, Default)]
 pub(crate) struct Forwards {
     polls: BTreeMap<PollId, Timestamp>,
     polls_after: Timestamp,
-    tasks: BTreeMap<ForwardId, Entry>,
+    tasks: BTreeMap<ForwardId, TaskEntry>,
     tasks_after: Timestamp,
 }
 
@@ -26,12 +26,12 @@ impl Forwards {
         std::mem::take(&mut self.polls)
     }
 
-    pub(crate) fn take_tasks(&mut self) -> BTreeMap<ForwardId, Entry> {
+    pub(crate) fn take_tasks(&mut self) -> BTreeMap<ForwardId, TaskEntry> {
         std::mem::take(&mut self.tasks)
     }
 
     /// Tasks that wait at the parent.
-    pub(crate) fn tasks(&self) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn tasks(&self) -> impl Iterator<Item = &TaskEntry> {
         self.tasks.values()
     }
 
@@ -47,7 +47,7 @@ impl Forwards {
 impl QueueMachine {
     /// Forwards polls, tasks and queries that have no local match.
     pub(crate) fn forward(&mut self, now: Timestamp, out: &mut Vec<Output>) {
-        if self.role != Role::Child || self.draining {
+        if self.role != PartitionRole::Child || self.draining {
             return;
         }
         if self.line.is_empty() {
@@ -80,9 +80,9 @@ impl QueueMachine {
         while self.outstanding() < self.settings.forwarded_tasks_max {
             let Some(place) = self.next_task(now, out) else { break };
             let until = match self.tasks.get(place).map(|entry| entry.source) {
-                Some(Source::Added { spill_at: until, .. } | Source::FromChild { until, .. }) => until,
-                Some(Source::Backlog { .. }) => now + self.settings.backlog_forward_wait,
-                Some(Source::Sticky { .. }) | None => break,
+                Some(TaskOrigin::Added { spill_at: until, .. } | TaskOrigin::FromChild { until, .. }) => until,
+                Some(TaskOrigin::Backlog { .. }) => now + self.settings.backlog_forward_wait,
+                Some(TaskOrigin::Sticky { .. }) | None => break,
             };
             if until <= now {
                 break;
@@ -127,7 +127,7 @@ impl QueueMachine {
 
     /// When the backoff that currently blocks forwarding ends.
     pub(crate) fn forward_wake(&self, now: Timestamp) -> Option<Timestamp> {
-        if self.role != Role::Child {
+        if self.role != PartitionRole::Child {
             return None;
         }
         let polls = (!self.line.is_empty() && self.forwards.polls_after > now).then_some(self.forwards.polls_after);

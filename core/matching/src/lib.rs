@@ -34,6 +34,6 @@ pub use input::{
     AddRefusal, AskId, BacklogSurvey, ForwardId, Forwarded, Input, LevelSurvey, Output, PollId, Position, QueryId,
     QueryRefusal, QueueConfig, StartId, StartOutcome, StoredTask, TaskSource, Work,
 };
-pub use machine::{QueueMachine, Role};
+pub use machine::{PartitionRole, QueueMachine};
 pub use poller_history::PollerNote;
 pub use settings::Settings;

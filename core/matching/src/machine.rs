@@ -8,20 +8,20 @@ use perdure_proto::records::QueuedTask;
 use crate::{
     AddRefusal, Input, Output, PollerNote, QueryRefusal, Settings, StartId,
     backlog::Backlog,
-    dispatch::Pair,
+    dispatch::PendingMatch,
     fairness::{Fairness, clamp, weight_of},
     forward::Forwards,
     poller_history::PollerHistory,
     poller_queue::PollerQueue,
     queries::Queries,
-    rate::{KeyLimits, Limiter, Meter},
+    rate::{KeyLimits, Limiter, RateMeter},
     settings::{DELIVERY_MAX, LEVELS_MAX},
-    tasks::{Entry, Place, Tasks},
+    tasks::{TaskEntry, TaskKey, Tasks},
 };
 
 /// What kind of partition this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum PartitionRole {
     /// The only partition of a worker's sticky queue. It stores nothing, and its tasks are short-lived.
     Sticky,
     /// The root of a normal queue.
@@ -33,18 +33,18 @@ pub enum Role {
 /// One partition of one task queue. The crate documentation lists its invariants.
 #[derive(Debug)]
 pub struct QueueMachine {
-    pub(crate) role: Role,
+    pub(crate) role: PartitionRole,
     pub(crate) settings: Settings,
     pub(crate) draining: bool,
     pub(crate) line: PollerQueue,
     pub(crate) tasks: Tasks,
     /// Tasks whose start failed, keyed by the end of their backoff.
-    pub(crate) aside: BTreeMap<(Timestamp, u64), Entry>,
+    pub(crate) aside: BTreeMap<(Timestamp, u64), TaskEntry>,
     pub(crate) backlog: Backlog,
     pub(crate) queries: Queries,
-    pub(crate) starts: BTreeMap<StartId, Pair>,
+    pub(crate) starts: BTreeMap<StartId, PendingMatch>,
     /// Tasks in flight to their workers.
-    pub(crate) delivering: BTreeMap<StartId, Entry>,
+    pub(crate) delivering: BTreeMap<StartId, TaskEntry>,
     /// The deadline until which a draining partition waits for those deliveries.
     deliver_until: Timestamp,
     pub(crate) forwards: Forwards,
@@ -57,8 +57,8 @@ pub struct QueueMachine {
     /// Limits how often workers are advised to add pollers.
     pub(crate) scaling: Limiter,
     pub(crate) seen: PollerHistory,
-    pub(crate) added: [Meter; LEVELS_MAX],
-    pub(crate) dispatched: [Meter; LEVELS_MAX],
+    pub(crate) added: [RateMeter; LEVELS_MAX],
+    pub(crate) dispatched: [RateMeter; LEVELS_MAX],
     /// The number of tasks in memory whose sender waits for the acknowledgement.
     pub(crate) unacknowledged: usize,
     pub(crate) last_poll: Option<Timestamp>,
@@ -68,7 +68,7 @@ pub struct QueueMachine {
 
 impl QueueMachine {
     /// Creates a newly loaded partition.
-    pub fn new(role: Role, settings: Settings, now: Timestamp) -> Self {
+    pub fn new(role: PartitionRole, settings: Settings, now: Timestamp) -> Self {
         Self {
             role,
             settings,
@@ -76,7 +76,7 @@ impl QueueMachine {
             line: PollerQueue::default(),
             tasks: Tasks::default(),
             aside: BTreeMap::new(),
-            backlog: Backlog::new(role != Role::Sticky),
+            backlog: Backlog::new(role != PartitionRole::Sticky),
             queries: Queries::default(),
             starts: BTreeMap::new(),
             delivering: BTreeMap::new(),
@@ -215,13 +215,13 @@ impl QueueMachine {
     }
 
     /// The tasks that may go next under per-key rate limits, in dispatch order, with their keys.
-    pub(crate) fn candidates(&self) -> impl Iterator<Item = (Place, u64)> {
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = (TaskKey, u64)> {
         let heads = self.tasks.heads(|level| self.backlog.gate(level), crate::settings::LIMITED_TASKS_PASSED_MAX);
         heads.into_iter().filter_map(|place| Some((place, self.tasks.get(place)?.key)))
     }
 
     /// The position of the next task, ignoring rate limits.
-    pub(crate) fn first_task(&self) -> Option<Place> {
+    pub(crate) fn first_task(&self) -> Option<TaskKey> {
         self.tasks.first(|level| self.backlog.gate(level))
     }
 

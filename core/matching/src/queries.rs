@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use perdure_kernel::Timestamp;
 
 use crate::{
-    Output, QueryId, QueryRefusal, QueueMachine, Role,
+    Output, PartitionRole, QueryId, QueryRefusal, QueueMachine,
     settings::{QUERIES_MAX, QUERY_REFUSAL_MARGIN, STICKY_POLLER_WINDOW},
 };
 
 #[derive(Debug, Default)]
 pub(crate) struct Queries {
-    all: BTreeMap<QueryId, Query>,
+    all: BTreeMap<QueryId, PendingQuery>,
     waiting: BTreeSet<QueryId>,
     wakes: BTreeSet<(Timestamp, QueryId)>,
     /// How many wait at the parent partition.
@@ -19,7 +19,7 @@ pub(crate) struct Queries {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Query {
+struct PendingQuery {
     deadline: Timestamp,
     wake: Timestamp,
     forwarded: bool,
@@ -75,7 +75,7 @@ impl QueueMachine {
     pub(crate) fn query_added(&mut self, now: Timestamp, query: QueryId, deadline: Timestamp, out: &mut Vec<Output>) {
         let refusal = if self.draining {
             Some(QueryRefusal::Stopping)
-        } else if self.role == Role::Sticky && !self.polled_within(now, STICKY_POLLER_WINDOW) {
+        } else if self.role == PartitionRole::Sticky && !self.polled_within(now, STICKY_POLLER_WINDOW) {
             Some(QueryRefusal::StickyWorkerUnavailable)
         } else if self.queries.all.len() >= QUERIES_MAX {
             Some(QueryRefusal::Overloaded)
@@ -89,10 +89,10 @@ impl QueueMachine {
         }
         let wake = match self.role {
             // Only the root sees polls from all partitions, so only it can report that there are none.
-            Role::Root => (deadline - QUERY_REFUSAL_MARGIN).max(now),
-            Role::Child | Role::Sticky => deadline,
+            PartitionRole::Root => (deadline - QUERY_REFUSAL_MARGIN).max(now),
+            PartitionRole::Child | PartitionRole::Sticky => deadline,
         };
-        self.queries.all.insert(query, Query { deadline, wake, forwarded: false });
+        self.queries.all.insert(query, PendingQuery { deadline, wake, forwarded: false });
         self.queries.wakes.insert((wake, query));
         self.queries.waiting.insert(query);
     }

@@ -148,7 +148,7 @@ const BUCKETS: usize = 6;
 
 /// Measures events per second over a sliding window of 30 seconds.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Meter {
+pub(crate) struct RateMeter {
     counts: [u32; BUCKETS],
     /// Number of the bucket written last, counted from the epoch.
     bucket: i64,
@@ -156,7 +156,7 @@ pub(crate) struct Meter {
     first: i64,
 }
 
-impl Meter {
+impl RateMeter {
     fn advance(&mut self, now: Timestamp) {
         let bucket = bucket_of(now);
         if self.bucket == 0 {
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn meters_forget_after_half_a_minute() {
-        let mut meter = Meter::default();
+        let mut meter = RateMeter::default();
         for second in 0..30 {
             (0..4).for_each(|_| meter.add(at(second * 1000)));
         }

@@ -2,7 +2,7 @@
 
 use perdure_kernel::Timestamp;
 
-use crate::{QueueMachine, Role, TaskSource, settings::LEVELS_MAX};
+use crate::{PartitionRole, QueueMachine, TaskSource, settings::LEVELS_MAX};
 
 impl QueueMachine {
     /// Returns the suggested change in poller count for a worker whose poll arrived at `arrived` and got a task now;
@@ -26,9 +26,9 @@ impl QueueMachine {
         }
         match self.role {
             // Only the root and a sticky queue see enough of the traffic for the rates to be meaningful.
-            Role::Child => None,
-            Role::Root | Role::Sticky => {
-                let rate = |meters: &[crate::rate::Meter]| meters.iter().map(|meter| meter.rate(now)).sum::<f32>();
+            PartitionRole::Child => None,
+            PartitionRole::Root | PartitionRole::Sticky => {
+                let rate = |meters: &[crate::rate::RateMeter]| meters.iter().map(|meter| meter.rate(now)).sum::<f32>();
                 let ratio = f64::from(rate(&self.added)) / f64::from(rate(&self.dispatched));
                 (ratio > self.settings.scaling_ratio).then_some(1)
             }

@@ -12,9 +12,9 @@ use crate::{AskId, Position, settings::LEVELS_MAX};
 
 /// A task in memory.
 #[derive(Debug)]
-pub(crate) struct Entry {
+pub(crate) struct TaskEntry {
     pub(crate) task: Arc<QueuedTask>,
-    pub(crate) source: Source,
+    pub(crate) source: TaskOrigin,
     /// Index of its priority level; 0 is served first.
     pub(crate) level: usize,
     /// Its order within the level: see [`crate::fairness`].
@@ -31,7 +31,7 @@ pub(crate) struct Entry {
 
 /// Where a task came from, which determines what happens to it if no poller arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Source {
+pub(crate) enum TaskOrigin {
     /// Not acknowledged; goes to the backlog at `spill_at`.
     Added { ask: AskId, order: u64, spill_at: Timestamp },
     /// Not acknowledged; goes back to the child partition at `until`.
@@ -42,7 +42,7 @@ pub(crate) enum Source {
     Backlog { id: i64 },
 }
 
-impl Source {
+impl TaskOrigin {
     /// The request that waits for the acknowledgement, if any.
     pub(crate) fn ask(self) -> Option<AskId> {
         match self {
@@ -52,12 +52,12 @@ impl Source {
     }
 }
 
-impl Entry {
+impl TaskEntry {
     /// True if the task was forwarded by a child partition, which still owns it.
     pub(crate) fn is_guest(&self) -> bool {
         match self.source {
-            Source::FromChild { .. } => true,
-            Source::Added { .. } | Source::Sticky { .. } | Source::Backlog { .. } => false,
+            TaskOrigin::FromChild { .. } => true,
+            TaskOrigin::Added { .. } | TaskOrigin::Sticky { .. } | TaskOrigin::Backlog { .. } => false,
         }
     }
 
@@ -79,9 +79,9 @@ pub(crate) fn level_of(task: &QueuedTask, levels: usize) -> usize {
 }
 
 #[derive(Debug, Default)]
-struct Level {
-    backlog: BTreeMap<(i64, i64), Entry>,
-    fresh: BTreeMap<(i64, u64), Entry>,
+struct TaskLevel {
+    backlog: BTreeMap<(i64, i64), TaskEntry>,
+    fresh: BTreeMap<(i64, u64), TaskEntry>,
     /// The number of `FromChild` tasks, which count towards their own partition's backlog.
     guests: usize,
 }
@@ -89,7 +89,7 @@ struct Level {
 /// Tasks that may be offered to pollers.
 #[derive(Debug, Default)]
 pub(crate) struct Tasks {
-    levels: [Level; LEVELS_MAX],
+    levels: [TaskLevel; LEVELS_MAX],
     loaded: usize,
     fresh: usize,
     guests: usize,
@@ -101,39 +101,39 @@ pub(crate) struct Tasks {
 
 /// The position of a dispatchable task: level, pass, and task id or arrival number.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Place {
+pub(crate) enum TaskKey {
     Backlog(usize, i64, i64),
     Fresh(usize, i64, u64),
 }
 
 /// Limits which of a level's tasks may be dispatched.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Gate {
+pub(crate) struct DispatchLimit {
     /// Tasks with a later pass must wait: earlier ones are not in memory.
     pub(crate) pass_max: i64,
     /// Whether lower priorities must wait too.
     pub(crate) holds_others: bool,
 }
 
-impl Gate {
+impl DispatchLimit {
     pub(crate) const OPEN: Self = Self { pass_max: i64::MAX, holds_others: false };
 }
 
 impl Tasks {
-    pub(crate) fn insert(&mut self, entry: Entry) {
+    pub(crate) fn insert(&mut self, entry: TaskEntry) {
         let (index, pass) = (entry.level, entry.pass);
         let level = &mut self.levels[index];
         let order = match entry.source {
-            Source::Backlog { id } => {
+            TaskOrigin::Backlog { id } => {
                 level.backlog.insert((pass, id), entry);
                 self.loaded += 1;
                 return;
             }
-            Source::Added { order, spill_at, .. } => {
+            TaskOrigin::Added { order, spill_at, .. } => {
                 self.arrivals.insert(order, (spill_at, index, pass));
                 order
             }
-            Source::FromChild { order, until: end, .. } | Source::Sticky { order, expires_at: end, .. } => {
+            TaskOrigin::FromChild { order, until: end, .. } | TaskOrigin::Sticky { order, expires_at: end, .. } => {
                 if end != Timestamp::MAX {
                     self.ends.insert((end, order, index, pass));
                 }
@@ -148,15 +148,15 @@ impl Tasks {
     }
 
     /// The next task to dispatch: by priority, then by pass.
-    pub(crate) fn first(&self, gate: impl Fn(usize) -> Gate) -> Option<Place> {
+    pub(crate) fn first(&self, gate: impl Fn(usize) -> DispatchLimit) -> Option<TaskKey> {
         if self.loaded + self.fresh == 0 {
             return None;
         }
         for (index, level) in self.levels.iter().enumerate() {
             let backlog =
-                level.backlog.first_key_value().map(|((pass, id), _)| (*pass, Place::Backlog(index, *pass, *id)));
+                level.backlog.first_key_value().map(|((pass, id), _)| (*pass, TaskKey::Backlog(index, *pass, *id)));
             let fresh =
-                level.fresh.first_key_value().map(|((pass, order), _)| (*pass, Place::Fresh(index, *pass, *order)));
+                level.fresh.first_key_value().map(|((pass, order), _)| (*pass, TaskKey::Fresh(index, *pass, *order)));
             let first = match (backlog, fresh) {
                 (Some(backlog), Some(fresh)) => Some(if fresh.0 < backlog.0 { fresh } else { backlog }),
                 (first, None) | (None, first) => first,
@@ -173,11 +173,13 @@ impl Tasks {
 
     /// The first `depth` dispatchable tasks of each level, in order. These are the alternatives when the first task is
     /// blocked by its key's rate limit.
-    pub(crate) fn heads(&self, gate: impl Fn(usize) -> Gate, depth: usize) -> Vec<Place> {
+    pub(crate) fn heads(&self, gate: impl Fn(usize) -> DispatchLimit, depth: usize) -> Vec<TaskKey> {
         let mut heads = Vec::new();
         for (index, level) in self.levels.iter().enumerate() {
-            let backlog = level.backlog.keys().take(depth).map(|(pass, id)| (*pass, Place::Backlog(index, *pass, *id)));
-            let fresh = level.fresh.keys().take(depth).map(|(pass, order)| (*pass, Place::Fresh(index, *pass, *order)));
+            let backlog =
+                level.backlog.keys().take(depth).map(|(pass, id)| (*pass, TaskKey::Backlog(index, *pass, *id)));
+            let fresh =
+                level.fresh.keys().take(depth).map(|(pass, order)| (*pass, TaskKey::Fresh(index, *pass, *order)));
             let gate = gate(index);
             let mut open: Vec<_> = backlog.chain(fresh).filter(|(pass, _)| *pass <= gate.pass_max).collect();
             if open.is_empty() && gate.pass_max < i64::MAX && gate.holds_others {
@@ -189,21 +191,21 @@ impl Tasks {
         heads
     }
 
-    pub(crate) fn get(&self, place: Place) -> Option<&Entry> {
+    pub(crate) fn get(&self, place: TaskKey) -> Option<&TaskEntry> {
         match place {
-            Place::Backlog(level, pass, id) => self.levels[level].backlog.get(&(pass, id)),
-            Place::Fresh(level, pass, order) => self.levels[level].fresh.get(&(pass, order)),
+            TaskKey::Backlog(level, pass, id) => self.levels[level].backlog.get(&(pass, id)),
+            TaskKey::Fresh(level, pass, order) => self.levels[level].fresh.get(&(pass, order)),
         }
     }
 
-    pub(crate) fn take(&mut self, place: Place) -> Option<Entry> {
+    pub(crate) fn take(&mut self, place: TaskKey) -> Option<TaskEntry> {
         match place {
-            Place::Backlog(level, pass, id) => {
+            TaskKey::Backlog(level, pass, id) => {
                 let entry = self.levels[level].backlog.remove(&(pass, id))?;
                 self.loaded -= 1;
                 Some(entry)
             }
-            Place::Fresh(index, pass, order) => {
+            TaskKey::Fresh(index, pass, order) => {
                 let level = &mut self.levels[index];
                 let entry = level.fresh.remove(&(pass, order))?;
                 let guest = usize::from(entry.is_guest());
@@ -211,13 +213,14 @@ impl Tasks {
                 self.guests -= guest;
                 self.fresh -= 1;
                 match entry.source {
-                    Source::Added { order, .. } => {
+                    TaskOrigin::Added { order, .. } => {
                         self.arrivals.remove(&order);
                     }
-                    Source::FromChild { order, until: end, .. } | Source::Sticky { order, expires_at: end, .. } => {
+                    TaskOrigin::FromChild { order, until: end, .. }
+                    | TaskOrigin::Sticky { order, expires_at: end, .. } => {
                         self.ends.remove(&(end, order, index, pass));
                     }
-                    Source::Backlog { .. } => {}
+                    TaskOrigin::Backlog { .. } => {}
                 }
                 Some(entry)
             }
@@ -225,9 +228,9 @@ impl Tasks {
     }
 
     /// Takes a `FromChild` or `Sticky` task whose deadline has passed.
-    pub(crate) fn take_ended(&mut self, now: Timestamp) -> Option<Entry> {
+    pub(crate) fn take_ended(&mut self, now: Timestamp) -> Option<TaskEntry> {
         let (end, order, level, pass) = *self.ends.first()?;
-        if end > now { None } else { self.take(Place::Fresh(level, pass, order)) }
+        if end > now { None } else { self.take(TaskKey::Fresh(level, pass, order)) }
     }
 
     /// Arrival number and spill time of the oldest `Added` task.
@@ -236,18 +239,18 @@ impl Tasks {
     }
 
     /// Takes the oldest `Added` task.
-    pub(crate) fn take_oldest_arrival(&mut self) -> Option<Entry> {
+    pub(crate) fn take_oldest_arrival(&mut self) -> Option<TaskEntry> {
         let (order, (_, level, pass)) = self.arrivals.first_key_value()?;
-        let place = Place::Fresh(*level, *pass, *order);
+        let place = TaskKey::Fresh(*level, *pass, *order);
         self.take(place)
     }
 
     /// Takes every task that is not from the backlog, oldest first.
-    pub(crate) fn take_fresh(&mut self) -> Vec<Entry> {
+    pub(crate) fn take_fresh(&mut self) -> Vec<TaskEntry> {
         self.arrivals.clear();
         self.ends.clear();
         (self.fresh, self.guests) = (0, 0);
-        let mut taken: BTreeMap<u64, Entry> = BTreeMap::new();
+        let mut taken: BTreeMap<u64, TaskEntry> = BTreeMap::new();
         for level in &mut self.levels {
             level.guests = 0;
             taken.extend(std::mem::take(&mut level.fresh).into_iter().map(|((_, order), entry)| (order, entry)));
@@ -256,7 +259,7 @@ impl Tasks {
     }
 
     /// True if a loaded backlog task is a duplicate of `entry`.
-    pub(crate) fn has_same(&self, entry: &Entry) -> bool {
+    pub(crate) fn has_same(&self, entry: &TaskEntry) -> bool {
         let what = |task: &QueuedTask| (task.scheduled_event_id, task.attempt, task.stamp);
         self.levels[entry.level]
             .backlog
@@ -304,6 +307,6 @@ impl Tasks {
     pub(crate) fn oldest_of(&self, level: usize) -> Option<Timestamp> {
         let level = &self.levels[level];
         let fresh = level.fresh.values().filter(|entry| !entry.is_guest());
-        level.backlog.values().chain(fresh).map(Entry::created).min()
+        level.backlog.values().chain(fresh).map(TaskEntry::created).min()
     }
 }

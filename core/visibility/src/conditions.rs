@@ -12,12 +12,12 @@ pub struct Condition {
     /// The operator.
     pub comparison: Comparison,
     /// The value to compare with.
-    pub value: Written,
+    pub value: RawValue,
 }
 
 /// A value as it was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Written {
+pub enum RawValue {
     /// A quoted string.
     Text(String),
     /// A number.
@@ -64,8 +64,8 @@ fn condition(left: &Expr, op: &BinaryOperator, right: &Expr) -> Result<Condition
     let Expr::Identifier(name) = left else { return Err(format!("invalid filter name: {left}")) };
     let value = match right {
         Expr::Value(value) => match &value.value {
-            Value::SingleQuotedString(text) | Value::DoubleQuotedString(text) => Written::Text(text.clone()),
-            Value::Number(number, _) => Written::Number(number.clone()),
+            Value::SingleQuotedString(text) | Value::DoubleQuotedString(text) => RawValue::Text(text.clone()),
+            Value::Number(number, _) => RawValue::Number(number.clone()),
             other => return Err(format!("invalid value: {other}")),
         },
         other => return Err(format!("invalid value: {other}")),
@@ -82,12 +82,12 @@ mod tests {
     fn comparisons_are_parsed() {
         let found = conditions("WorkflowId = 'a b' and (CloseTime >= 5 AND (RunId != \"r\"))").unwrap();
         let shown: Vec<_> = found.iter().map(|one| (one.name.as_str(), one.comparison.symbol(), &one.value)).collect();
-        let text = |text: &str| Written::Text(text.to_owned());
+        let text = |text: &str| RawValue::Text(text.to_owned());
         assert_eq!(
             shown,
             [
                 ("WorkflowId", "=", &text("a b")),
-                ("CloseTime", ">=", &Written::Number("5".to_owned())),
+                ("CloseTime", ">=", &RawValue::Number("5".to_owned())),
                 ("RunId", "!=", &text("r"))
             ]
         );

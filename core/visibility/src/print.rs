@@ -13,7 +13,7 @@ impl Display for Query {
         match &self.group_by {
             None => Ok(()),
             Some(GroupBy::ExecutionStatus) => write!(f, "{blank}GROUP BY ExecutionStatus"),
-            Some(GroupBy::Keyword(name)) => write!(f, "{blank}GROUP BY {}", Name(name)),
+            Some(GroupBy::Keyword(name)) => write!(f, "{blank}GROUP BY {}", QuotedName(name)),
         }
     }
 }
@@ -72,7 +72,7 @@ fn listed<T: Display>(f: &mut Formatter<'_>, values: &[T]) -> fmt::Result {
 
 impl Display for Field {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        Name(self.name()).fmt(f)
+        QuotedName(self.name()).fmt(f)
     }
 }
 
@@ -88,9 +88,9 @@ impl Display for Scalar {
 }
 
 /// An identifier in backticks.
-struct Name<'a>(&'a str);
+struct QuotedName<'a>(&'a str);
 
-impl Display for Name<'_> {
+impl Display for QuotedName<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "`{}`", self.0.replace('`', "``"))
     }

@@ -49,7 +49,7 @@ pub(crate) fn parse(text: &str) -> Result<Parsed, QueryError> {
     let dialect = FilterDialect;
     let lower = |count: usize| text.get(..count).map(str::to_ascii_lowercase);
     let is_tail = ["order by", "group by"].into_iter().any(|head| lower(head.len()).as_deref() == Some(head));
-    let source = Source { text, before: STATEMENT + if is_tail || text.is_empty() { 0 } else { WHERE } };
+    let source = SourceMap { text, before: STATEMENT + if is_tail || text.is_empty() { 0 } else { WHERE } };
 
     let (tokens, end) = source.tokens(&dialect);
     let operators = tokens.iter().filter(|token| is_operator(&token.token)).count();
@@ -123,22 +123,22 @@ fn is_operator(token: &Token) -> bool {
 }
 
 /// Maps tokens to the positions that Temporal reports.
-struct Source<'a> {
+struct SourceMap<'a> {
     text: &'a str,
     before: usize,
 }
 
 /// What comes after the last token.
-struct End {
+struct QueryEnd {
     /// True if the input ended. False if an invalid token follows.
     is_whole: bool,
     /// The error to report if the parser expects more input.
     error: String,
 }
 
-impl Source<'_> {
+impl SourceMap<'_> {
     /// Tokenizes up to the end or the first invalid token.
-    fn tokens(&self, dialect: &FilterDialect) -> (Vec<TokenWithSpan>, End) {
+    fn tokens(&self, dialect: &FilterDialect) -> (Vec<TokenWithSpan>, QueryEnd) {
         let mut tokens = Vec::new();
         let tokenized = Tokenizer::new(dialect, self.text).tokenize_with_location_into_buf(&mut tokens);
         tokens.iter_mut().for_each(dialect::adapt);
@@ -146,13 +146,13 @@ impl Source<'_> {
         let end = match (mistake, tokenized) {
             (Some((at, error)), _) => {
                 tokens.truncate(at);
-                End { is_whole: false, error }
+                QueryEnd { is_whole: false, error }
             }
             (None, Err(_)) => {
                 let begin = tokens.last().map_or(0, |token| self.offset(token.span.end));
-                End { is_whole: false, error: self.error_within(begin) }
+                QueryEnd { is_whole: false, error: self.error_within(begin) }
             }
-            (None, Ok(())) => End { is_whole: true, error: self.error_after(self.text.len(), None) },
+            (None, Ok(())) => QueryEnd { is_whole: true, error: self.error_after(self.text.len(), None) },
         };
         (tokens, end)
     }

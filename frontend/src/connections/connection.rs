@@ -24,13 +24,13 @@ use tower::Service;
 use super::{
     drain::{ConnectionGuard, Drain},
     flushes::{Flushes, Unflushed},
-    last_calls::LastCalls,
-    memory_budget::{Held, Metered},
-    sent::Sent,
+    last_calls::PingAckFilter,
+    memory_budget::{Metered, Reservation},
+    sent::TrackedBody,
 };
 use crate::{
     ConnectionSettings,
-    access::{Access, Peer},
+    access::{AccessControl, RemoteClient},
     call, oversize,
 };
 
@@ -53,29 +53,29 @@ const FIRST_CALL_WAIT: Duration = Duration::from_millis(250);
 
 /// State shared by all connections.
 #[derive(Clone)]
-pub(crate) struct Served {
+pub(crate) struct ConnectionContext {
     pub(crate) routes: Routes,
     /// Bytes of requests that may be in memory at a time.
     pub(crate) memory_budget: Permits,
     pub(crate) leaving: Drain,
-    pub(crate) access: Arc<Access>,
+    pub(crate) access: Arc<AccessControl>,
 }
 
 /// Serves a connection until the client closes it or it is drained. Draining sends GOAWAY and answers the calls in
 /// flight. `number` seeds the jitter, so connections opened together do not close together.
 pub(crate) async fn serve<I>(
     io: I,
-    served: Served,
+    served: ConnectionContext,
     settings: ConnectionSettings,
     number: u64,
-    (peer, connection_guard): (Peer, ConnectionGuard),
+    (peer, connection_guard): (RemoteClient, ConnectionGuard),
 ) where
     I: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let _connection_guard = connection_guard;
-    let Served { routes, memory_budget, leaving, access } = served;
+    let ConnectionContext { routes, memory_budget, leaving, access } = served;
     let peer = Arc::new(peer);
-    let (calls, unflushed) = (Arc::new(Calls::new()), Unflushed::default());
+    let (calls, unflushed) = (Arc::new(ConnectionCalls::new()), Unflushed::default());
     let service = {
         let (calls, unflushed) = (Arc::clone(&calls), unflushed.clone());
         service_fn(move |mut request: Request<Incoming>| {
@@ -87,7 +87,7 @@ pub(crate) async fn serve<I>(
         })
     };
     let parting = Arc::<AtomicBool>::default();
-    let io = TokioIo::new(Flushes::new(LastCalls::new(io, Arc::clone(&parting)), unflushed));
+    let io = TokioIo::new(Flushes::new(PingAckFilter::new(io, Arc::clone(&parting)), unflushed));
     let mut connection = pin!(builder(&settings).serve_connection(io, service));
     tokio::select! {
         biased;
@@ -135,13 +135,13 @@ fn spread(time: Duration, number: u64) -> Duration {
 async fn answer(
     mut routes: Routes,
     memory_budget: Permits,
-    (access, peer): (Arc<Access>, Arc<Peer>),
+    (access, peer): (Arc<AccessControl>, Arc<RemoteClient>),
     in_flight: InFlight,
     unflushed: Unflushed,
     request: Request<Incoming>,
-) -> Result<Response<Sent>, Infallible> {
+) -> Result<Response<TrackedBody>, Infallible> {
     let time = request.headers().get(&call::TIMEOUT).and_then(|value| call::timeout(value.to_str().ok()?));
-    let held = Held::new(memory_budget);
+    let held = Reservation::new(memory_budget);
     let request = request.map(|body| Metered::new(body, Arc::clone(&held)));
     let answering = async {
         match access.of_path(request.uri().path(), request.headers(), &peer).await {
@@ -155,19 +155,19 @@ async fn answer(
             .await
             .unwrap_or_else(|_elapsed| Ok(Status::deadline_exceeded("context deadline exceeded").into_http())),
     };
-    response.map(|response| Sent::new(oversize::reword(response), in_flight, held, unflushed))
+    response.map(|response| TrackedBody::new(oversize::reword(response), in_flight, held, unflushed))
 }
 
 /// Calls of one connection.
 #[derive(Debug)]
-pub(super) struct Calls {
+pub(super) struct ConnectionCalls {
     since: Instant,
     in_flight: AtomicU32,
     /// When the last one ended, in milliseconds from `since`; 0 before that.
     quiet_since: AtomicU64,
 }
 
-impl Calls {
+impl ConnectionCalls {
     pub(super) fn new() -> Self {
         Self { since: Instant::now(), in_flight: AtomicU32::new(0), quiet_since: AtomicU64::new(0) }
     }
@@ -206,10 +206,10 @@ impl Calls {
 
 /// Counts a call as in flight until its response is sent.
 #[derive(Debug)]
-pub(super) struct InFlight(Arc<Calls>);
+pub(super) struct InFlight(Arc<ConnectionCalls>);
 
 impl InFlight {
-    pub(super) fn begin(calls: &Arc<Calls>) -> Self {
+    pub(super) fn begin(calls: &Arc<ConnectionCalls>) -> Self {
         calls.in_flight.fetch_add(1, Ordering::Relaxed);
         Self(Arc::clone(calls))
     }

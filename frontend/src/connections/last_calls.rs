@@ -35,7 +35,7 @@ const ACK: u8 = 1;
 const PING_FRAME: usize = HEAD + 8;
 
 /// Wraps a connection to filter its incoming frames.
-pub(super) struct LastCalls<I> {
+pub(super) struct PingAckFilter<I> {
     io: I,
     parting: Arc<AtomicBool>,
     /// Bytes until the next frame header.
@@ -46,7 +46,7 @@ pub(super) struct LastCalls<I> {
     held: Option<(Vec<u8>, Pin<Box<Sleep>>)>,
 }
 
-impl<I> LastCalls<I> {
+impl<I> PingAckFilter<I> {
     /// Delays nothing until `parting` is set.
     pub(super) fn new(io: I, parting: Arc<AtomicBool>) -> Self {
         Self { io, parting, rest: PREFACE, head: Vec::with_capacity(HEAD), held: None }
@@ -90,7 +90,7 @@ impl<I> LastCalls<I> {
     }
 }
 
-impl<I: AsyncRead + Unpin> AsyncRead for LastCalls<I> {
+impl<I: AsyncRead + Unpin> AsyncRead for PingAckFilter<I> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = &mut *self;
         loop {
@@ -121,7 +121,7 @@ impl<I: AsyncRead + Unpin> AsyncRead for LastCalls<I> {
     }
 }
 
-impl<I: AsyncWrite + Unpin> AsyncWrite for LastCalls<I> {
+impl<I: AsyncWrite + Unpin> AsyncWrite for PingAckFilter<I> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.io).poll_write(cx, bytes)
     }
@@ -163,7 +163,7 @@ mod tests {
     /// The output for these pieces, each delivered by a separate read.
     async fn passed(parting: bool, pieces: &[&[u8]]) -> Vec<u8> {
         let (mut client, server) = duplex(1024);
-        let mut server = LastCalls::new(server, Arc::new(AtomicBool::new(parting)));
+        let mut server = PingAckFilter::new(server, Arc::new(AtomicBool::new(parting)));
         let reading = async {
             let mut all = Vec::new();
             let mut part = [0; 1024];

@@ -15,7 +15,7 @@ use perdure_tls::{Refusal, ServerSide, Speaks, Stream};
 use tokio::time::{Instant, sleep};
 
 use super::ConnectionGuard;
-use crate::{Frontend, access::Peer, http::HttpApi};
+use crate::{Frontend, access::RemoteClient, http::HttpApi};
 
 /// Delay before retrying a failed `accept`.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -80,7 +80,7 @@ impl Frontend {
         listener.set_nonblocking(true)?;
         let name = format!("listener {}", listener.local_addr()?);
         let (frontend, system_of_connections) = (self.clone(), system.clone());
-        let socket = Arc::new(Socket { listener, _connection_guard: self.leaving().connection_guard() });
+        let socket = Arc::new(ListenSocket { listener, _connection_guard: self.leaving().connection_guard() });
         system.spawn(Placement::Thread(0), Supervision::new(name, STAGE), move || Acceptor {
             frontend: frontend.clone(),
             system: system_of_connections.clone(),
@@ -95,7 +95,7 @@ impl Frontend {
     }
 }
 
-enum Msg {
+enum ListenerMsg {
     /// The result of `accept`.
     Accepted(io::Result<TcpStream>),
     /// The frontend is draining.
@@ -103,7 +103,7 @@ enum Msg {
 }
 
 /// Outlives restarts of its actor, so no connection is refused during a restart.
-struct Socket {
+struct ListenSocket {
     listener: TcpListener,
     /// Makes the drain wait until the listener is closed, so that late connections are still served.
     _connection_guard: ConnectionGuard,
@@ -113,7 +113,7 @@ struct Socket {
 struct Acceptor {
     frontend: Frontend,
     system: ActorSystem,
-    socket: Arc<Socket>,
+    socket: Arc<ListenSocket>,
     /// The listener, registered with this thread's runtime.
     listener: Option<Rc<tokio::net::TcpListener>>,
     listener_options: ListenerOptions,
@@ -124,7 +124,7 @@ struct Acceptor {
 }
 
 impl Actor for Acceptor {
-    type Msg = Msg;
+    type Msg = ListenerMsg;
     const KIND: &'static str = "frontend";
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
@@ -140,13 +140,13 @@ impl Actor for Acceptor {
         }
     }
 
-    fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
+    fn handle(&mut self, msg: ListenerMsg, ctx: &mut Ctx<Self>) {
         match msg {
-            Msg::Accepted(Ok(stream)) => {
+            ListenerMsg::Accepted(Ok(stream)) => {
                 self.let_in(stream);
                 self.wait(Duration::ZERO, ctx);
             }
-            Msg::Accepted(Err(error)) => {
+            ListenerMsg::Accepted(Err(error)) => {
                 if is_out_of_files(&error) {
                     self.out_of_files.turn_away(&self.socket.listener);
                 } else {
@@ -154,7 +154,7 @@ impl Actor for Acceptor {
                 }
                 self.wait(RETRY_DELAY, ctx);
             }
-            Msg::Closing => {
+            ListenerMsg::Closing => {
                 // Closing the socket would reset the connections in the accept backlog.
                 while let Ok((stream, _)) = self.socket.listener.accept() {
                     self.let_in(stream);
@@ -176,8 +176,8 @@ impl Acceptor {
             }
             tokio::select! {
                 biased;
-                () = leaving.begun() => Msg::Closing,
-                accepted = listener.accept() => Msg::Accepted(accepted.and_then(|(stream, _)| stream.into_std())),
+                () = leaving.begun() => ListenerMsg::Closing,
+                accepted = listener.accept() => ListenerMsg::Accepted(accepted.and_then(|(stream, _)| stream.into_std())),
             }
         };
         ctx.spawn_io(next, |msg| msg);
@@ -213,7 +213,7 @@ async fn welcome(
 ) {
     let visitor = |certificate| if listener_options.trusted { Visitor::trusted() } else { Visitor::new(certificate) };
     let Some(tls) = &listener_options.tls else {
-        return frontend.serve(stream, api, Peer { visitor: visitor(None), address }, connection_guard).await;
+        return frontend.serve(stream, api, RemoteClient { visitor: visitor(None), address }, connection_guard).await;
     };
     let speaks = if api.is_some() { Speaks::Http } else { Speaks::Grpc };
     let last_call = async {
@@ -227,7 +227,7 @@ async fn welcome(
     };
     match accepted {
         Ok(secured) => {
-            let peer = Peer { visitor: visitor(secured.certificate), address };
+            let peer = RemoteClient { visitor: visitor(secured.certificate), address };
             match secured.io {
                 Stream::Plain(io) => frontend.serve(io, api, peer, connection_guard).await,
                 Stream::Tls(io) => frontend.serve(io, api, peer, connection_guard).await,

@@ -23,12 +23,12 @@ const PREFIX: usize = 5;
 
 /// A call's share of the budget, held until its response is sent.
 #[derive(Debug)]
-pub(crate) struct Held {
+pub(crate) struct Reservation {
     memory_budget: Permits,
     permits: Mutex<Vec<PermitMany>>,
 }
 
-impl Held {
+impl Reservation {
     pub(super) fn new(memory_budget: Permits) -> Arc<Self> {
         Arc::new(Self { memory_budget, permits: Mutex::default() })
     }
@@ -57,13 +57,13 @@ fn too_many_requests() -> Status {
 /// decompressing it.
 pub(super) struct Metered {
     body: Incoming,
-    held: Arc<Held>,
-    message: Message,
+    held: Arc<Reservation>,
+    message: MessageProgress,
 }
 
 impl Metered {
-    pub(super) fn new(body: Incoming, held: Arc<Held>) -> Self {
-        Self { body, held, message: Message::default() }
+    pub(super) fn new(body: Incoming, held: Arc<Reservation>) -> Self {
+        Self { body, held, message: MessageProgress::default() }
     }
 }
 
@@ -96,14 +96,14 @@ impl Body for Metered {
 
 /// Tracks how much of a call's single message has arrived.
 #[derive(Debug, Default)]
-struct Message {
+struct MessageProgress {
     prefix: [u8; PREFIX],
     /// The last four bytes: gzip ends with the uncompressed size.
     tail: [u8; 4],
     seen: usize,
 }
 
-impl Message {
+impl MessageProgress {
     /// Consumes data, and returns the sizes that it revealed: the message's, and the uncompressed one.
     fn read(&mut self, data: &[u8]) -> [Option<usize>; 2] {
         let before = self.seen;
@@ -140,7 +140,7 @@ mod tests {
         packed.extend([9, 9, 9, 0x40, 0x42, 0x0f, 0]);
         for (bytes, expected) in [(plain, vec![7]), (packed, vec![7, 1_000_000])] {
             for size in 1..=bytes.len() {
-                let mut message = Message::default();
+                let mut message = MessageProgress::default();
                 let told: Vec<usize> = bytes.chunks(size).flat_map(|data| message.read(data)).flatten().collect();
                 assert_eq!(told, expected, "in pieces of {size}");
             }
@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn small_messages_use_no_budget() {
         let memory_budget = Permits::new("test", SMALL + 1);
-        let held = Held::new(memory_budget.clone());
+        let held = Reservation::new(memory_budget.clone());
         held.take(SMALL).unwrap_or_else(|_| panic!("refused"));
         assert_eq!(memory_budget.in_use(), 0);
         held.take(SMALL + 1).unwrap_or_else(|_| panic!("refused"));

@@ -9,9 +9,9 @@ mod memory_budget;
 mod sent;
 mod web;
 
-pub(crate) use connection::{Served, serve};
+pub(crate) use connection::{ConnectionContext, serve};
 pub(crate) use drain::{ConnectionGuard, Drain};
 pub use listener::ListenerOptions;
-pub(crate) use memory_budget::Held;
+pub(crate) use memory_budget::Reservation;
 pub(crate) use sent::{arrived, hand_over};
 pub(crate) use web::serve as serve_http;

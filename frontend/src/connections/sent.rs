@@ -12,10 +12,10 @@ use hyper::body::{Body, Frame, SizeHint};
 use perdure_runtime::{Delivery, lock};
 use tonic::Status;
 
-use super::{connection::InFlight, flushes::Unflushed, memory_budget::Held};
+use super::{connection::InFlight, flushes::Unflushed, memory_budget::Reservation};
 
 /// A response body. Its call counts as in flight until it is dropped.
-pub(crate) struct Sent {
+pub(crate) struct TrackedBody {
     body: tonic::body::Body,
     /// If the body is dropped unsent, dropping this reports the response as lost.
     delivery: Option<Delivery>,
@@ -23,7 +23,7 @@ pub(crate) struct Sent {
     trailers: Option<Frame<Bytes>>,
     unflushed: Unflushed,
     _in_flight: InFlight,
-    _held: Arc<Held>,
+    _held: Arc<Reservation>,
 }
 
 /// A response extension that carries its `Delivery`.
@@ -45,11 +45,11 @@ pub(crate) fn arrived(extensions: &mut Extensions) {
     }
 }
 
-impl Sent {
+impl TrackedBody {
     pub(super) fn new(
         mut response: Response<tonic::body::Body>,
         in_flight: InFlight,
-        held: Arc<Held>,
+        held: Arc<Reservation>,
         unflushed: Unflushed,
     ) -> Response<Self> {
         let tracker = response.extensions_mut().remove::<DeliveryTracker>();
@@ -58,7 +58,7 @@ impl Sent {
     }
 }
 
-impl Body for Sent {
+impl Body for TrackedBody {
     type Data = Bytes;
     type Error = Status;
 

@@ -14,15 +14,15 @@ use tokio::{
 };
 
 use super::{
-    connection::{Calls, HEADERS_SIZE_MAX, InFlight, Served},
+    connection::{ConnectionCalls, ConnectionContext, HEADERS_SIZE_MAX, InFlight},
     drain::ConnectionGuard,
     flushes::Unflushed,
-    memory_budget::Held,
-    sent::Sent,
+    memory_budget::Reservation,
+    sent::TrackedBody,
 };
 use crate::{
     ConnectionSettings,
-    access::Peer,
+    access::RemoteClient,
     http::{HttpApi, RequestContext},
 };
 
@@ -32,24 +32,25 @@ const STREAMS_MAX: u32 = 1000;
 /// Serves a connection until the client closes it or it is drained, as [`super::serve`] does for gRPC.
 pub(crate) async fn serve<I>(
     io: I,
-    (api, served): (HttpApi, Served),
+    (api, served): (HttpApi, ConnectionContext),
     settings: ConnectionSettings,
     number: u64,
-    (peer, connection_guard): (Peer, ConnectionGuard),
+    (peer, connection_guard): (RemoteClient, ConnectionGuard),
 ) where
     I: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let _connection_guard = connection_guard;
-    let Served { routes, memory_budget, leaving, access: _ } = served;
-    let (peer, calls) = (Arc::new(peer), Arc::new(Calls::new()));
+    let ConnectionContext { routes, memory_budget, leaving, access: _ } = served;
+    let (peer, calls) = (Arc::new(peer), Arc::new(ConnectionCalls::new()));
     let service = {
         let calls = Arc::clone(&calls);
         service_fn(move |request: Request<Incoming>| {
-            let (api, in_flight, held) = (api.clone(), InFlight::begin(&calls), Held::new(memory_budget.clone()));
+            let (api, in_flight, held) =
+                (api.clone(), InFlight::begin(&calls), Reservation::new(memory_budget.clone()));
             let within = RequestContext { services: routes.clone(), held: Arc::clone(&held), peer: Arc::clone(&peer) };
             async move {
                 let response = api.answer(request, within).await;
-                Ok::<_, Infallible>(Sent::new(response, in_flight, held, Unflushed::default()))
+                Ok::<_, Infallible>(TrackedBody::new(response, in_flight, held, Unflushed::default()))
             }
         })
     };

@@ -12,13 +12,13 @@ use hyper::body::{Body, Frame, Incoming, SizeHint};
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use crate::{REQUEST_SIZE_MAX, connections::Held};
+use crate::{REQUEST_SIZE_MAX, connections::Reservation};
 
 /// How long a client may take to send its request.
 const WAIT: Duration = Duration::from_secs(60);
 
 /// Reads a request body. Reserves memory budget for its declared length, or else for the maximum request size.
-pub(super) async fn read(body: Incoming, held: &Held) -> Result<Bytes, Status> {
+pub(super) async fn read(body: Incoming, held: &Reservation) -> Result<Bytes, Status> {
     let length = body.size_hint().exact().map_or(REQUEST_SIZE_MAX, |length| length.try_into().unwrap_or(usize::MAX));
     if length > REQUEST_SIZE_MAX {
         return Err(too_large());
@@ -49,15 +49,15 @@ fn too_large() -> Status {
 }
 
 /// A fully buffered body.
-pub(super) struct Whole(Option<Bytes>);
+pub(super) struct BufferedBody(Option<Bytes>);
 
-impl Whole {
+impl BufferedBody {
     pub(super) fn new(bytes: impl Into<Bytes>) -> Self {
         Self(Some(bytes.into()).filter(|bytes: &Bytes| !bytes.is_empty()))
     }
 }
 
-impl Body for Whole {
+impl Body for BufferedBody {
     type Data = Bytes;
     type Error = Status;
 

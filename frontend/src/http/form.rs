@@ -4,7 +4,7 @@ use http::{HeaderMap, HeaderValue, header};
 
 /// How JSON is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Form {
+pub(super) struct JsonStyle {
     /// Indent the output.
     pub(super) pretty: bool,
     /// Payloads are plain values.
@@ -12,20 +12,20 @@ pub(super) struct Form {
 }
 
 /// The media type of each format.
-const NAMES: [(&str, Form); 4] = [
-    ("application/json", Form::PLAIN),
-    ("application/json+pretty", Form { pretty: true, ..Form::PLAIN }),
-    ("application/json+no-payload-shorthand", Form { shorthand: false, ..Form::PLAIN }),
-    ("application/json+pretty+no-payload-shorthand", Form { pretty: true, shorthand: false }),
+const NAMES: [(&str, JsonStyle); 4] = [
+    ("application/json", JsonStyle::PLAIN),
+    ("application/json+pretty", JsonStyle { pretty: true, ..JsonStyle::PLAIN }),
+    ("application/json+no-payload-shorthand", JsonStyle { shorthand: false, ..JsonStyle::PLAIN }),
+    ("application/json+pretty+no-payload-shorthand", JsonStyle { pretty: true, shorthand: false }),
 ];
 
-impl Form {
+impl JsonStyle {
     /// The default format.
     pub(super) const PLAIN: Self = Self { pretty: false, shorthand: true };
 
     /// The format of a request, from its `Content-Type`.
     pub(super) fn given(headers: &HeaderMap) -> Self {
-        named(headers, &header::CONTENT_TYPE).unwrap_or(Form::PLAIN)
+        named(headers, &header::CONTENT_TYPE).unwrap_or(JsonStyle::PLAIN)
     }
 
     /// The format of the response: from the query, else from `Accept`, else that of the request.
@@ -44,7 +44,7 @@ impl Form {
     }
 }
 
-fn named(headers: &HeaderMap, header: &header::HeaderName) -> Option<Form> {
+fn named(headers: &HeaderMap, header: &header::HeaderName) -> Option<JsonStyle> {
     let given = headers.get_all(header).iter().filter_map(|value| value.to_str().ok());
     let names = given.map(|value| value.split(';').next().unwrap_or_default().trim());
     let form = |name: &str| NAMES.iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, form)| *form);

@@ -4,7 +4,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Request, header};
 use perdure_auth::fits;
 use tonic::Status;
 
-use crate::{access::Peer, client_version::SERVER_VERSION};
+use crate::{access::RemoteClient, client_version::SERVER_VERSION};
 
 /// The default client name.
 const CLIENT: &str = "temporal-server-http";
@@ -72,15 +72,15 @@ pub(super) fn check_host<B>(request: &Request<B>, allowed: &[String]) -> Result<
 
 /// Headers that a configuration passes on: names, or `prefix*`.
 #[derive(Debug, Default)]
-pub(super) struct Forwarded(Vec<String>);
+pub(super) struct ForwardedHeaders(Vec<String>);
 
-impl Forwarded {
+impl ForwardedHeaders {
     pub(super) fn new(names: &[String]) -> Self {
         Self(names.iter().map(|name| name.to_ascii_lowercase()).collect())
     }
 
     /// The metadata of a call with these headers.
-    pub(super) fn metadata(&self, headers: &HeaderMap, peer: &Peer) -> HeaderMap {
+    pub(super) fn metadata(&self, headers: &HeaderMap, peer: &RemoteClient) -> HeaderMap {
         let mut metadata = HeaderMap::with_capacity(headers.len() + 4);
         for (name, value) in headers {
             if PASSED.contains(&name.as_str()) || self.names(name.as_str()) {
@@ -141,8 +141,8 @@ mod tests {
         ] {
             headers.insert(name, HeaderValue::from_static(value));
         }
-        let peer = Peer { address: Some([5, 6, 7, 8].into()), ..Peer::default() };
-        let seen = Forwarded::new(&["X-Mine".to_owned(), "X-Team-*".to_owned()]).metadata(&headers, &peer);
+        let peer = RemoteClient { address: Some([5, 6, 7, 8].into()), ..RemoteClient::default() };
+        let seen = ForwardedHeaders::new(&["X-Mine".to_owned(), "X-Team-*".to_owned()]).metadata(&headers, &peer);
         let seen: BTreeMap<&str, &str> =
             seen.iter().map(|(name, value)| (name.as_str(), value.to_str().unwrap())).collect();
         let expected = [

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, header};
 use hyper::body::Incoming;
 use perdure_json::{
-    Takes,
+    Leniency,
     schema::{MessageId, Schema},
 };
 use prost::Message;
@@ -28,15 +28,15 @@ use tonic::{Code, Extensions, Status, body::Body, client::Grpc, metadata::Metada
 
 use crate::{
     SettingsSource,
-    access::Peer,
+    access::RemoteClient,
     call,
-    connections::{Held, arrived},
+    connections::{Reservation, arrived},
 };
-use form::Form;
-use headers::Forwarded;
-use openapi::Version;
+use form::JsonStyle;
+use headers::ForwardedHeaders;
+use openapi::SpecVersion;
 use perdure_proto::api::codec::Raw;
-use routes::{Found, Route, Routes};
+use routes::{HttpRoute, RouteMatch, Routes};
 
 /// The message type of error responses.
 const STATUS: &str = "google.rpc.Status";
@@ -46,7 +46,7 @@ const STATUS: &str = "google.rpc.Status";
 pub(crate) struct HttpApi(Arc<Parts>);
 
 struct Parts {
-    forwarded: Forwarded,
+    forwarded: ForwardedHeaders,
     settings: SettingsSource,
     tables: OnceLock<Option<Tables>>,
 }
@@ -56,33 +56,33 @@ struct Tables {
     schema: Schema,
     routes: Routes,
     status: MessageId,
-    /// The OpenAPI documents by [`Version`], built on first use.
+    /// The OpenAPI documents by [`SpecVersion`], built on first use.
     documents: [OnceLock<Bytes>; 2],
 }
 
 /// A request's peer, and the services that handle it.
 pub(crate) struct RequestContext {
     pub(crate) services: Services,
-    pub(crate) held: Arc<Held>,
-    pub(crate) peer: Arc<Peer>,
+    pub(crate) held: Arc<Reservation>,
+    pub(crate) peer: Arc<RemoteClient>,
 }
 
 impl HttpApi {
     /// Passes these headers on to services too: names, or `prefix*`.
     pub(crate) fn new(forwarded: &[String], settings: &SettingsSource) -> Self {
-        let (forwarded, settings) = (Forwarded::new(forwarded), Arc::clone(settings));
+        let (forwarded, settings) = (ForwardedHeaders::new(forwarded), Arc::clone(settings));
         Self(Arc::new(Parts { forwarded, settings, tables: OnceLock::new() }))
     }
 
     /// Answers a request.
     pub(crate) async fn answer(&self, request: Request<Incoming>, within: RequestContext) -> Response<Body> {
         let Some(tables) = self.0.tables.get_or_init(Tables::build) else {
-            return respond(StatusCode::INTERNAL_SERVER_ERROR, Form::PLAIN, Vec::new());
+            return respond(StatusCode::INTERNAL_SERVER_ERROR, JsonStyle::PLAIN, Vec::new());
         };
-        let form = Form::asked(request.headers(), request.uri().query().unwrap_or_default());
+        let form = JsonStyle::asked(request.headers(), request.uri().query().unwrap_or_default());
         let host = headers::check_host(&request, &(self.0.settings)().http_allowed_hosts);
         if let Some(version) =
-            Version::at(request.uri().path()).filter(|_| host.is_ok() && request.method() == Method::GET)
+            SpecVersion::at(request.uri().path()).filter(|_| host.is_ok() && request.method() == Method::GET)
         {
             return tables.describe(version);
         }
@@ -107,10 +107,10 @@ impl Tables {
         Some(Self { routes: Routes::new(&schema), status: schema.find(STATUS)?, schema, documents: Default::default() })
     }
 
-    fn describe(&self, version: Version) -> Response<Body> {
+    fn describe(&self, version: SpecVersion) -> Response<Body> {
         let document = self.documents[version as usize]
             .get_or_init(|| openapi::document(&self.schema, self.status, version).into());
-        let mut response = Response::new(Body::new(body::Whole::new(document.clone())));
+        let mut response = Response::new(Body::new(body::BufferedBody::new(document.clone())));
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(version.content_type()));
         response
     }
@@ -120,16 +120,16 @@ impl Tables {
         &self,
         request: Request<Incoming>,
         within: RequestContext,
-        forwarded: &Forwarded,
+        forwarded: &ForwardedHeaders,
     ) -> Result<(MessageId, Bytes), Status> {
         let (head, body) = request.into_parts();
         if headers::is_cross_site(&head.headers) {
             return Err(Status::permission_denied("cross-site browser requests are not allowed"));
         }
         let (route, fields) = match self.routes.find(head.method.as_str(), head.uri.path()) {
-            Found::Route(route, fields) => (route, fields),
-            Found::OtherMethod => return Err(Status::unimplemented("Method Not Allowed")),
-            Found::Nothing => return Err(Status::not_found("Not Found")),
+            RouteMatch::Route(route, fields) => (route, fields),
+            RouteMatch::OtherMethod => return Err(Status::unimplemented("Method Not Allowed")),
+            RouteMatch::Nothing => return Err(Status::not_found("Not Found")),
         };
         let time = match head.headers.get(&call::TIMEOUT).map(|value| value.to_str().unwrap_or_default()) {
             None => None,
@@ -166,13 +166,13 @@ impl Tables {
     /// Builds the protobuf request from the body, then the path, then the query.
     fn request(
         &self,
-        route: &Route,
+        route: &HttpRoute,
         fields: &[(&str, String)],
         query: &str,
         (headers, json): (&HeaderMap, &[u8]),
     ) -> Result<Vec<u8>, String> {
         let mut message = if route.body {
-            let takes = Takes { shorthand: Form::given(headers).shorthand, ..Takes::default() };
+            let takes = Leniency { shorthand: JsonStyle::given(headers).shorthand, ..Leniency::default() };
             perdure_json::read(&self.schema, route.input, takes, json).map_err(|error| error.to_string())?
         } else {
             Vec::new()
@@ -184,14 +184,14 @@ impl Tables {
         Ok(message)
     }
 
-    fn json(&self, message: MessageId, form: Form, bytes: &[u8]) -> Result<Vec<u8>, Status> {
+    fn json(&self, message: MessageId, form: JsonStyle, bytes: &[u8]) -> Result<Vec<u8>, Status> {
         let json = perdure_json::write(&self.schema, message, form.shorthand, bytes);
         let json = json.map_err(|_| Status::internal("the answer cannot be written as JSON"))?;
         Ok(if form.pretty { perdure_json::indent(&json) } else { json })
     }
 
     /// Encodes an error and its details as `google.rpc.Status`.
-    fn refusal(&self, status: &Status, form: Form) -> (StatusCode, Vec<u8>) {
+    fn refusal(&self, status: &Status, form: JsonStyle) -> (StatusCode, Vec<u8>) {
         let short;
         let details = if status.details().is_empty() {
             let (code, message) = (status.code() as i32, status.message().to_owned());
@@ -208,8 +208,8 @@ fn invalid(text: String) -> Status {
     Status::invalid_argument(text)
 }
 
-fn respond(code: StatusCode, form: Form, json: Vec<u8>) -> Response<Body> {
-    let mut response = Response::new(Body::new(body::Whole::new(json)));
+fn respond(code: StatusCode, form: JsonStyle, json: Vec<u8>) -> Response<Body> {
+    let mut response = Response::new(Body::new(body::BufferedBody::new(json)));
     *response.status_mut() = code;
     response.headers_mut().insert(header::CONTENT_TYPE, form.content_type());
     response

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use perdure_json::schema::{Field, Form, Kind, MessageId, Repeats, Schema};
+use perdure_json::schema::{Cardinality, Field, FieldKind, JsonForm, MessageId, Schema};
 use perdure_proto::{HTTP_RULES, HttpRule};
 use serde_json::{Map, Value, json};
 
@@ -11,12 +11,12 @@ const QUERY_DEPTH_MAX: usize = 3;
 
 /// The version of the specification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Version {
+pub(super) enum SpecVersion {
     Swagger2,
     OpenApi3,
 }
 
-impl Version {
+impl SpecVersion {
     /// The document that a path names.
     pub(super) fn at(path: &str) -> Option<Self> {
         match path {
@@ -35,8 +35,8 @@ impl Version {
 }
 
 /// The document, as JSON, which is also YAML. `status` is the message that errors are written as.
-pub(super) fn document(schema: &Schema, status: MessageId, version: Version) -> Vec<u8> {
-    let mut writer = Writer { schema, version, status, seen: BTreeSet::new(), undefined: Vec::new() };
+pub(super) fn document(schema: &Schema, status: MessageId, version: SpecVersion) -> Vec<u8> {
+    let mut writer = SpecWriter { schema, version, status, seen: BTreeSet::new(), undefined: Vec::new() };
     let (mut paths, mut ids) = (json!({}), BTreeSet::new());
     for rule in HTTP_RULES {
         let method = rule.rpc.rsplit('/').next().unwrap_or_default();
@@ -56,27 +56,27 @@ pub(super) fn document(schema: &Schema, status: MessageId, version: Version) -> 
     }
     let info = json!({"title": "Temporal HTTP API, served by Perdure", "version": env!("CARGO_PKG_VERSION")});
     let document = match version {
-        Version::Swagger2 => json!({
+        SpecVersion::Swagger2 => json!({
             "swagger": "2.0", "info": info, "consumes": ["application/json"], "produces": ["application/json"],
             "paths": paths, "definitions": definitions,
         }),
-        Version::OpenApi3 => {
+        SpecVersion::OpenApi3 => {
             json!({"openapi": "3.0.3", "info": info, "paths": paths, "components": {"schemas": definitions}})
         }
     };
     format!("{document:#}\n").into_bytes()
 }
 
-struct Writer<'a> {
+struct SpecWriter<'a> {
     schema: &'a Schema,
-    version: Version,
+    version: SpecVersion,
     status: MessageId,
     /// Messages that something refers to, and those of them that have no definition yet.
     seen: BTreeSet<MessageId>,
     undefined: Vec<MessageId>,
 }
 
-impl Writer<'_> {
+impl SpecWriter<'_> {
     fn operation(&mut self, rule: &HttpRule, id: String) -> Option<Value> {
         let (input, output) = (self.schema.find(rule.input)?, self.schema.find(rule.output)?);
         let in_path: Vec<&str> =
@@ -90,10 +90,10 @@ impl Writer<'_> {
         if rule.body {
             let body = self.message(input);
             match self.version {
-                Version::Swagger2 => {
+                SpecVersion::Swagger2 => {
                     parameters.push(json!({"name": "body", "in": "body", "required": true, "schema": body}))
                 }
-                Version::OpenApi3 => {
+                SpecVersion::OpenApi3 => {
                     operation["requestBody"] =
                         json!({"required": true, "content": {"application/json": {"schema": body}}})
                 }
@@ -116,16 +116,18 @@ impl Writer<'_> {
         let schema = self.schema;
         for field in &schema.message(message).fields {
             let (name, json_name) = (format!("{prefix}{}", field.name), format!("{json_prefix}{}", field.json_name));
-            let nested = if let Kind::Message(id) = field.kind { Some((id, schema.message(id).form)) } else { None };
+            let nested =
+                if let FieldKind::Message(id) = field.kind { Some((id, schema.message(id).form)) } else { None };
             match nested {
-                _ if in_path.contains(&name.as_str()) || field.repeats == Repeats::Map => {}
-                Some((id, Form::Fields))
-                    if field.repeats == Repeats::Once && prefix.matches('.').count() < QUERY_DEPTH_MAX =>
+                _ if in_path.contains(&name.as_str()) || field.repeats == Cardinality::Map => {}
+                Some((id, JsonForm::Fields))
+                    if field.repeats == Cardinality::Once && prefix.matches('.').count() < QUERY_DEPTH_MAX =>
                 {
                     self.query(id, (&format!("{name}."), &format!("{json_name}.")), in_path, out);
                 }
-                Some((_, Form::Fields | Form::Any | Form::Payload | Form::Payloads)) => {}
-                None | Some((_, Form::Timestamp | Form::Duration | Form::FieldMask | Form::Wrapper)) => {
+                Some((_, JsonForm::Fields | JsonForm::Any | JsonForm::Payload | JsonForm::Payloads)) => {}
+                None
+                | Some((_, JsonForm::Timestamp | JsonForm::Duration | JsonForm::FieldMask | JsonForm::Wrapper)) => {
                     let value = self.field(field);
                     out.push(self.parameter(&json_name, "query", value));
                 }
@@ -135,8 +137,8 @@ impl Writer<'_> {
 
     fn parameter(&self, name: &str, place: &str, value: Value) -> Value {
         let mut parameter = match self.version {
-            Version::Swagger2 => value,
-            Version::OpenApi3 => json!({"schema": value}),
+            SpecVersion::Swagger2 => value,
+            SpecVersion::OpenApi3 => json!({"schema": value}),
         };
         if parameter["type"] == "array" {
             parameter["collectionFormat"] = "multi".into();
@@ -150,8 +152,8 @@ impl Writer<'_> {
     fn response(&mut self, description: &str, message: MessageId) -> Value {
         let schema = self.message(message);
         match self.version {
-            Version::Swagger2 => json!({"description": description, "schema": schema}),
-            Version::OpenApi3 => {
+            SpecVersion::Swagger2 => json!({"description": description, "schema": schema}),
+            SpecVersion::OpenApi3 => {
                 json!({"description": description, "content": {"application/json": {"schema": schema}}})
             }
         }
@@ -159,11 +161,11 @@ impl Writer<'_> {
 
     fn field(&mut self, field: &Field) -> Value {
         match (field.repeats, field.kind) {
-            (Repeats::Once, kind) => self.value(kind),
-            (Repeats::Map, Kind::Message(entry)) => {
+            (Cardinality::Once, kind) => self.value(kind),
+            (Cardinality::Map, FieldKind::Message(entry)) => {
                 json!({"type": "object", "additionalProperties": self.numbered(entry, 2)})
             }
-            (Repeats::List | Repeats::Map, kind) => json!({"type": "array", "items": self.value(kind)}),
+            (Cardinality::List | Cardinality::Map, kind) => json!({"type": "array", "items": self.value(kind)}),
         }
     }
 
@@ -172,44 +174,44 @@ impl Writer<'_> {
         self.schema.message(message).numbered(number).map_or_else(|| json!({}), |field| self.value(field.kind))
     }
 
-    fn value(&mut self, kind: Kind) -> Value {
+    fn value(&mut self, kind: FieldKind) -> Value {
         let typed = |name: &str, format: &str| json!({"type": name, "format": format});
         match kind {
-            Kind::Bool => json!({"type": "boolean"}),
-            Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => typed("integer", "int32"),
-            Kind::Uint32 | Kind::Fixed32 => typed("integer", "int64"),
-            Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 => typed("string", "int64"),
-            Kind::Uint64 | Kind::Fixed64 => typed("string", "uint64"),
-            Kind::Float => typed("number", "float"),
-            Kind::Double => typed("number", "double"),
-            Kind::Text => json!({"type": "string"}),
-            Kind::Bytes => typed("string", "byte"),
-            Kind::Enum(id) => {
+            FieldKind::Bool => json!({"type": "boolean"}),
+            FieldKind::Int32 | FieldKind::Sint32 | FieldKind::Sfixed32 => typed("integer", "int32"),
+            FieldKind::Uint32 | FieldKind::Fixed32 => typed("integer", "int64"),
+            FieldKind::Int64 | FieldKind::Sint64 | FieldKind::Sfixed64 => typed("string", "int64"),
+            FieldKind::Uint64 | FieldKind::Fixed64 => typed("string", "uint64"),
+            FieldKind::Float => typed("number", "float"),
+            FieldKind::Double => typed("number", "double"),
+            FieldKind::Text => json!({"type": "string"}),
+            FieldKind::Bytes => typed("string", "byte"),
+            FieldKind::Enum(id) => {
                 let names: Vec<&str> = self.schema.enumeration(id).values.iter().map(|(_, name)| &**name).collect();
                 json!({"type": "string", "enum": names})
             }
-            Kind::Message(id) => self.message(id),
+            FieldKind::Message(id) => self.message(id),
         }
     }
 
     fn message(&mut self, id: MessageId) -> Value {
         let message = self.schema.message(id);
         match message.form {
-            Form::Timestamp => json!({"type": "string", "format": "date-time"}),
-            Form::Duration | Form::FieldMask => json!({"type": "string"}),
-            Form::Wrapper => self.numbered(id, 1),
-            Form::Any => {
+            JsonForm::Timestamp => json!({"type": "string", "format": "date-time"}),
+            JsonForm::Duration | JsonForm::FieldMask => json!({"type": "string"}),
+            JsonForm::Wrapper => self.numbered(id, 1),
+            JsonForm::Any => {
                 json!({"type": "object", "properties": {"@type": {"type": "string"}}, "additionalProperties": true})
             }
             // With the payload shorthand, any JSON value.
-            Form::Payload | Form::Payloads => json!({}),
-            Form::Fields => {
+            JsonForm::Payload | JsonForm::Payloads => json!({}),
+            JsonForm::Fields => {
                 if self.seen.insert(id) {
                     self.undefined.push(id);
                 }
                 let section = match self.version {
-                    Version::Swagger2 => "definitions",
-                    Version::OpenApi3 => "components/schemas",
+                    SpecVersion::Swagger2 => "definitions",
+                    SpecVersion::OpenApi3 => "components/schemas",
                 };
                 json!({"$ref": format!("#/{section}/{}", message.name)})
             }

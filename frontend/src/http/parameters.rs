@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use perdure_json::{
-    scalars::{self, Given},
-    schema::{Field, Form, Kind, MessageId, Repeats, Schema},
+    scalars::{self, InputValue},
+    schema::{Cardinality, Field, FieldKind, JsonForm, MessageId, Schema},
 };
 
-use super::routes::Route;
+use super::routes::HttpRoute;
 
 /// A field path and its values.
 pub(super) struct Parameter<'a> {
@@ -26,7 +26,7 @@ fn parse(query: &str) -> Option<Vec<(String, String)>> {
 }
 
 /// Adds query parameters to a request. Fields from the path take precedence.
-pub(super) fn put_query(schema: &Schema, route: &Route, query: &str, out: &mut Vec<u8>) -> Result<(), String> {
+pub(super) fn put_query(schema: &Schema, route: &HttpRoute, query: &str, out: &mut Vec<u8>) -> Result<(), String> {
     let given = parse(query).ok_or_else(|| format!("invalid escape in {query:?}"))?;
     let mut together: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     given.iter().for_each(|(name, value)| together.entry(name).or_default().push(value));
@@ -71,7 +71,7 @@ pub(super) fn put(
     if rest.is_empty() {
         return values(schema, field, parameter.values, out);
     }
-    let (Kind::Message(inner), Repeats::Once) = (field.kind, field.repeats) else {
+    let (FieldKind::Message(inner), Cardinality::Once) = (field.kind, field.repeats) else {
         return Err(format!("invalid path: {:?} is not a message", field.name));
     };
     let mut content = Vec::new();
@@ -83,10 +83,10 @@ pub(super) fn put(
 }
 
 fn values(schema: &Schema, field: &Field, values: &[&str], out: &mut Vec<u8>) -> Result<(), String> {
-    if field.repeats == Repeats::Map {
+    if field.repeats == Cardinality::Map {
         return Err(format!("field {:?} is not taken as a parameter", field.name));
     }
-    if field.repeats == Repeats::Once && values.len() > 1 {
+    if field.repeats == Cardinality::Once && values.len() > 1 {
         return Err(format!("too many values for field {:?}: {}", field.name, values.join(", ")));
     }
     values.iter().try_for_each(|text| {
@@ -100,9 +100,9 @@ fn values(schema: &Schema, field: &Field, values: &[&str], out: &mut Vec<u8>) ->
 
 fn value(schema: &Schema, field: &Field, text: &str, out: &mut Vec<u8>) -> Result<(), String> {
     let given = match field.kind {
-        Kind::Message(message) => {
+        FieldKind::Message(message) => {
             let described = schema.message(message);
-            if !matches!(described.form, Form::Timestamp | Form::Duration | Form::FieldMask) {
+            if !matches!(described.form, JsonForm::Timestamp | JsonForm::Duration | JsonForm::FieldMask) {
                 return Err(format!("unsupported message type: {:?}", described.name));
             }
             let mut content = Vec::new();
@@ -111,17 +111,17 @@ fn value(schema: &Schema, field: &Field, text: &str, out: &mut Vec<u8>) -> Resul
             return Ok(());
         }
         // By full name or number, as in Temporal.
-        Kind::Enum(id) => {
+        FieldKind::Enum(id) => {
             let values = &schema.enumeration(id).values;
             let found = values.iter().find(|(number, name)| **name == *text || text.parse() == Ok(*number));
-            Given::Integer(found.ok_or_else(|| invalid(text))?.0.into())
+            InputValue::Integer(found.ok_or_else(|| invalid(text))?.0.into())
         }
-        Kind::Bool => Given::Bool(match text {
+        FieldKind::Bool => InputValue::Bool(match text {
             "1" | "t" | "T" | "true" | "TRUE" | "True" => true,
             "0" | "f" | "F" | "false" | "FALSE" | "False" => false,
             _ => return Err(invalid(text)),
         }),
-        _ => Given::Text(text),
+        _ => InputValue::Text(text),
     };
     scalars::put(schema, field.kind, field.number, given, out).ok_or_else(|| invalid(text))
 }

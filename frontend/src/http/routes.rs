@@ -8,11 +8,11 @@ use super::parameters::{Parameter, put, unescape};
 
 /// All routes.
 #[derive(Debug)]
-pub(super) struct Routes(Vec<Route>);
+pub(super) struct Routes(Vec<HttpRoute>);
 
 /// A path, and the RPC that it stands for.
 #[derive(Debug)]
-pub(super) struct Route {
+pub(super) struct HttpRoute {
     pub(super) rpc: PathAndQuery,
     pub(super) verb: &'static str,
     pub(super) input: MessageId,
@@ -31,9 +31,9 @@ enum Segment {
 
 /// The result of a route lookup.
 #[derive(Debug)]
-pub(super) enum Found<'r> {
+pub(super) enum RouteMatch<'r> {
     /// This RPC, with the fields that the path gives.
-    Route(&'r Route, Vec<(&'static str, String)>),
+    Route(&'r HttpRoute, Vec<(&'static str, String)>),
     /// The path exists, but not for this HTTP method.
     OtherMethod,
     /// No route matches.
@@ -43,7 +43,7 @@ pub(super) enum Found<'r> {
 impl Routes {
     pub(super) fn new(schema: &Schema) -> Self {
         let route = |rule: &HttpRule| {
-            Some(Route {
+            Some(HttpRoute {
                 rpc: PathAndQuery::from_static(rule.rpc),
                 verb: rule.verb,
                 input: schema.find(rule.input)?,
@@ -56,23 +56,23 @@ impl Routes {
     }
 
     /// Finds the route of a path. Segments are unescaped one by one, so an id may contain a slash (`%2F`).
-    pub(super) fn find(&self, verb: &str, path: &str) -> Found<'_> {
+    pub(super) fn find(&self, verb: &str, path: &str) -> RouteMatch<'_> {
         let segments: Option<Vec<String>> = path.split('/').skip(1).map(|segment| unescape(segment, false)).collect();
-        let Some(segments) = segments else { return Found::Nothing };
+        let Some(segments) = segments else { return RouteMatch::Nothing };
         let mut other = false;
         for route in &self.0 {
             if let Some(fields) = route.matches(&segments) {
                 if route.verb == verb {
-                    return Found::Route(route, fields);
+                    return RouteMatch::Route(route, fields);
                 }
                 other = true;
             }
         }
-        if other { Found::OtherMethod } else { Found::Nothing }
+        if other { RouteMatch::OtherMethod } else { RouteMatch::Nothing }
     }
 }
 
-impl Route {
+impl HttpRoute {
     fn matches(&self, given: &[String]) -> Option<Vec<(&'static str, String)>> {
         if self.segments.len() != given.len() {
             return None;

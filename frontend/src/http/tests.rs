@@ -5,14 +5,14 @@
 use std::collections::BTreeSet;
 
 use perdure_json::{
-    schema::{Repeats, Schema},
+    schema::{Cardinality, Schema},
     write,
 };
 use perdure_proto::{HTTP_RULES, RPCS};
 
 use super::{
     parameters,
-    routes::{Found, Routes},
+    routes::{RouteMatch, Routes},
 };
 
 #[test]
@@ -22,14 +22,14 @@ fn every_path_leads_to_its_rpc() {
     for rule in HTTP_RULES {
         let path: Vec<&str> =
             rule.path.split('/').map(|segment| if segment.starts_with('{') { "a%2Fb%20+" } else { segment }).collect();
-        let Found::Route(route, fields) = routes.find(rule.verb, &path.join("/")) else { panic!("{rule:?}") };
+        let RouteMatch::Route(route, fields) = routes.find(rule.verb, &path.join("/")) else { panic!("{rule:?}") };
         assert_eq!((route.rpc.path(), route.body), (rule.rpc, rule.body), "{}", rule.path);
         let mut message = Vec::new();
         route.put(&schema, &fields, &mut message).unwrap();
         let json = String::from_utf8(write(&schema, route.input, false, &message).unwrap()).unwrap();
         assert_eq!(json.matches("\"a/b +\"").count(), rule.path.matches('{').count(), "{rule:?}: {json}");
         // Query parameters can express every field of a request that has no body.
-        let maps = schema.message(route.input).fields.iter().any(|field| field.repeats == Repeats::Map);
+        let maps = schema.message(route.input).fields.iter().any(|field| field.repeats == Cardinality::Map);
         assert!(route.body || !maps, "{rule:?}");
     }
     let served: BTreeSet<&str> = HTTP_RULES.iter().map(|rule| rule.rpc).collect();

@@ -1,6 +1,6 @@
 //! Validates batch operations. A request that every target would reject is rejected at the start.
 
-use perdure_execution::batch::{Kind, ResetPoint};
+use perdure_execution::batch::{OperationKind, ResetPoint};
 use perdure_kernel::{Limits, ServiceError, ServiceResult};
 use perdure_proto::api::{
     batch::{
@@ -47,7 +47,8 @@ fn targets(request: &StartBatchOperationRequest, operation: &Operation) -> Servi
     for execution in &request.executions {
         ids::workflow_and_run(&execution.workflow_id, &execution.run_id)?;
     }
-    let wanted = if Kind::of(operation).is_of_activities() { ExecutionType::Activity } else { ExecutionType::Workflow };
+    let wanted =
+        if OperationKind::of(operation).is_of_activities() { ExecutionType::Activity } else { ExecutionType::Workflow };
     for (index, execution) in request.target_executions.iter().enumerate() {
         let given = execution.r#type();
         // An unspecified type defaults to the one that the operation requires.

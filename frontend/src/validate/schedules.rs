@@ -13,7 +13,7 @@ use prost::Message;
 
 use super::{
     ids, invalid,
-    start::{self, Rules},
+    start::{self, StartContext},
 };
 
 /// Length of Temporal's schedule id prefix, which counts against the id limit.
@@ -26,7 +26,7 @@ const SUFFIX: &str = "-2006-01-02T15:04:05Z";
 const NOTES_MAX: usize = 1000;
 
 /// Validates a create request, and converts its spec to the canonical form.
-pub(crate) fn create(request: &mut ws::CreateScheduleRequest, rules: &Rules<'_>) -> ServiceResult<()> {
+pub(crate) fn create(request: &mut ws::CreateScheduleRequest, rules: &StartContext<'_>) -> ServiceResult<()> {
     let limits = &rules.namespace.limits;
     let (length, max) = (request.schedule_id.len() + ID_OVERHEAD, limits.id_length_max);
     if length > max {
@@ -45,7 +45,7 @@ pub(crate) fn create(request: &mut ws::CreateScheduleRequest, rules: &Rules<'_>)
 }
 
 /// Checks a change.
-pub(crate) fn update(request: &mut ws::UpdateScheduleRequest, rules: &Rules<'_>) -> ServiceResult<()> {
+pub(crate) fn update(request: &mut ws::UpdateScheduleRequest, rules: &StartContext<'_>) -> ServiceResult<()> {
     let limits = &rules.namespace.limits;
     ids::request_id(&request.request_id, limits)?;
     schedule(request.schedule.get_or_insert_default(), rules)?;
@@ -54,7 +54,7 @@ pub(crate) fn update(request: &mut ws::UpdateScheduleRequest, rules: &Rules<'_>)
 }
 
 /// Checks a patch.
-pub(crate) fn patch(request: &mut ws::PatchScheduleRequest, rules: &Rules<'_>) -> ServiceResult<()> {
+pub(crate) fn patch(request: &mut ws::PatchScheduleRequest, rules: &StartContext<'_>) -> ServiceResult<()> {
     let Some(patch) = &mut request.patch else { return Err(invalid("Patch is not set on request.")) };
     let limits = &rules.namespace.limits;
     ids::request_id(&request.request_id, limits)?;
@@ -72,7 +72,7 @@ fn notes(patch: &SchedulePatch) -> ServiceResult<()> {
     Ok(())
 }
 
-fn schedule(schedule: &mut Schedule, rules: &Rules<'_>) -> ServiceResult<()> {
+fn schedule(schedule: &mut Schedule, rules: &StartContext<'_>) -> ServiceResult<()> {
     let spec = canonical(schedule.spec.take().unwrap_or_default());
     schedule.spec = Some(spec.map_err(|problem| invalid(format!("Invalid schedule spec: {problem}")))?);
     let action = schedule.action.as_mut().and_then(|action| action.action.as_mut());
@@ -83,7 +83,7 @@ fn schedule(schedule: &mut Schedule, rules: &Rules<'_>) -> ServiceResult<()> {
 }
 
 /// Checks the workflow that a schedule is to start as if it were started now.
-fn start_workflow(workflow: &mut NewWorkflowExecutionInfo, rules: &Rules<'_>) -> ServiceResult<()> {
+fn start_workflow(workflow: &mut NewWorkflowExecutionInfo, rules: &StartContext<'_>) -> ServiceResult<()> {
     if !workflow.cron_schedule.is_empty() {
         return Err(invalid("Scheduled workflow must not contain CronSchedule"));
     }
@@ -114,7 +114,7 @@ fn start_workflow(workflow: &mut NewWorkflowExecutionInfo, rules: &Rules<'_>) ->
     Ok(())
 }
 
-fn attributes(attributes: Option<&SearchAttributes>, rules: &Rules<'_>) -> ServiceResult<()> {
+fn attributes(attributes: Option<&SearchAttributes>, rules: &StartContext<'_>) -> ServiceResult<()> {
     perdure_kernel::search_attributes::check(attributes, rules.namespace)
 }
 

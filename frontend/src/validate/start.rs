@@ -13,7 +13,7 @@ use perdure_proto::{
 use super::{blobs, callbacks, durations, ids, invalid, links, priorities, task_queues, time_skipping};
 
 /// The context that validation needs besides the request.
-pub(crate) struct Rules<'a> {
+pub(crate) struct StartContext<'a> {
     /// The namespace the workflow starts in.
     pub(crate) namespace: &'a Namespace,
     /// The present instant.
@@ -23,7 +23,7 @@ pub(crate) struct Rules<'a> {
 }
 
 /// Checks a start and fills in its defaults.
-pub(crate) fn start(request: &mut ws::StartWorkflowExecutionRequest, rules: &Rules<'_>) -> ServiceResult<()> {
+pub(crate) fn start(request: &mut ws::StartWorkflowExecutionRequest, rules: &StartContext<'_>) -> ServiceResult<()> {
     let limits = &rules.namespace.limits;
     fill_policies(&mut request.workflow_id_reuse_policy, &mut request.workflow_id_conflict_policy, Conflict::Fail);
     ids::new_workflow_id(&request.workflow_id, limits)?;
@@ -66,7 +66,7 @@ pub(crate) fn start(request: &mut ws::StartWorkflowExecutionRequest, rules: &Rul
 /// Checks a signal that may start a workflow, and fills in its defaults.
 pub(crate) fn signal_with_start(
     request: &mut ws::SignalWithStartWorkflowExecutionRequest,
-    rules: &Rules<'_>,
+    rules: &StartContext<'_>,
 ) -> ServiceResult<()> {
     let limits = &rules.namespace.limits;
     cron(&request.cron_schedule, rules)?;
@@ -164,7 +164,7 @@ fn start_delay(cron: &str, delay: Option<&mut Duration>, limits: &Limits) -> Ser
         .map_err(|cause| invalid(format!("An invalid WorkflowStartDelaySeconds is set on request. cause: {cause}")))
 }
 
-fn cron(schedule: &str, rules: &Rules<'_>) -> ServiceResult<()> {
+fn cron(schedule: &str, rules: &StartContext<'_>) -> ServiceResult<()> {
     CronSchedule::for_workflow(schedule, rules.now)?;
     Ok(())
 }

@@ -14,7 +14,7 @@ const WORKER_CONTROLLER: &str = "temporal-sys-worker-controller-per-ns-tq";
 
 /// Which names are accepted.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Names {
+pub(crate) enum AllowedNames {
     /// Names of whole queues.
     Queues,
     /// Names of their partitions too.
@@ -24,7 +24,7 @@ pub(crate) enum Names {
 /// Checks a queue that is polled or described, and fills in its kind.
 pub(crate) fn normalize<'a>(
     queue: Option<&'a mut TaskQueue>,
-    names: Names,
+    names: AllowedNames,
     limits: &Limits,
 ) -> ServiceResult<&'a TaskQueue> {
     let queue = queue.ok_or_else(|| invalid("taskQueue is not set"))?;
@@ -36,14 +36,14 @@ pub(crate) fn normalize<'a>(
     }
     check_name(&queue.name, names, limits)?;
     if is_sticky(queue) && !queue.normal_name.is_empty() {
-        check_name(&queue.normal_name, Names::Partitions, limits)?;
+        check_name(&queue.normal_name, AllowedNames::Partitions, limits)?;
     }
     Ok(queue)
 }
 
 /// Checks the queue that a user gives a workflow.
 pub(crate) fn normalize_user_defined(queue: Option<&mut TaskQueue>, limits: &Limits) -> ServiceResult<()> {
-    let queue = normalize(queue, Names::Queues, limits)?;
+    let queue = normalize(queue, AllowedNames::Queues, limits)?;
     if queue.name.starts_with(PER_NAMESPACE_PREFIX) || queue.name == WORKER_CONTROLLER {
         return Err(invalid(format!("cannot use internal per-namespace task queue:{}", queue.name)));
     }
@@ -55,11 +55,11 @@ pub(crate) fn is_sticky(queue: &TaskQueue) -> bool {
     queue.kind == i32::from(TaskQueueKind::Sticky)
 }
 
-fn check_name(name: &str, names: Names, limits: &Limits) -> ServiceResult<()> {
+fn check_name(name: &str, names: AllowedNames, limits: &Limits) -> ServiceResult<()> {
     if name.len() > limits.id_length_max {
         return Err(invalid("taskQueue length exceeds limit"));
     }
-    if names == Names::Queues && name.starts_with(PARTITION_PREFIX) {
+    if names == AllowedNames::Queues && name.starts_with(PARTITION_PREFIX) {
         return Err(invalid(format!("task queue name cannot start with reserved prefix {PARTITION_PREFIX}")));
     }
     Ok(())
@@ -89,8 +89,8 @@ mod tests {
     fn sticky_queues_may_name_a_partition_as_their_normal_queue() {
         let mut queue =
             TaskQueue { name: "host:1".into(), kind: TaskQueueKind::Sticky.into(), normal_name: "/_sys/x/1".into() };
-        assert!(normalize(Some(&mut queue), Names::Queues, &Limits::default()).is_ok());
+        assert!(normalize(Some(&mut queue), AllowedNames::Queues, &Limits::default()).is_ok());
         queue.normal_name = "x".repeat(1001);
-        assert!(normalize(Some(&mut queue), Names::Queues, &Limits::default()).is_err());
+        assert!(normalize(Some(&mut queue), AllowedNames::Queues, &Limits::default()).is_err());
     }
 }

@@ -1,6 +1,6 @@
 //! RPCs on batch operations.
 
-use perdure_execution::batch::{DIVISION, Input, Kind, Reply, info};
+use perdure_execution::batch::{DIVISION, Input, OperationKind, Reply, info};
 use perdure_kernel::{BusinessKey, ErrorKind, ServiceError, ServiceResult, visibility::NAMESPACE_DIVISION};
 use perdure_proto::{
     api::{
@@ -29,7 +29,7 @@ pub(super) async fn start_batch_operation(
         return Err(ServiceError::new(ErrorKind::PermissionDenied, text));
     }
     let operation = check::start(&mut request, call.limits())?;
-    let is_of_activities = Kind::of(operation).is_of_activities();
+    let is_of_activities = OperationKind::of(operation).is_of_activities();
     if is_of_activities && !(call.limits().activity_batches && call.limits().standalone_activities) {
         let name = check::operation_name(operation);
         return Err(invalid(format!("The operation type {name} is not supported for this namespace")));

@@ -4,7 +4,7 @@ use perdure_kernel::ServiceResult;
 use perdure_proto::api::workflowservice as ws;
 
 use crate::{
-    access::{Pass, unauthorized},
+    access::{Authorized, unauthorized},
     call::{Call, Shared},
 };
 
@@ -43,7 +43,7 @@ pub(super) async fn list_namespaces(
             }
         }
         let last = page.next_page_token.is_empty();
-        if !readable.is_empty() || (last && matches!(call.pass, Pass::Everything)) {
+        if !readable.is_empty() || (last && matches!(call.pass, Authorized::Everything)) {
             page.namespaces = readable;
             return Ok(page);
         }

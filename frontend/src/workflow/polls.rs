@@ -10,10 +10,10 @@ use crate::{
     call::{Call, Shared},
     validate::{
         ids, invalid, polls,
-        task_queues::{self, Names},
+        task_queues::{self, AllowedNames},
         versioning,
     },
-    waits::Task,
+    waits::PolledTask,
 };
 
 /// How long a poll for Nexus tasks is held, and how long before its deadline it is answered.
@@ -24,7 +24,7 @@ pub(super) async fn poll_workflow_task_queue(
     shared: &Shared,
     call: Call<()>,
     mut request: ws::PollWorkflowTaskQueueRequest,
-) -> ServiceResult<Task<ws::PollWorkflowTaskQueueResponse>> {
+) -> ServiceResult<PolledTask<ws::PollWorkflowTaskQueueResponse>> {
     polls::deadline(call.caller.deadline, call.now)?;
     ids::identity(&request.identity, call.limits())?;
     #[expect(deprecated, reason = "older workers still send it")]
@@ -37,7 +37,7 @@ pub(super) async fn poll_workflow_task_queue(
         call.limits(),
     )?;
     versioning::unversioned(request.deployment_options.as_ref())?;
-    let queue = task_queues::normalize(request.task_queue.as_mut(), Names::Queues, call.limits())?;
+    let queue = task_queues::normalize(request.task_queue.as_mut(), AllowedNames::Queues, call.limits())?;
     let queue = workflow_queue(call.namespace_id(), queue);
     polls::binary(checksum, &call.caller.namespace)?;
     let poll = Poll { queue: queue.clone(), request: Arc::new(request) };
@@ -52,9 +52,9 @@ pub(super) async fn poll_activity_task_queue(
     shared: &Shared,
     call: Call<()>,
     mut request: ws::PollActivityTaskQueueRequest,
-) -> ServiceResult<Task<ws::PollActivityTaskQueueResponse>> {
+) -> ServiceResult<PolledTask<ws::PollActivityTaskQueueResponse>> {
     polls::deadline(call.caller.deadline, call.now)?;
-    let queue = task_queues::normalize(request.task_queue.as_mut(), Names::Queues, call.limits())?;
+    let queue = task_queues::normalize(request.task_queue.as_mut(), AllowedNames::Queues, call.limits())?;
     if task_queues::is_sticky(queue) {
         return Err(invalid("sticky task queues hold workflow tasks only"));
     }
@@ -82,7 +82,7 @@ pub(super) async fn poll_nexus_task_queue(
     mut request: ws::PollNexusTaskQueueRequest,
 ) -> ServiceResult<ws::PollNexusTaskQueueResponse> {
     polls::deadline(call.caller.deadline, call.now)?;
-    task_queues::normalize(request.task_queue.as_mut(), Names::Queues, call.limits())?;
+    task_queues::normalize(request.task_queue.as_mut(), AllowedNames::Queues, call.limits())?;
     ids::identity(&request.identity, call.limits())?;
     let left = call.caller.deadline.map_or(NEXUS_POLL, |at| at.since(call.now).saturating_sub(NEXUS_POLL_MARGIN));
     let held = async {

@@ -15,10 +15,10 @@ use crate::{call::Shared, service::service};
 
 /// The service's server side.
 #[derive(Clone)]
-pub(crate) struct Workflow(pub(crate) Arc<Shared>);
+pub(crate) struct WorkflowHandler(pub(crate) Arc<Shared>);
 
 service! {
-    impl WorkflowService for Workflow in "temporal.api.workflowservice.v1" {
+    impl WorkflowService for WorkflowHandler in "temporal.api.workflowservice.v1" {
         served {
             RegisterNamespace: register_namespace(ws::RegisterNamespaceRequest) -> ws::RegisterNamespaceResponse = namespaces::register_namespace;
             DescribeNamespace: describe_namespace(ws::DescribeNamespaceRequest) -> ws::DescribeNamespaceResponse = namespaces::describe_namespace;

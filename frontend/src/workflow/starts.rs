@@ -6,7 +6,7 @@ use perdure_rpc::Address;
 
 use crate::{
     call::{Call, Shared},
-    validate::start::{self, Rules},
+    validate::start::{self, StartContext},
 };
 
 pub(super) async fn start_workflow_execution(
@@ -35,6 +35,6 @@ pub(super) async fn signal_with_start_workflow_execution(
     shared.history.ask(to, call.caller, request, call.permit).await
 }
 
-pub(super) fn rules<'a>(call: &'a Call<()>, fresh_id: &'a dyn Fn() -> String) -> Rules<'a> {
-    Rules { namespace: &call.caller.namespace, now: call.now, fresh_id }
+pub(super) fn rules<'a>(call: &'a Call<()>, fresh_id: &'a dyn Fn() -> String) -> StartContext<'a> {
+    StartContext { namespace: &call.caller.namespace, now: call.now, fresh_id }
 }

@@ -15,7 +15,7 @@ use crate::{
     call::{Call, Shared},
     validate::{
         invalid, queue_config,
-        task_queues::{self, Names},
+        task_queues::{self, AllowedNames},
     },
 };
 
@@ -39,7 +39,7 @@ pub(super) async fn describe_task_queue(
 #[expect(deprecated, reason = "the enhanced mode is what the command line asks for")]
 fn queue_of(call: &Call<()>, request: &mut ws::DescribeTaskQueueRequest) -> ServiceResult<Option<QueueName>> {
     let enhanced = request.api_mode == i32::from(DescribeTaskQueueMode::Enhanced);
-    let names = if enhanced { Names::Queues } else { Names::Partitions };
+    let names = if enhanced { AllowedNames::Queues } else { AllowedNames::Partitions };
     let queue = task_queues::normalize(request.task_queue.as_mut(), names, call.limits())?;
     if request.task_queue_type == i32::from(TaskQueueType::Unspecified) || enhanced {
         request.task_queue_type = TaskQueueType::Workflow.into();
@@ -110,7 +110,7 @@ pub(super) async fn list_task_queue_partitions(
     call: Call<()>,
     mut request: ws::ListTaskQueuePartitionsRequest,
 ) -> ServiceResult<ws::ListTaskQueuePartitionsResponse> {
-    let queue = task_queues::normalize(request.task_queue.as_mut(), Names::Queues, call.limits())?;
+    let queue = task_queues::normalize(request.task_queue.as_mut(), AllowedNames::Queues, call.limits())?;
     let list = |task_type: TaskType| {
         let root = QueueName::normal(call.namespace_id(), &queue.name, task_type);
         let (_, write) = shared.matching.partitions(&call.caller.namespace.name, &root);

@@ -13,10 +13,10 @@ const NODES_MAX: usize = 1024;
 
 /// Each packet gives its sender's clock minus its transit time, so the fastest packet gives the best estimate.
 #[derive(Debug, Default)]
-pub(super) struct Clocks(BTreeMap<Arc<str>, Clock>);
+pub(super) struct ClockOffsets(BTreeMap<Arc<str>, ClockOffset>);
 
 #[derive(Debug)]
-struct Clock {
+struct ClockOffset {
     /// The start of the current measurement.
     since: Timestamp,
     packets: u32,
@@ -26,12 +26,12 @@ struct Clock {
     behind: Option<i64>,
 }
 
-impl Clocks {
+impl ClockOffsets {
     pub(super) fn saw(&mut self, address: &Arc<str>, sent: Timestamp, now: Timestamp) {
         let in_flight = now.nanos_since(sent);
         let Some(clock) = self.0.get_mut(address) else {
             if self.0.len() < NODES_MAX {
-                let clock = Clock { since: now, packets: 1, least: in_flight, behind: None };
+                let clock = ClockOffset { since: now, packets: 1, least: in_flight, behind: None };
                 self.0.insert(Arc::clone(address), clock);
             }
             return;
@@ -39,7 +39,7 @@ impl Clocks {
         clock.packets += 1;
         clock.least = clock.least.min(in_flight);
         if clock.packets >= PACKETS_MIN && now.since(clock.since) >= MEASURE_FOR {
-            *clock = Clock { since: now, packets: 0, least: i64::MAX, behind: Some(clock.least) };
+            *clock = ClockOffset { since: now, packets: 0, least: i64::MAX, behind: Some(clock.least) };
         }
     }
 
@@ -61,7 +61,7 @@ mod tests {
 
     /// Measures a clock that is `off` by some seconds, when most packets are delayed.
     fn measured(off: i64) -> Option<i64> {
-        let (mut clocks, address) = (Clocks::default(), Arc::from("a:1"));
+        let (mut clocks, address) = (ClockOffsets::default(), Arc::from("a:1"));
         for second in 0..12 {
             let now = Timestamp::from_nanos(second * SECOND);
             let late = if second % 4 == 0 { 1_000 } else { 3 * SECOND };
@@ -79,7 +79,7 @@ mod tests {
 
     #[test]
     fn no_estimate_before_the_first_measurement() {
-        let (mut clocks, address) = (Clocks::default(), Arc::from("a:1"));
+        let (mut clocks, address) = (ClockOffsets::default(), Arc::from("a:1"));
         clocks.saw(&address, Timestamp::EPOCH, Timestamp::MAX);
         assert_eq!(clocks.behind("a:1"), None);
     }

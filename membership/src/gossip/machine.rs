@@ -9,8 +9,8 @@ use perdure_kernel::{Random, Timestamp, random::SplitMix};
 use super::{
     Input, Output, Refusal,
     alarms::Alarms,
-    clocks::Clocks,
-    packet::{Body, Packet, ProbeStep, Step, SwimCodec},
+    clocks::ClockOffsets,
+    packet::{Packet, PacketBody, PacketStep, ProbeStep, SwimCodec},
     peer::Peer,
     probes::{ANYONE, Probe, Probes, Reason},
     swim::{FocaRandom, HELPERS, Swim, SwimEvents, config},
@@ -45,8 +45,8 @@ pub struct Gossip {
     questions: Probes,
     /// The latest seeds, contacted again after this node is declared dead.
     seeds: Vec<Arc<Member>>,
-    returns: Returns,
-    clocks: Clocks,
+    returns: RejoinBackoff,
+    clocks: ClockOffsets,
     /// The current time by the real clock.
     clock: Timestamp,
     /// Addresses whose rejected packets have been reported.
@@ -64,14 +64,14 @@ enum Alarm {
 
 /// The backoff state for rejoining.
 #[derive(Default)]
-struct Returns {
+struct RejoinBackoff {
     last: Timestamp,
     doublings: u32,
     /// A rejoin is scheduled. Until it happens, further packets that declare this node dead count as the same event.
     is_due: bool,
 }
 
-impl Returns {
+impl RejoinBackoff {
     fn wait(&mut self, now: Timestamp) -> Duration {
         if now.since(self.last) > RETURN_AFTER_MAX * 2 {
             self.doublings = 0;
@@ -98,8 +98,8 @@ impl Gossip {
             alarms: Alarms::new(),
             questions: Probes::default(),
             seeds: Vec::new(),
-            returns: Returns::default(),
-            clocks: Clocks::default(),
+            returns: RejoinBackoff::default(),
+            clocks: ClockOffsets::default(),
             clock: Timestamp::EPOCH,
             told: BTreeSet::new(),
             members: vec![Arc::clone(&me)],
@@ -182,8 +182,8 @@ impl Gossip {
         } else {
             self.clocks.saw(&packet.from, packet.sent, self.clock);
             match packet.body {
-                Body::ProbeStep(probe_step) => self.probe_step(&packet.from, probe_step, news, out),
-                Body::Swim(body) => self.swim(now, packet.from, body, news, out),
+                PacketBody::ProbeStep(probe_step) => self.probe_step(&packet.from, probe_step, news, out),
+                PacketBody::Swim(body) => self.swim(now, packet.from, body, news, out),
             }
         }
     }
@@ -268,14 +268,14 @@ impl Gossip {
         let target = Arc::clone(&question.target);
         let probe_step = |step| {
             let (origin, target) = (Arc::clone(&self.me.address), Arc::clone(&target));
-            Body::ProbeStep(ProbeStep { step, origin, target, generation: question.generation, number })
+            PacketBody::ProbeStep(ProbeStep { step, origin, target, generation: question.generation, number })
         };
         let mut helpers: Vec<Arc<str>> = Vec::new();
         if matches!(question.reason, Reason::ConnectionBroken(_)) {
             helpers.extend(self.foca.iter_members().map(|member| Arc::clone(&member.id().member.address)));
             helpers.retain(|address| *address != target);
         }
-        let (look, ask) = (probe_step(Step::Look), probe_step(Step::Ask));
+        let (look, ask) = (probe_step(PacketStep::Look), probe_step(PacketStep::Ask));
         self.send(target, look, out);
         for _ in 0..HELPERS.min(helpers.len()) {
             let chosen = usize::try_from(self.random.below(helpers.len() as u64)).unwrap_or(0);
@@ -288,23 +288,27 @@ impl Gossip {
     fn probe_step(&mut self, from: &Arc<str>, probe_step: ProbeStep, news: &mut SwimEvents, out: &mut Vec<Output>) {
         let me = &self.me;
         match probe_step.step {
-            Step::Ask | Step::Look if probe_step.target == me.address => {
+            PacketStep::Ask | PacketStep::Look if probe_step.target == me.address => {
                 if probe_step.generation == ANYONE || probe_step.generation == me.generation {
-                    self.send(Arc::clone(from), Body::ProbeStep(ProbeStep { step: Step::Here, ..probe_step }), out);
+                    self.send(
+                        Arc::clone(from),
+                        PacketBody::ProbeStep(ProbeStep { step: PacketStep::Here, ..probe_step }),
+                        out,
+                    );
                 }
             }
-            Step::Here if probe_step.origin == me.address => self.answered(&probe_step, news, out),
-            Step::Ask => {
-                self.pass_on(Arc::clone(&probe_step.target), ProbeStep { step: Step::Look, ..probe_step }, out)
+            PacketStep::Here if probe_step.origin == me.address => self.answered(&probe_step, news, out),
+            PacketStep::Ask => {
+                self.pass_on(Arc::clone(&probe_step.target), ProbeStep { step: PacketStep::Look, ..probe_step }, out)
             }
-            Step::Here => self.pass_on(Arc::clone(&probe_step.origin), probe_step, out),
-            Step::Look => {}
+            PacketStep::Here => self.pass_on(Arc::clone(&probe_step.origin), probe_step, out),
+            PacketStep::Look => {}
         }
     }
 
     fn pass_on(&self, to: Arc<str>, probe_step: ProbeStep, out: &mut Vec<Output>) {
         if self.active(&to).is_some() {
-            self.send(to, Body::ProbeStep(probe_step), out);
+            self.send(to, PacketBody::ProbeStep(probe_step), out);
         }
     }
 
@@ -363,7 +367,7 @@ impl Gossip {
             news.packets.clear();
         }
         for (peer, body) in news.packets {
-            self.send(Arc::clone(&peer.member.address), Body::Swim(body), out);
+            self.send(Arc::clone(&peer.member.address), PacketBody::Swim(body), out);
         }
         if self.stopped {
             self.alarms.clear();
@@ -407,7 +411,7 @@ impl Gossip {
         self.foca.iter_membership_state().any(|member| *member.id().member.address == *address)
     }
 
-    fn send(&self, to: Arc<str>, body: Body, out: &mut Vec<Output>) {
+    fn send(&self, to: Arc<str>, body: PacketBody, out: &mut Vec<Output>) {
         let (cluster, from) = (Arc::clone(&self.cluster), Arc::clone(&self.me.address));
         let packet = Packet { cluster, from, sent: self.clock, body };
         out.push(Output::Send { to, packet: packet.write() });

@@ -35,7 +35,7 @@ impl From<TryGetError> for Malformed {
 
 /// A packet's payload.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Body {
+pub(super) enum PacketBody {
     /// For `foca`.
     Swim(Bytes),
     /// A liveness probe.
@@ -45,7 +45,7 @@ pub(super) enum Body {
 /// A message in one of the three steps of a liveness probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ProbeStep {
-    pub(super) step: Step,
+    pub(super) step: PacketStep,
     /// Address of the member that started the probe.
     pub(super) origin: Arc<str>,
     /// Address of the member being probed.
@@ -57,7 +57,7 @@ pub(super) struct ProbeStep {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum PacketStep {
     /// Origin to helper: probe the target.
     Ask,
     /// Origin or helper to target: the ping.
@@ -73,7 +73,7 @@ pub(super) struct Packet {
     pub(super) from: Arc<str>,
     /// When it was sent, by the sender's clock.
     pub(super) sent: Timestamp,
-    pub(super) body: Body,
+    pub(super) body: PacketBody,
 }
 
 const SWIM: u8 = 0;
@@ -89,13 +89,13 @@ impl Packet {
         let (cluster, from) = (text(&mut packet)?, text(&mut packet)?);
         let sent = Timestamp::from_nanos(packet.try_get_i64()?);
         let step = match packet.try_get_u8()? {
-            SWIM => return Ok(Self { cluster, from, sent, body: Body::Swim(packet) }),
-            ASK => Step::Ask,
-            LOOK => Step::Look,
-            HERE => Step::Here,
+            SWIM => return Ok(Self { cluster, from, sent, body: PacketBody::Swim(packet) }),
+            ASK => PacketStep::Ask,
+            LOOK => PacketStep::Look,
+            HERE => PacketStep::Here,
             _ => return Err(Malformed),
         };
-        let body = Body::ProbeStep(ProbeStep {
+        let body = PacketBody::ProbeStep(ProbeStep {
             step,
             origin: text(&mut packet)?,
             target: text(&mut packet)?,
@@ -112,15 +112,15 @@ impl Packet {
         put_text(&mut packet, &self.from);
         packet.put_i64(self.sent.as_nanos());
         match &self.body {
-            Body::Swim(body) => {
+            PacketBody::Swim(body) => {
                 packet.put_u8(SWIM);
                 packet.extend_from_slice(body);
             }
-            Body::ProbeStep(probe_step) => {
+            PacketBody::ProbeStep(probe_step) => {
                 packet.put_u8(match probe_step.step {
-                    Step::Ask => ASK,
-                    Step::Look => LOOK,
-                    Step::Here => HERE,
+                    PacketStep::Ask => ASK,
+                    PacketStep::Look => LOOK,
+                    PacketStep::Here => HERE,
                 });
                 put_text(&mut packet, &probe_step.origin);
                 put_text(&mut packet, &probe_step.target);
@@ -136,11 +136,11 @@ impl Packet {
 /// or a malformed packet.
 pub fn parties(cluster: &str, packet: &Bytes) -> Option<(Arc<Member>, Arc<Member>)> {
     match Packet::read(packet.clone()).ok().filter(|packet| *packet.cluster == *cluster)?.body {
-        Body::Swim(body) => {
+        PacketBody::Swim(body) => {
             let header = foca::Codec::decode_header(&mut SwimCodec::default(), body).ok()?;
             Some((header.src.member, header.dst.member))
         }
-        Body::ProbeStep(_) => None,
+        PacketBody::ProbeStep(_) => None,
     }
 }
 
@@ -358,11 +358,12 @@ mod tests {
             SwimCodec::default().encode_header(&header, &mut written).unwrap();
             assert_eq!(SwimCodec::default().decode_header(&written[..]), Ok(header));
         }
-        for step in [Step::Ask, Step::Look, Step::Here] {
+        for step in [PacketStep::Ask, PacketStep::Look, PacketStep::Here] {
             let probe_step =
                 ProbeStep { step, origin: "a:1".into(), target: "b:1".into(), generation: 1 << 40, number: 7 };
             let sent = Timestamp::from_nanos(-7);
-            let packet = Packet { cluster: "c".into(), from: "a:1".into(), sent, body: Body::ProbeStep(probe_step) };
+            let packet =
+                Packet { cluster: "c".into(), from: "a:1".into(), sent, body: PacketBody::ProbeStep(probe_step) };
             assert_eq!(Packet::read(packet.write()), Ok(packet));
         }
     }

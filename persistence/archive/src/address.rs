@@ -15,7 +15,7 @@ pub(crate) enum Backend {
 
 /// A parsed archive URI.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Address {
+pub(crate) struct ArchiveUri {
     pub(crate) backend: Backend,
     /// Empty for files.
     pub(crate) bucket: String,
@@ -23,7 +23,7 @@ pub(crate) struct Address {
     pub(crate) folder: String,
 }
 
-impl Address {
+impl ArchiveUri {
     /// Parses a URI.
     ///
     /// # Errors
@@ -85,11 +85,11 @@ mod tests {
             ("s3://bucket/a/b", Backend::S3, "bucket", "a/b"),
             ("gs://bucket/a", Backend::Google, "bucket", "a"),
         ] {
-            let address = Address::parse(uri).unwrap();
+            let address = ArchiveUri::parse(uri).unwrap();
             assert_eq!((address.backend, &*address.bucket, &*address.folder), (backend, bucket, folder), "{uri}");
         }
-        assert_eq!(Address::parse("s3://b/a").unwrap().name("x"), "a/x");
-        assert_eq!(Address::parse("s3://b").unwrap().name("x"), "x");
+        assert_eq!(ArchiveUri::parse("s3://b/a").unwrap().name("x"), "a/x");
+        assert_eq!(ArchiveUri::parse("s3://b").unwrap().name("x"), "x");
     }
 
     #[test]
@@ -109,7 +109,7 @@ mod tests {
             "s3://u@b/a",
             "s3://b/a?x",
         ] {
-            assert_eq!(Address::parse(uri).unwrap_err().kind, ArchiveErrorKind::Address, "{uri}");
+            assert_eq!(ArchiveUri::parse(uri).unwrap_err().kind, ArchiveErrorKind::Address, "{uri}");
         }
     }
 }

@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 
 use crate::{
     ArchiveError, ArchiveErrorKind, ArchivedRun, HistoryPage, HistoryPlace, HistoryWriter, RecordPage, RecordQuery,
-    address::{Address, Backend},
+    address::{ArchiveUri, Backend},
     history, lists,
     objects::{Cloud, Files, Objects},
 };
@@ -221,8 +221,8 @@ impl Archives {
         }
     }
 
-    fn open(&self, subject: Subject, uri: &str) -> Result<(Address, Objects), ArchiveError> {
-        let address = Address::parse(uri)?;
+    fn open(&self, subject: Subject, uri: &str) -> Result<(ArchiveUri, Objects), ArchiveError> {
+        let address = ArchiveUri::parse(uri)?;
         let provider = self.configured(subject).archive.provider.as_ref();
         let missing =
             || ArchiveError::new(ArchiveErrorKind::Address, "unable to find archiver config for the given scheme");
@@ -252,7 +252,7 @@ impl Archives {
     fn bucket(
         &self,
         subject: Subject,
-        address: &Address,
+        address: &ArchiveUri,
         open: impl FnOnce(&str) -> Result<Cloud, ArchiveError>,
     ) -> Result<Objects, ArchiveError> {
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);

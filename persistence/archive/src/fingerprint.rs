@@ -9,9 +9,9 @@ const BLOCK: usize = 64;
 
 /// The input to hash. Reads past its end return 0, but none of the cases below does that.
 #[derive(Clone, Copy)]
-struct Text<'a>(&'a [u8]);
+struct HashInput<'a>(&'a [u8]);
 
-impl Text<'_> {
+impl HashInput<'_> {
     fn long(self, at: usize) -> u64 {
         self.0.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map_or(0, u64::from_le_bytes)
     }
@@ -27,7 +27,7 @@ impl Text<'_> {
 
 /// The fingerprint of a text.
 pub(crate) fn fingerprint(text: &str) -> u64 {
-    let (text, length) = (Text(text.as_bytes()), text.len());
+    let (text, length) = (HashInput(text.as_bytes()), text.len());
     match length {
         0..=16 => up_to_16(text, length),
         17..=32 => up_to_32(text, length),
@@ -50,7 +50,7 @@ fn factor(length: usize) -> u64 {
     K2.wrapping_add(length as u64 * 2)
 }
 
-fn up_to_16(text: Text<'_>, length: usize) -> u64 {
+fn up_to_16(text: HashInput<'_>, length: usize) -> u64 {
     if length >= 8 {
         let factor = factor(length);
         let first = text.long(0).wrapping_add(K2);
@@ -70,7 +70,7 @@ fn up_to_16(text: Text<'_>, length: usize) -> u64 {
     shift_mix(one.wrapping_mul(K2) ^ other.wrapping_mul(K0)).wrapping_mul(K2)
 }
 
-fn up_to_32(text: Text<'_>, length: usize) -> u64 {
+fn up_to_32(text: HashInput<'_>, length: usize) -> u64 {
     let factor = factor(length);
     let (a, b) = (text.long(0).wrapping_mul(K1), text.long(8));
     let (c, d) = (text.long(length - 8).wrapping_mul(factor), text.long(length - 16).wrapping_mul(K2));
@@ -79,7 +79,7 @@ fn up_to_32(text: Text<'_>, length: usize) -> u64 {
     mix(one, other, factor)
 }
 
-fn up_to_64(text: Text<'_>, length: usize) -> u64 {
+fn up_to_64(text: HashInput<'_>, length: usize) -> u64 {
     let factor = factor(length);
     let (a, b) = (text.long(0).wrapping_mul(K2), text.long(8));
     let (c, d) = (text.long(length - 8).wrapping_mul(factor), text.long(length - 16).wrapping_mul(K2));
@@ -94,7 +94,7 @@ fn up_to_64(text: Text<'_>, length: usize) -> u64 {
 }
 
 /// The hash state for a long input.
-struct State {
+struct HashState {
     x: u64,
     y: u64,
     z: u64,
@@ -103,7 +103,7 @@ struct State {
 }
 
 /// Mixes in half a block.
-fn half(text: Text<'_>, at: usize, a: u64, b: u64) -> (u64, u64) {
+fn half(text: HashInput<'_>, at: usize, a: u64, b: u64) -> (u64, u64) {
     let last = text.long(at + 24);
     let a = a.wrapping_add(text.long(at));
     let b = b.wrapping_add(a).wrapping_add(last).rotate_right(21);
@@ -111,9 +111,9 @@ fn half(text: Text<'_>, at: usize, a: u64, b: u64) -> (u64, u64) {
     (sum.wrapping_add(last), b.wrapping_add(sum.rotate_right(44)).wrapping_add(a))
 }
 
-impl State {
+impl HashState {
     /// Mixes in a block. The last block uses a different factor and weight.
-    fn take(&mut self, text: Text<'_>, at: usize, factor: u64, weight: u64) {
+    fn take(&mut self, text: HashInput<'_>, at: usize, factor: u64, weight: u64) {
         let Self { x, y, z, v, w } = self;
         *x = x.wrapping_add(*y).wrapping_add(v.0).wrapping_add(text.long(at + 8)).rotate_right(37).wrapping_mul(factor);
         *y = y.wrapping_add(v.1).wrapping_add(text.long(at + 48)).rotate_right(42).wrapping_mul(factor);
@@ -126,12 +126,12 @@ impl State {
     }
 }
 
-fn longer(text: Text<'_>, length: usize) -> u64 {
+fn longer(text: HashInput<'_>, length: usize) -> u64 {
     const SEED: u64 = 81;
     let y = SEED.wrapping_mul(K1).wrapping_add(113);
     let z = shift_mix(y.wrapping_mul(K2).wrapping_add(113)).wrapping_mul(K2);
     let x = SEED.wrapping_mul(K2).wrapping_add(text.long(0));
-    let mut state = State { x, y, z, v: (0, 0), w: (0, 0) };
+    let mut state = HashState { x, y, z, v: (0, 0), w: (0, 0) };
     let last = length - 1;
     (0..last / BLOCK).for_each(|block| state.take(text, block * BLOCK, K1, 1));
     let factor = K1.wrapping_add((state.z & 0xff) << 1);
@@ -139,7 +139,7 @@ fn longer(text: Text<'_>, length: usize) -> u64 {
     state.v.0 = state.v.0.wrapping_add(state.w.0);
     state.w.0 = state.w.0.wrapping_add(state.v.0);
     state.take(text, length - BLOCK, factor, 9);
-    let State { x, y, z, v, w } = state;
+    let HashState { x, y, z, v, w } = state;
     let one = mix(v.0, w.0, factor).wrapping_add(shift_mix(y).wrapping_mul(K0)).wrapping_add(z);
     mix(one, mix(v.1, w.1, factor).wrapping_add(x), factor)
 }

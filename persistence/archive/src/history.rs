@@ -9,9 +9,9 @@ use prost::Message;
 
 use crate::{
     ArchiveError, ArchiveErrorKind, ArchivedRun,
-    address::{Address, Backend},
-    json::{self, Kind},
-    names::{HistoryNames, Part},
+    address::{ArchiveUri, Backend},
+    json::{self, ArchivedMessage},
+    names::{HistoryNames, HistoryPart},
     objects::{Cloud, Objects},
 };
 
@@ -24,11 +24,11 @@ const PARTS_MAX: usize = 1000;
 /// Writes a run's history.
 #[derive(Debug)]
 pub struct HistoryWriter {
-    address: Address,
+    address: ArchiveUri,
     objects: Objects,
     names: HistoryNames,
     header: HistoryBlobHeader,
-    part: Part,
+    part: HistoryPart,
     batches: Vec<History>,
     bytes: usize,
     /// The buffered content, if the history is a single file.
@@ -56,7 +56,7 @@ pub struct HistoryPage {
 }
 
 impl HistoryWriter {
-    pub(crate) fn new(address: Address, objects: Objects, namespace: &str, run: &ArchivedRun, version: i64) -> Self {
+    pub(crate) fn new(address: ArchiveUri, objects: Objects, namespace: &str, run: &ArchivedRun, version: i64) -> Self {
         let names = HistoryNames::new(&address, run);
         let header = HistoryBlobHeader {
             namespace: namespace.to_owned(),
@@ -110,7 +110,7 @@ impl HistoryWriter {
             }
             Backend::S3 => {
                 let header = Some(self.header_of(&batches, last));
-                json::write(Kind::Part, &HistoryBlob { header, body: batches })?
+                json::write(ArchivedMessage::Part, &HistoryBlob { header, body: batches })?
             }
         };
         self.objects.put(&self.names.of(self.part), content).await?;
@@ -142,7 +142,7 @@ fn list(text: &mut Vec<u8>, batches: &[History]) -> Result<(), ArchiveError> {
         if text.len() > 1 {
             text.push(b',');
         }
-        text.append(&mut json::write(Kind::Batch, batch)?);
+        text.append(&mut json::write(ArchivedMessage::Batch, batch)?);
     }
     text.push(b']');
     Ok(())
@@ -150,7 +150,7 @@ fn list(text: &mut Vec<u8>, batches: &[History]) -> Result<(), ArchiveError> {
 
 /// Reads a page of a history: whole batches, until there are `size` events.
 pub(crate) async fn page(
-    address: &Address,
+    address: &ArchiveUri,
     objects: &Objects,
     run: &ArchivedRun,
     from: HistoryPlace,
@@ -164,7 +164,7 @@ pub(crate) async fn page(
         found = true;
         let name = names.of(*part);
         let content = objects.get(&name).await?;
-        let batches = Batches::new(address.backend, &name, &content)?;
+        let batches = BatchReader::new(address.backend, &name, &content)?;
         if batches.has_sequel() && parts.last() == Some(part) {
             return Err(missing(&names, (part.0, part.1 + 1)));
         }
@@ -190,11 +190,11 @@ fn not_there() -> ArchiveError {
 }
 
 /// The parts of the history with the highest failover version, in order.
-async fn parts(objects: &Objects, names: &HistoryNames) -> Result<Vec<Part>, ArchiveError> {
-    let mut parts: Vec<Part> = match objects {
+async fn parts(objects: &Objects, names: &HistoryNames) -> Result<Vec<HistoryPart>, ArchiveError> {
+    let mut parts: Vec<HistoryPart> = match objects {
         Objects::Files(files) => {
             let own = names.clone();
-            let take = move |parts: &mut Vec<Part>, name: &str| {
+            let take = move |parts: &mut Vec<HistoryPart>, name: &str| {
                 parts.extend(own.part(name).filter(|_| parts.len() < PARTS_MAX));
             };
             files.each("", Vec::new(), take).await?
@@ -214,21 +214,23 @@ async fn parts(objects: &Objects, names: &HistoryNames) -> Result<Vec<Part>, Arc
     }
 }
 
-fn missing(names: &HistoryNames, part: Part) -> ArchiveError {
+fn missing(names: &HistoryNames, part: HistoryPart) -> ArchiveError {
     ArchiveError::damaged(&names.of(part), "this part of the history is missing")
 }
 
 /// The batches of a part, read one by one.
-enum Batches<'j> {
+enum BatchReader<'j> {
     Text(Vec<&'j serde_json::value::RawValue>),
     Read(Box<HistoryBlob>),
 }
 
-impl<'j> Batches<'j> {
+impl<'j> BatchReader<'j> {
     fn new(backend: Backend, name: &str, content: &'j Bytes) -> Result<Self, ArchiveError> {
         match backend {
             Backend::Files | Backend::Google => json::elements(name, content).map(Self::Text),
-            Backend::S3 => json::read::<HistoryBlob>(Kind::Part, name, content).map(|part| Self::Read(Box::new(part))),
+            Backend::S3 => {
+                json::read::<HistoryBlob>(ArchivedMessage::Part, name, content).map(|part| Self::Read(Box::new(part)))
+            }
         }
     }
 
@@ -247,7 +249,7 @@ impl<'j> Batches<'j> {
     fn read(&self, name: &str, batch: usize) -> Result<History, ArchiveError> {
         match self {
             Self::Text(batches) => match batches.get(batch) {
-                Some(text) => json::read(Kind::Batch, name, text.get().as_bytes()),
+                Some(text) => json::read(ArchivedMessage::Batch, name, text.get().as_bytes()),
                 None => Ok(History::default()),
             },
             Self::Read(part) => Ok(part.body.get(batch).cloned().unwrap_or_default()),

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use perdure_json::{Schema, Takes, schema::MessageId};
+use perdure_json::{Leniency, Schema, schema::MessageId};
 use prost::Message;
 use serde_json::value::RawValue;
 
@@ -10,7 +10,7 @@ use crate::{ArchiveError, ArchiveErrorKind};
 
 /// Messages that archives hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ArchivedMessage {
     /// A batch of events.
     Batch,
     /// A part of a history, with a header.
@@ -37,28 +37,28 @@ static TABLES: LazyLock<Option<Tables>> = LazyLock::new(|| {
     })
 });
 
-fn tables(kind: Kind) -> Result<(&'static Schema, MessageId), ArchiveError> {
+fn tables(kind: ArchivedMessage) -> Result<(&'static Schema, MessageId), ArchiveError> {
     let unusable = || ArchiveError::new(ArchiveErrorKind::Damaged, "the descriptors of archives are unusable");
     let tables = TABLES.as_ref().ok_or_else(unusable)?;
     let message = match kind {
-        Kind::Batch => tables.batch,
-        Kind::Part => tables.part,
-        Kind::Record => tables.record,
+        ArchivedMessage::Batch => tables.batch,
+        ArchivedMessage::Part => tables.part,
+        ArchivedMessage::Record => tables.record,
     };
     Ok((&tables.schema, message))
 }
 
 /// Encodes a message as JSON.
-pub(crate) fn write(kind: Kind, message: &impl Message) -> Result<Vec<u8>, ArchiveError> {
+pub(crate) fn write(kind: ArchivedMessage, message: &impl Message) -> Result<Vec<u8>, ArchiveError> {
     let (schema, id) = tables(kind)?;
     perdure_json::write(schema, id, false, &message.encode_to_vec())
         .map_err(|_| ArchiveError::new(ArchiveErrorKind::Damaged, "this cannot be written as JSON"))
 }
 
 /// Decodes a message from JSON. `name` is the object's name, for errors.
-pub(crate) fn read<M: Message + Default>(kind: Kind, name: &str, json: &[u8]) -> Result<M, ArchiveError> {
+pub(crate) fn read<M: Message + Default>(kind: ArchivedMessage, name: &str, json: &[u8]) -> Result<M, ArchiveError> {
     let (schema, id) = tables(kind)?;
-    let takes = Takes { unknown_fields: true, ..Takes::default() };
+    let takes = Leniency { unknown_fields: true, ..Leniency::default() };
     let bytes = perdure_json::read(schema, id, takes, json).map_err(|error| ArchiveError::damaged(name, error))?;
     M::decode(bytes.as_slice()).map_err(|error| ArchiveError::damaged(name, error))
 }

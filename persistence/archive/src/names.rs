@@ -3,7 +3,7 @@
 use perdure_kernel::Timestamp;
 
 use crate::{
-    address::{Address, Backend},
+    address::{ArchiveUri, Backend},
     fingerprint::fingerprint,
 };
 
@@ -28,10 +28,10 @@ pub(crate) struct HistoryNames {
 }
 
 /// A part of a history: failover version and number.
-pub(crate) type Part = (i64, u32);
+pub(crate) type HistoryPart = (i64, u32);
 
 impl HistoryNames {
-    pub(crate) fn new(address: &Address, run: &ArchivedRun) -> Self {
+    pub(crate) fn new(address: &ArchiveUri, run: &ArchivedRun) -> Self {
         let ArchivedRun { namespace_id, workflow_id, run_id } = run;
         let hashes = || [namespace_id, workflow_id, run_id].map(|id| fingerprint(id).to_string()).concat();
         let (inner, separator, suffix) = match address.backend {
@@ -43,7 +43,7 @@ impl HistoryNames {
     }
 
     /// The name of a part.
-    pub(crate) fn of(&self, (version, number): Part) -> String {
+    pub(crate) fn of(&self, (version, number): HistoryPart) -> String {
         let Self { prefix, separator, suffix } = self;
         match separator {
             None => format!("{prefix}{version}{suffix}"),
@@ -52,7 +52,7 @@ impl HistoryNames {
     }
 
     /// Parses a part's name. `None` if it does not belong to this history.
-    pub(crate) fn part(&self, name: &str) -> Option<Part> {
+    pub(crate) fn part(&self, name: &str) -> Option<HistoryPart> {
         let inner = name.strip_prefix(&self.prefix)?.strip_suffix(self.suffix)?;
         match self.separator {
             None => Some((inner.parse().ok()?, 0)),
@@ -66,7 +66,7 @@ impl HistoryNames {
 
 /// The fields of a visibility record that appear in its names.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Listed<'a> {
+pub(crate) struct IndexedFields<'a> {
     pub(crate) run: &'a ArchivedRun,
     pub(crate) workflow_type: &'a str,
     pub(crate) start_time: Timestamp,
@@ -75,14 +75,14 @@ pub(crate) struct Listed<'a> {
 
 /// The time by which records in a bucket are indexed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Time {
+pub(crate) enum IndexTime {
     /// When the workflow closed.
     Close,
     /// When it started.
     Start,
 }
 
-impl Time {
+impl IndexTime {
     pub(crate) const ALL: [Self; 2] = [Self::Close, Self::Start];
 
     /// The spelling in object names. Despite the word, it is not a timeout.
@@ -96,7 +96,7 @@ impl Time {
 
 /// The secondary key by which records in S3 are indexed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Index<'a> {
+pub(crate) enum SecondaryKey<'a> {
     /// By workflow type.
     Type(&'a str),
     /// By workflow id.
@@ -104,21 +104,21 @@ pub(crate) enum Index<'a> {
 }
 
 /// The prefix of the S3 index by workflow type, which holds every record.
-pub(crate) fn s3_records(address: &Address, namespace_id: &str) -> String {
+pub(crate) fn s3_records(address: &ArchiveUri, namespace_id: &str) -> String {
     address.name(&format!("{namespace_id}/visibility/workflowTypeName/"))
 }
 
 /// The prefix of an S3 index. The time follows it.
-pub(crate) fn s3_index(address: &Address, namespace_id: &str, index: Index<'_>, time: Time) -> String {
+pub(crate) fn s3_index(address: &ArchiveUri, namespace_id: &str, index: SecondaryKey<'_>, time: IndexTime) -> String {
     let (kind, value) = match index {
-        Index::Type(name) => ("workflowTypeName", name),
-        Index::Id(id) => ("workflowID", id),
+        SecondaryKey::Type(name) => ("workflowTypeName", name),
+        SecondaryKey::Id(id) => ("workflowID", id),
     };
     address.name(&format!("{namespace_id}/visibility/{kind}/{value}/{}/", time.name()))
 }
 
 /// The prefix of a Google Cloud Storage index. The time follows it.
-pub(crate) fn google_index(address: &Address, namespace_id: &str, time: Time) -> String {
+pub(crate) fn google_index(address: &ArchiveUri, namespace_id: &str, time: IndexTime) -> String {
     address.name(&format!("{namespace_id}/{}_", time.name()))
 }
 
@@ -128,26 +128,26 @@ pub(crate) fn second(time: Timestamp) -> String {
 }
 
 /// The names of a record. A copy is stored under each.
-pub(crate) fn record_names(address: &Address, listed: &Listed<'_>) -> Vec<String> {
-    let Listed { run: ArchivedRun { namespace_id, workflow_id, run_id }, workflow_type, start_time, close_time } =
+pub(crate) fn record_names(address: &ArchiveUri, listed: &IndexedFields<'_>) -> Vec<String> {
+    let IndexedFields { run: ArchivedRun { namespace_id, workflow_id, run_id }, workflow_type, start_time, close_time } =
         *listed;
     let at = |time| match time {
-        Time::Close => second(close_time),
-        Time::Start => second(start_time),
+        IndexTime::Close => second(close_time),
+        IndexTime::Start => second(start_time),
     };
     match address.backend {
         Backend::Files => {
             vec![format!("{namespace_id}/{}_{}.visibility", close_time.as_nanos(), fingerprint(run_id))]
         }
         Backend::S3 => {
-            let indexes = [Index::Type(workflow_type), Index::Id(workflow_id)];
-            let names = indexes.into_iter().flat_map(|index| Time::ALL.map(|time| (index, time)));
+            let indexes = [SecondaryKey::Type(workflow_type), SecondaryKey::Id(workflow_id)];
+            let names = indexes.into_iter().flat_map(|index| IndexTime::ALL.map(|time| (index, time)));
             names.map(|(index, time)| s3_index(address, namespace_id, index, time) + &at(time) + "/" + run_id).collect()
         }
         Backend::Google => {
             let hashes = [workflow_type, workflow_id, run_id].map(|id| fingerprint(id).to_string()).join("_");
             let name = |time| format!("{}{}_{hashes}.visibility", google_index(address, namespace_id, time), at(time));
-            Time::ALL.map(name).into()
+            IndexTime::ALL.map(name).into()
         }
     }
 }
@@ -169,7 +169,7 @@ mod tests {
             ("s3://bucket/a", "a/ns/history/order/1/run/7/3".to_owned()),
             ("gs://bucket/a", format!("a/{hashes}_7_3.history")),
         ] {
-            let names = HistoryNames::new(&Address::parse(uri).unwrap(), &run());
+            let names = HistoryNames::new(&ArchiveUri::parse(uri).unwrap(), &run());
             let name = names.of((7, 3));
             assert_eq!(name, expected);
             let number = if uri.starts_with("file") { 0 } else { 3 };
@@ -183,8 +183,8 @@ mod tests {
         let run = run();
         let start_time = Timestamp::from_rfc3339("2026-12-22T21:30:58.5Z").unwrap();
         let close_time = Timestamp::from_rfc3339("2026-12-22T21:31:00Z").unwrap();
-        let listed = Listed { run: &run, workflow_type: "Order", start_time, close_time };
-        let names = |uri| record_names(&Address::parse(uri).unwrap(), &listed);
+        let listed = IndexedFields { run: &run, workflow_type: "Order", start_time, close_time };
+        let names = |uri| record_names(&ArchiveUri::parse(uri).unwrap(), &listed);
         let hash = fingerprint("run");
         assert_eq!(names("file:///archive"), [format!("ns/1797975060000000000_{hash}.visibility")]);
         assert_eq!(

@@ -52,7 +52,7 @@ pub(crate) async fn connect(options: &CassandraOptions) -> Result<Session, Cassa
         .pool_size(PoolSize::PerHost(connections.unwrap_or(NonZeroUsize::MIN)))
         .keyspaces_to_fetch([&options.keyspace])
         .timestamp_generator(Arc::new(MonotonicTimestampGenerator::new().without_warnings()))
-        .host_filter(Arc::new(Hosts::of(options).await.map_err(away)?));
+        .host_filter(Arc::new(AllowedHosts::of(options).await.map_err(away)?));
     if let Some(credentials) = &options.credentials {
         builder = builder.authenticator_provider(Arc::new(Authenticator::of(credentials)));
     }
@@ -117,12 +117,12 @@ pub(crate) fn datacenters(session: &Session) -> BTreeMap<String, usize> {
 }
 
 /// A filter for the hosts to use.
-struct Hosts {
+struct AllowedHosts {
     datacenter: Option<String>,
     named: Option<HashSet<SocketAddr>>,
 }
 
-impl Hosts {
+impl AllowedHosts {
     async fn of(options: &CassandraOptions) -> Result<Self, String> {
         let mut named = None;
         if options.named_hosts_only {
@@ -136,7 +136,7 @@ impl Hosts {
     }
 }
 
-impl HostFilter for Hosts {
+impl HostFilter for AllowedHosts {
     fn accept(&self, peer: &Peer) -> bool {
         let is_near = self.datacenter.is_none() || peer.datacenter == self.datacenter;
         // An untranslatable address was configured explicitly or accepted earlier.

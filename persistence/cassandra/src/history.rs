@@ -79,19 +79,19 @@ impl Statements {
 
 /// Consecutive events of a run that were written under one epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stretch {
+pub(crate) struct EpochRange {
     pub(crate) epoch: i64,
     pub(crate) first_id: i64,
     pub(crate) last_id: i64,
 }
 
 /// The stretches that hold events of `first..=last`, ascending. `epochs` gives the first event of each epoch.
-pub(crate) fn stretches(epochs: &[(i64, i64)], last_event: i64, first: i64, last: i64) -> Vec<Stretch> {
+pub(crate) fn stretches(epochs: &[(i64, i64)], last_event: i64, first: i64, last: i64) -> Vec<EpochRange> {
     let ends = epochs.iter().skip(1).map(|(next, _)| next - 1).chain([last_event]);
     epochs
         .iter()
         .zip(ends)
-        .map(|((first_id, epoch), end)| Stretch { epoch: *epoch, first_id: *first_id, last_id: end.min(last_event) })
+        .map(|((first_id, epoch), end)| EpochRange { epoch: *epoch, first_id: *first_id, last_id: end.min(last_event) })
         .filter(|stretch| stretch.first_id <= last && stretch.last_id >= first && stretch.first_id <= stretch.last_id)
         .collect()
 }
@@ -135,7 +135,7 @@ impl Pool {
     pub(crate) async fn events(
         &self,
         run: &[u8],
-        mut stretches: Vec<Stretch>,
+        mut stretches: Vec<EpochRange>,
         first: i64,
         last: i64,
         direction: Direction,
@@ -152,36 +152,36 @@ impl Pool {
             // The batch that holds the first event may begin before it.
             let mut from = stretch.first_id.max(first);
             if from > stretch.first_id {
-                let holding = self.batches(run, stretch.epoch, Ask::Holding(from)).await?;
+                let holding = self.batches(run, stretch.epoch, HistoryQuery::Holding(from)).await?;
                 let holding = holding.first().filter(|batch| batch.last_event_id >= from);
                 from = holding.map_or(from, |batch| batch.first_event_id);
             }
             let limit = i32::try_from(limit - found.len()).unwrap_or(i32::MAX);
             let upto = stretch.last_id.min(last);
             let ask = match direction {
-                Direction::Forward => Ask::Forward(from, upto, limit),
-                Direction::Backward => Ask::Backward(from, upto, limit),
+                Direction::Forward => HistoryQuery::Forward(from, upto, limit),
+                Direction::Backward => HistoryQuery::Backward(from, upto, limit),
             };
             found.extend(self.batches(run, stretch.epoch, ask).await?);
         }
         Ok(found)
     }
 
-    async fn batches(&self, run: &[u8], epoch: i64, ask: Ask) -> StoreResult<Vec<HistoryBatch>> {
+    async fn batches(&self, run: &[u8], epoch: i64, ask: HistoryQuery) -> StoreResult<Vec<HistoryBatch>> {
         let operation = Operation::ReadHistory;
         let call = self.begin(operation)?;
         let statements = &call.statements.history;
         let (mut found, mut page) = (Vec::new(), PagingState::start());
         loop {
             let answer = match ask {
-                Ask::Holding(event) => {
+                HistoryQuery::Holding(event) => {
                     call.session.execute_single_page(&statements.holding, (run, epoch, event), page).await
                 }
-                Ask::Forward(from, upto, limit) => {
+                HistoryQuery::Forward(from, upto, limit) => {
                     let values = (run, epoch, from, upto, limit);
                     call.session.execute_single_page(&statements.forward, values, page).await
                 }
-                Ask::Backward(from, upto, limit) => {
+                HistoryQuery::Backward(from, upto, limit) => {
                     let values = (run, epoch, from, upto, limit);
                     call.session.execute_single_page(&statements.backward, values, page).await
                 }
@@ -242,7 +242,7 @@ impl Pool {
 }
 
 #[derive(Clone, Copy)]
-enum Ask {
+enum HistoryQuery {
     /// The last batch that begins at or before an event.
     Holding(i64),
     /// A limited number of batches that begin in a range, oldest first.

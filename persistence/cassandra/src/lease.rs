@@ -5,7 +5,7 @@ use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult};
 use crate::{
     place::{HEAD_END, LEASE},
     pool::Pool,
-    rows::{Cells, Change, If, ReadConsistency, Row},
+    rows::{Cells, PartitionWrite, ReadConsistency, Row, RowCondition},
 };
 
 /// Maximum attempts under contention.
@@ -30,7 +30,7 @@ pub(crate) async fn take(
         if let Some(value) = value {
             cells = cells.value(value);
         }
-        let change = Change::PutIf(LEASE.to_vec(), If::Version(held), cells);
+        let change = PartitionWrite::PutIf(LEASE.to_vec(), RowCondition::Version(held), cells);
         if pool.change(operation, place, vec![change]).await? {
             return Ok((
                 range_id,
@@ -53,6 +53,6 @@ pub(crate) async fn held(pool: &Pool, operation: Operation, place: &[u8]) -> Sto
 }
 
 /// The condition that a lease is still held.
-pub(crate) fn is_held(range_id: i64) -> Change<'static> {
-    Change::PutIf(LEASE.to_vec(), If::Version(Some(range_id)), Cells::version(range_id))
+pub(crate) fn is_held(range_id: i64) -> PartitionWrite<'static> {
+    PartitionWrite::PutIf(LEASE.to_vec(), RowCondition::Version(Some(range_id)), Cells::version(range_id))
 }

@@ -47,12 +47,12 @@ impl fmt::Debug for Pool {
 }
 
 /// A call in flight.
-pub(crate) struct Call<'a> {
+pub(crate) struct InFlightCall<'a> {
     connected: Arc<Connected>,
     _permit: SemaphorePermit<'a>,
 }
 
-impl Deref for Call<'_> {
+impl Deref for InFlightCall<'_> {
     type Target = Connected;
 
     fn deref(&self) -> &Connected {
@@ -77,13 +77,13 @@ impl Pool {
         self.write_timeout
     }
 
-    pub(crate) fn begin(&self, operation: Operation) -> StoreResult<Call<'_>> {
+    pub(crate) fn begin(&self, operation: Operation) -> StoreResult<InFlightCall<'_>> {
         let unavailable = |words: String| StoreError::new(StoreErrorKind::Unavailable, operation.name(), words);
         let connected = self.connected.read().unwrap_or_else(PoisonError::into_inner).clone();
         let connected = connected.ok_or_else(|| unavailable("the store is closed".to_owned()))?;
         let permit = self.calls.try_acquire();
         let permit = permit.map_err(|_| unavailable(format!("{CALLS_MAX} calls are in flight")))?;
-        Ok(Call { connected, _permit: permit })
+        Ok(InFlightCall { connected, _permit: permit })
     }
 
     /// Waits up to the write timeout for calls in flight, then closes the connections. Later calls fail.

@@ -15,7 +15,7 @@ use crate::{
     lease::{held, is_held, take},
     place::{self, LEASE},
     pool::Pool,
-    rows::{Cells, Change, If, PAGE_ROWS, ReadConsistency, Row},
+    rows::{Cells, PAGE_ROWS, PartitionWrite, ReadConsistency, Row, RowCondition},
 };
 
 /// Maximum attempts to delete a queue that others are changing.
@@ -43,7 +43,12 @@ async fn name(pool: &Pool, key: &QueueKey) -> StoreResult<()> {
     let (place, name) = (place::queue_names(&key.namespace_id), key::queue(key));
     if pool.row(operation, &place, &name, ReadConsistency::Notes).await?.is_none() {
         // If the condition fails, another node has already added the name.
-        pool.change(operation, &place, vec![Change::PutIf(name, If::Version(None), Cells::version(1))]).await?;
+        pool.change(
+            operation,
+            &place,
+            vec![PartitionWrite::PutIf(name, RowCondition::Version(None), Cells::version(1))],
+        )
+        .await?;
     }
     Ok(())
 }
@@ -53,7 +58,7 @@ async fn write(
     operation: Operation,
     key: &QueueKey,
     range_id: i64,
-    changes: impl IntoIterator<Item = Change<'_>>,
+    changes: impl IntoIterator<Item = PartitionWrite<'_>>,
 ) -> StoreResult<()> {
     let place = place::queue(key);
     if pool.change(operation, &place, changes.into_iter().collect()).await? {
@@ -68,7 +73,7 @@ pub(crate) async fn append(pool: &Pool, key: &QueueKey, range_id: i64, tasks: &[
     let rows = tasks.iter().map(|task| {
         let note = [task.fair_key, task.created_at.as_nanos(), task.expires_at.as_nanos()].map(i64::to_be_bytes);
         let cells = Cells::version(0).note(note.concat()).value(&*task.task);
-        Change::Put(place::task(task.position), cells)
+        PartitionWrite::Put(place::task(task.position), cells)
     });
     write(pool, Operation::AppendTasks, key, range_id, [is_held(range_id)].into_iter().chain(rows)).await
 }
@@ -130,14 +135,14 @@ pub(crate) async fn summary(pool: &Pool, key: &QueueKey, keys_max: usize) -> Sto
 
 pub(crate) async fn ack(pool: &Pool, key: &QueueKey, range_id: i64, through: &[TaskPosition]) -> StoreResult<()> {
     let finished = through.iter().map(|last| {
-        Change::DeleteRange(place::task(TaskPosition::start_of(last.level)), place::after(&place::task(*last)))
+        PartitionWrite::DeleteRange(place::task(TaskPosition::start_of(last.level)), place::after(&place::task(*last)))
     });
     write(pool, Operation::AckTasks, key, range_id, [is_held(range_id)].into_iter().chain(finished)).await
 }
 
 pub(crate) async fn put_record(pool: &Pool, key: &QueueKey, range_id: i64, record: &[u8]) -> StoreResult<()> {
     let cells = Cells::version(range_id).value(record);
-    let change = Change::PutIf(LEASE.to_vec(), If::Version(Some(range_id)), cells);
+    let change = PartitionWrite::PutIf(LEASE.to_vec(), RowCondition::Version(Some(range_id)), cells);
     write(pool, Operation::PutQueueRecord, key, range_id, [change]).await
 }
 
@@ -157,15 +162,22 @@ pub(crate) async fn delete(pool: &Pool, key: &QueueKey) -> StoreResult<()> {
     for _ in 0..TRIES {
         // Delete the name first: a node that recreates the queue meanwhile adds it again.
         if pool.row(operation, &names, &name, ReadConsistency::Decided).await?.is_some() {
-            pool.change(operation, &names, vec![Change::DeleteIf(name.clone(), If::Version(Some(1)))]).await?;
+            pool.change(
+                operation,
+                &names,
+                vec![PartitionWrite::DeleteIf(name.clone(), RowCondition::Version(Some(1)))],
+            )
+            .await?;
         }
         let range_id = held(pool, operation, &place).await?;
         if range_id == 0 {
             return Ok(());
         }
         let (from, until) = place::tasks();
-        let changes =
-            vec![Change::DeleteIf(LEASE.to_vec(), If::Version(Some(range_id))), Change::DeleteRange(from, until)];
+        let changes = vec![
+            PartitionWrite::DeleteIf(LEASE.to_vec(), RowCondition::Version(Some(range_id))),
+            PartitionWrite::DeleteRange(from, until),
+        ];
         if pool.change(operation, &place, changes).await? {
             return Ok(());
         }

@@ -9,7 +9,7 @@ use crate::{
     error::corrupt,
     place::{self, NAMESPACES, RECORDS},
     pool::Pool,
-    rows::{Cells, Change, If, ReadConsistency, Row},
+    rows::{Cells, PartitionWrite, ReadConsistency, Row, RowCondition},
 };
 
 /// Maximum attempts to delete a namespace that others are changing.
@@ -26,14 +26,17 @@ fn namespace_cells(row: &NamespaceRow, version: i64) -> Cells<'_> {
 }
 
 /// The change that claims an unused name.
-fn take_name(row: &NamespaceRow) -> Change<'_> {
+fn take_name(row: &NamespaceRow) -> PartitionWrite<'_> {
     let holder = Cells::version(1).value(row.id.as_str().as_bytes());
-    Change::PutIf(place::namespace_name(&row.name), If::Version(None), holder)
+    PartitionWrite::PutIf(place::namespace_name(&row.name), RowCondition::Version(None), holder)
 }
 
 /// The change that releases a namespace's name.
-fn free_name(row: &NamespaceRow) -> Change<'_> {
-    Change::DeleteIf(place::namespace_name(&row.name), If::Value(Some(row.id.as_str().as_bytes().into())))
+fn free_name(row: &NamespaceRow) -> PartitionWrite<'_> {
+    PartitionWrite::DeleteIf(
+        place::namespace_name(&row.name),
+        RowCondition::Value(Some(row.id.as_str().as_bytes().into())),
+    )
 }
 
 fn namespace(operation: Operation, row: Row) -> StoreResult<NamespaceRow> {
@@ -44,7 +47,11 @@ fn namespace(operation: Operation, row: Row) -> StoreResult<NamespaceRow> {
 
 pub(crate) async fn create_namespace(pool: &Pool, row: &NamespaceRow) -> StoreResult<()> {
     let operation = Operation::CreateNamespace;
-    let id = Change::PutIf(place::namespace_id(row.id.as_str()), If::Version(None), namespace_cells(row, row.version));
+    let id = PartitionWrite::PutIf(
+        place::namespace_id(row.id.as_str()),
+        RowCondition::Version(None),
+        namespace_cells(row, row.version),
+    );
     if pool.change(operation, NAMESPACES, vec![id, take_name(row)]).await? {
         return Ok(());
     }
@@ -83,7 +90,8 @@ pub(crate) async fn update_namespace(pool: &Pool, row: &NamespaceRow) -> StoreRe
     }
     let version = row.version + 1;
     let id = place::namespace_id(row.id.as_str());
-    let mut changes = vec![Change::PutIf(id, If::Version(Some(row.version)), namespace_cells(row, version))];
+    let mut changes =
+        vec![PartitionWrite::PutIf(id, RowCondition::Version(Some(row.version)), namespace_cells(row, version))];
     if held.name != row.name {
         changes.extend([free_name(&held), take_name(row)]);
     }
@@ -114,7 +122,7 @@ pub(crate) async fn delete_namespace(pool: &Pool, id: &NamespaceId) -> StoreResu
     let operation = Operation::DeleteNamespace;
     for _ in 0..TRIES {
         let Some(held) = namespace_by_id(pool, operation, id).await? else { return Ok(()) };
-        let row = Change::DeleteIf(place::namespace_id(id.as_str()), If::Version(Some(held.version)));
+        let row = PartitionWrite::DeleteIf(place::namespace_id(id.as_str()), RowCondition::Version(Some(held.version)));
         if pool.change(operation, NAMESPACES, vec![row, free_name(&held)]).await? {
             return Ok(());
         }
@@ -138,7 +146,14 @@ pub(crate) async fn put_cluster_record(
     let operation = Operation::PutClusterRecord;
     let version = expected.unwrap_or(0) + 1;
     let cells = Cells::version(version).value(record);
-    if pool.change(operation, RECORDS, vec![Change::PutIf(place::record(name), If::Version(expected), cells)]).await? {
+    if pool
+        .change(
+            operation,
+            RECORDS,
+            vec![PartitionWrite::PutIf(place::record(name), RowCondition::Version(expected), cells)],
+        )
+        .await?
+    {
         return Ok(version);
     }
     refused(operation, StoreErrorKind::Conflict, format!("record {name} does not have version {expected:?}"))
@@ -157,7 +172,7 @@ pub(crate) async fn cluster_records(pool: &Pool, prefix: &str) -> StoreResult<Ve
 
 pub(crate) async fn delete_cluster_record(pool: &Pool, name: &str, expected: i64) -> StoreResult<()> {
     let operation = Operation::DeleteClusterRecord;
-    let change = Change::DeleteIf(place::record(name), If::Version(Some(expected)));
+    let change = PartitionWrite::DeleteIf(place::record(name), RowCondition::Version(Some(expected)));
     if pool.change(operation, RECORDS, vec![change]).await? {
         return Ok(());
     }

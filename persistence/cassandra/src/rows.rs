@@ -66,7 +66,7 @@ impl<'a> Cells<'a> {
 
 /// A condition on a row. The transaction applies only if all its conditions hold.
 #[derive(Debug)]
-pub(crate) enum If<'a> {
+pub(crate) enum RowCondition<'a> {
     /// It has this version; `None`: there is no such row.
     Version(Option<i64>),
     /// It has this value; `None`: there is no such row.
@@ -78,11 +78,11 @@ pub(crate) enum If<'a> {
 /// Databases differ on whether a delete or a write of the same row wins within a transaction, so no transaction deletes
 /// a row that it writes.
 #[derive(Debug)]
-pub(crate) enum Change<'a> {
+pub(crate) enum PartitionWrite<'a> {
     Put(Vec<u8>, Cells<'a>),
-    PutIf(Vec<u8>, If<'a>, Cells<'a>),
+    PutIf(Vec<u8>, RowCondition<'a>, Cells<'a>),
     Delete(Vec<u8>),
-    DeleteIf(Vec<u8>, If<'a>),
+    DeleteIf(Vec<u8>, RowCondition<'a>),
     /// Deletes a half-open key range. It costs as much as deleting one row.
     DeleteRange(Vec<u8>, Vec<u8>),
 }
@@ -134,7 +134,7 @@ impl Statements {
 
 /// A value that is bound to a statement.
 #[derive(Debug)]
-enum Bound<'a> {
+enum BoundValue<'a> {
     Int(i64),
     Limit(i32),
     Blob(Blob<'a>),
@@ -143,13 +143,13 @@ enum Bound<'a> {
     Unset,
 }
 
-impl<'a> Bound<'a> {
+impl<'a> BoundValue<'a> {
     fn or(blob: Option<Blob<'a>>, absent: Self) -> Self {
         blob.map_or(absent, Self::Blob)
     }
 }
 
-impl SerializeValue for Bound<'_> {
+impl SerializeValue for BoundValue<'_> {
     fn serialize<'b>(
         &self,
         kind: &scylla::frame::response::result::ColumnType<'_>,
@@ -165,36 +165,40 @@ impl SerializeValue for Bound<'_> {
     }
 }
 
-impl<'a> If<'a> {
-    fn bound(self) -> Bound<'a> {
+impl<'a> RowCondition<'a> {
+    fn bound(self) -> BoundValue<'a> {
         match self {
-            Self::Version(version) => version.map_or(Bound::Null, Bound::Int),
-            Self::Value(value) => Bound::or(value, Bound::Null),
+            Self::Version(version) => version.map_or(BoundValue::Null, BoundValue::Int),
+            Self::Value(value) => BoundValue::or(value, BoundValue::Null),
         }
     }
 }
 
-impl<'a> Change<'a> {
-    fn statement(self, place: &'a [u8], statements: &Statements) -> (PreparedStatement, Vec<Bound<'a>>) {
-        let place = Bound::Blob(place.into());
-        let key = |key: Vec<u8>| Bound::Blob(key.into());
+impl<'a> PartitionWrite<'a> {
+    fn statement(self, place: &'a [u8], statements: &Statements) -> (PreparedStatement, Vec<BoundValue<'a>>) {
+        let place = BoundValue::Blob(place.into());
+        let key = |key: Vec<u8>| BoundValue::Blob(key.into());
         let cells = |Cells { version, note, value }| {
-            [Bound::Int(version), Bound::or(note, Bound::Unset), Bound::or(value, Bound::Unset)]
+            [
+                BoundValue::Int(version),
+                BoundValue::or(note, BoundValue::Unset),
+                BoundValue::or(value, BoundValue::Unset),
+            ]
         };
         match self {
             Self::Put(row, now) => (statements.put.clone(), cells(now).into_iter().chain([place, key(row)]).collect()),
             Self::PutIf(row, condition, now) => {
                 let statement = match condition {
-                    If::Version(_) => &statements.put_if_version,
-                    If::Value(_) => &statements.put_if_value,
+                    RowCondition::Version(_) => &statements.put_if_version,
+                    RowCondition::Value(_) => &statements.put_if_value,
                 };
                 (statement.clone(), cells(now).into_iter().chain([place, key(row), condition.bound()]).collect())
             }
             Self::Delete(row) => (statements.delete.clone(), vec![place, key(row)]),
             Self::DeleteIf(row, condition) => {
                 let statement = match condition {
-                    If::Version(_) => &statements.delete_if_version,
-                    If::Value(_) => &statements.delete_if_value,
+                    RowCondition::Version(_) => &statements.delete_if_version,
+                    RowCondition::Value(_) => &statements.delete_if_value,
                 };
                 (statement.clone(), vec![place, key(row), condition.bound()])
             }
@@ -221,7 +225,7 @@ impl Pool {
         &self,
         operation: Operation,
         place: &[u8],
-        changes: Vec<Change<'_>>,
+        changes: Vec<PartitionWrite<'_>>,
     ) -> StoreResult<bool> {
         let call = self.begin(operation)?;
         let mut batch = Batch::new(BatchType::Unlogged);
@@ -260,10 +264,10 @@ impl Pool {
         let (mut rows, mut page) = (Vec::new(), PagingState::start());
         loop {
             let values = vec![
-                Bound::Blob(place.into()),
-                Bound::Blob(from.into()),
-                Bound::Blob(until.into()),
-                Bound::Limit(limit),
+                BoundValue::Blob(place.into()),
+                BoundValue::Blob(from.into()),
+                BoundValue::Blob(until.into()),
+                BoundValue::Limit(limit),
             ];
             let answer = call.session.execute_single_page(statement, values, page).await;
             let (answer, more) = answer.map_err(|error| ReadError::new(operation, &error))?;
@@ -284,10 +288,10 @@ impl Pool {
     ) -> StoreResult<Vec<Row>> {
         let call = self.begin(operation)?;
         let values = vec![
-            Bound::Blob(place.into()),
-            Bound::Blob(from.into()),
-            Bound::Blob(until.into()),
-            Bound::Limit(i32::MAX),
+            BoundValue::Blob(place.into()),
+            BoundValue::Blob(from.into()),
+            BoundValue::Blob(until.into()),
+            BoundValue::Limit(i32::MAX),
         ];
         let answer = call.session.execute_unpaged(&call.statements.state.read, values).await;
         let answer = answer.map_err(|error| error::of_read(operation, &error))?;

@@ -6,7 +6,7 @@ use perdure_kernel::ExecutionKey;
 use perdure_persistence::{Operation, StoreError, StoreErrorKind, StoreResult, VisibilityChange};
 use serde_json::{Value, json};
 
-use crate::{client::refusal, fields::Fields, record};
+use crate::{client::refusal, fields::IndexFields, record};
 
 /// Maximum bytes per request, unless one document is larger. Temporal uses the same limit; servers accept 100 MiB.
 const BYTES_MAX: usize = 16 << 20;
@@ -16,7 +16,7 @@ const REMOVED: i64 = i64::MAX;
 
 /// Which documents a write replaces.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Replaces {
+pub(crate) enum VersionRule {
     Older,
     OlderAndEqual,
 }
@@ -28,10 +28,10 @@ pub(crate) fn deletions(runs: &[ExecutionKey]) -> Bytes {
 }
 
 /// Encodes changes as bulk request bodies.
-pub(crate) fn bodies(changes: &[VisibilityChange], fields: &Fields, replaces: Replaces) -> Vec<Bytes> {
+pub(crate) fn bodies(changes: &[VisibilityChange], fields: &IndexFields, replaces: VersionRule) -> Vec<Bytes> {
     let version_type = match replaces {
-        Replaces::Older => "external",
-        Replaces::OlderAndEqual => "external_gte",
+        VersionRule::Older => "external",
+        VersionRule::OlderAndEqual => "external_gte",
     };
     let mut bodies = Vec::new();
     let mut body = String::new();
@@ -89,7 +89,7 @@ mod tests {
         let run_id = "r".repeat(1 << 20);
         let key = |n: usize| ExecutionKey::workflow(&NamespaceId::from("ns"), &n.to_string(), &run_id);
         let changes: Vec<VisibilityChange> = (0..40).map(|n| VisibilityChange::Remove { key: key(n) }).collect();
-        let bodies = bodies(&changes, &Fields::default(), Replaces::Older);
+        let bodies = bodies(&changes, &IndexFields::default(), VersionRule::Older);
         assert!(bodies.len() > 2 && bodies.iter().all(|body| body.len() <= BYTES_MAX));
         let lines = bodies.iter().map(|body| body.iter().filter(|byte| **byte == b'\n').count());
         assert_eq!(lines.sum::<usize>(), 40);

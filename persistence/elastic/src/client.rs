@@ -44,7 +44,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Sends requests to one of the configured addresses, and fails over to the next.
-pub(crate) struct Client {
+pub(crate) struct ElasticClient {
     http: Http<HttpsConnector<HttpConnector>, Full<Bytes>>,
     addresses: Vec<Address>,
     /// The index of the current address.
@@ -57,7 +57,7 @@ pub(crate) struct Client {
 
 /// A server's response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: StatusCode,
     /// `Null` if the body is not JSON.
     pub(crate) body: Value,
@@ -65,7 +65,7 @@ pub(crate) struct Answer {
 
 /// Why a request got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Failure {
+pub(crate) enum RequestError {
     /// The request did not reach a server.
     Unsent(String),
     /// The request may have reached a server.
@@ -74,13 +74,13 @@ pub(crate) enum Failure {
 
 /// The content type of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum ContentType {
     Json,
     /// Newline-delimited JSON.
     Lines,
 }
 
-impl Client {
+impl ElasticClient {
     /// Creates a client. The error names the invalid option.
     pub(crate) fn new(options: &ElasticOptions, clock: Arc<dyn Clock>) -> Result<Self, String> {
         let tls = options.tls.clone().unwrap_or_else(|| DatabaseTls { verify_host: true, ..DatabaseTls::default() });
@@ -118,8 +118,14 @@ impl Client {
     }
 
     /// Sends a request to the current server, skipping unreachable ones. `path` starts with `/` and may have a query.
-    pub(crate) async fn send(&self, method: Method, path: &str, form: Form, body: Bytes) -> Result<Answer, Failure> {
-        let mut last = Failure::Unsent("there is no address".to_owned());
+    pub(crate) async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        form: ContentType,
+        body: Bytes,
+    ) -> Result<HttpResponse, RequestError> {
+        let mut last = RequestError::Unsent("there is no address".to_owned());
         for _ in &self.addresses {
             let turn = self.turn.load(Ordering::Relaxed);
             let address = &self.addresses[turn % self.addresses.len()];
@@ -134,7 +140,7 @@ impl Client {
                     // Move other requests to the next address too, unless another request already has.
                     let next = turn.wrapping_add(1);
                     let _ = self.turn.compare_exchange(turn, next, Ordering::Relaxed, Ordering::Relaxed);
-                    let lost = matches!(failure, Failure::Lost(_));
+                    let lost = matches!(failure, RequestError::Lost(_));
                     last = failure;
                     if lost {
                         break;
@@ -151,9 +157,9 @@ impl Client {
         address: &Address,
         method: &Method,
         path: &str,
-        form: Form,
+        form: ContentType,
         body: Bytes,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<HttpResponse, RequestError> {
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         let (path, query) = (format!("{}{path}", address.prefix), [query, &address.query].join("&"));
         let query = query.trim_matches('&');
@@ -164,8 +170,8 @@ impl Client {
             .header(
                 CONTENT_TYPE,
                 match form {
-                    Form::Json => "application/json",
-                    Form::Lines => "application/x-ndjson",
+                    ContentType::Json => "application/json",
+                    ContentType::Lines => "application/x-ndjson",
                 },
             );
         if let Some(authorization) = &self.authorization {
@@ -177,19 +183,19 @@ impl Client {
                 request = request.header(name, value);
             }
         }
-        let request = request.body(Full::new(body)).map_err(|error| Failure::Unsent(error.to_string()))?;
+        let request = request.body(Full::new(body)).map_err(|error| RequestError::Unsent(error.to_string()))?;
         let answer = async {
             let answer = self.http.request(request).await.map_err(|error| {
                 let reason = reason(&error);
-                if error.is_connect() { Failure::Unsent(reason) } else { Failure::Lost(reason) }
+                if error.is_connect() { RequestError::Unsent(reason) } else { RequestError::Lost(reason) }
             })?;
             let (head, body) = answer.into_parts();
             let body =
-                Limited::new(body, ANSWER_MAX).collect().await.map_err(|error| Failure::Lost(reason(&*error)))?;
+                Limited::new(body, ANSWER_MAX).collect().await.map_err(|error| RequestError::Lost(reason(&*error)))?;
             let body = serde_json::from_slice(&body.to_bytes()).unwrap_or_default();
-            Ok(Answer { status: head.status, body })
+            Ok(HttpResponse { status: head.status, body })
         };
-        let late = |_elapsed| Err(Failure::Lost(format!("no answer within {} s", ANSWER_TIMEOUT.as_secs())));
+        let late = |_elapsed| Err(RequestError::Lost(format!("no answer within {} s", ANSWER_TIMEOUT.as_secs())));
         tokio::time::timeout(ANSWER_TIMEOUT, answer).await.unwrap_or_else(late)
     }
 }
@@ -203,7 +209,7 @@ fn reason(error: &(dyn Error + 'static)) -> String {
     innermost.to_string()
 }
 
-impl Failure {
+impl RequestError {
     pub(crate) fn reason(&self) -> &str {
         match self {
             Self::Unsent(reason) | Self::Lost(reason) => reason,
@@ -220,7 +226,7 @@ impl Failure {
     }
 }
 
-impl Answer {
+impl HttpResponse {
     /// The server's error message, in one line.
     pub(crate) fn reason(&self) -> String {
         let error = &self.body["error"];
@@ -275,7 +281,7 @@ mod tests {
             let status = StatusCode::from_u16(status).unwrap_or_default();
             let body =
                 json!({"error": {"root_cause": [{"type": kind, "reason": "r"}], "type": "outer", "reason": "o"}});
-            let error = Answer { status, body }.checked(Operation::ListVisibility).unwrap_err();
+            let error = HttpResponse { status, body }.checked(Operation::ListVisibility).unwrap_err();
             assert_eq!((error.kind, error.message), (expected, format!("{kind}: r")));
         }
     }

@@ -46,7 +46,7 @@ const RESERVED: [(&str, u8, Kind); 7] = [
 
 /// The field that holds an attribute's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct AttributeField {
     /// Name of the field.
     pub(crate) field: String,
     /// True if the index has the field. A filter on a missing field matches nothing.
@@ -55,9 +55,9 @@ pub(crate) struct Place {
 
 /// The fields of an index by their names, with their types.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Fields(BTreeMap<String, String>);
+pub(crate) struct IndexFields(BTreeMap<String, String>);
 
-impl Fields {
+impl IndexFields {
     /// The fields that a mapping has under `properties`.
     pub(crate) fn of(properties: &Value) -> Self {
         let type_of = |field: &Value| field.get("type").and_then(Value::as_str).unwrap_or("object").to_owned();
@@ -71,24 +71,24 @@ impl Fields {
     }
 
     /// The field in which users and dashboards look for an attribute.
-    pub(crate) fn shown(&self, name: &str, kind: Kind) -> Place {
+    pub(crate) fn shown(&self, name: &str, kind: Kind) -> AttributeField {
         let field = plain(name);
         match self.type_of(&field) {
-            None => Place { field, is_there: false },
-            Some(found) if fits(kind, found) => Place { field, is_there: true },
+            None => AttributeField { field, is_there: false },
+            Some(found) if fits(kind, found) => AttributeField { field, is_there: true },
             Some(_) => {
                 let field = format!("{field}{MARK}{}", kind.name());
-                Place { is_there: self.0.contains_key(&field), field }
+                AttributeField { is_there: self.0.contains_key(&field), field }
             }
         }
     }
 
     /// The field that filters search for an attribute.
-    pub(crate) fn searched(&self, name: &str, kind: Kind) -> Place {
+    pub(crate) fn searched(&self, name: &str, kind: Kind) -> AttributeField {
         match kind {
             Kind::Text => {
                 let field = format!("{}{MARK}Words", plain(name));
-                Place { is_there: self.0.contains_key(&field), field }
+                AttributeField { is_there: self.0.contains_key(&field), field }
             }
             Kind::Bool | Kind::Datetime | Kind::Double | Kind::Int | Kind::Keyword | Kind::KeywordList => {
                 self.shown(name, kind)
@@ -183,8 +183,8 @@ pub(crate) fn standard() -> Map<String, Value> {
 mod tests {
     use super::*;
 
-    fn fields(properties: &[(&str, &str)]) -> Fields {
-        Fields(properties.iter().map(|(name, of)| ((*name).to_owned(), (*of).to_owned())).collect())
+    fn fields(properties: &[(&str, &str)]) -> IndexFields {
+        IndexFields(properties.iter().map(|(name, of)| ((*name).to_owned(), (*of).to_owned())).collect())
     }
 
     #[test]
@@ -219,7 +219,7 @@ mod tests {
             ("a.b", Kind::Int, "a~2e~b", false),
             ("_id", Kind::Int, "~5f~id", false),
         ] {
-            let place = Place { field: field.to_owned(), is_there };
+            let place = AttributeField { field: field.to_owned(), is_there };
             assert_eq!(known.shown(name, kind), place, "{name}");
             let lacking = known.lacking(name, kind, &Held::Bool(true));
             assert_eq!(lacking.contains_key(field), !is_there, "{name}");

@@ -17,8 +17,8 @@ use perdure_visibility::{Field, Filter, Kind, Scalar, evaluate::status_name};
 use serde_json::{Value, json};
 
 use crate::{
-    fields::{self, Fields},
-    range::{Doubles, Range},
+    fields::{self, IndexFields},
+    range::{DoubleRange, ValueRange},
 };
 
 /// Every status, in the order of their numbers.
@@ -122,7 +122,7 @@ impl Distinct {
 }
 
 /// Matches the documents for which the filter evaluates to `wanted`.
-pub(crate) fn clause(filter: &Filter, wanted: bool, fields: &Fields) -> Clause {
+pub(crate) fn clause(filter: &Filter, wanted: bool, fields: &IndexFields) -> Clause {
     match filter {
         Filter::All(filters) | Filter::Any(filters) => {
             let clauses = filters.iter().map(|filter| clause(filter, wanted, fields));
@@ -131,32 +131,32 @@ pub(crate) fn clause(filter: &Filter, wanted: bool, fields: &Fields) -> Clause {
         }
         Filter::Not(filter) => clause(filter, !wanted, fields),
         Filter::Compare { field, comparison, value } => {
-            let (range, outside) = Range::of(*comparison, value);
-            let target = Target::of(field, fields);
+            let (range, outside) = ValueRange::of(*comparison, value);
+            let target = FilterField::of(field, fields);
             target.decided(target.within(range), wanted != outside)
         }
         Filter::OneOf { field, negated, values } => {
-            let target = Target::of(field, fields);
-            let any = values.iter().filter_map(|value| target.within(Range::at(value)));
+            let target = FilterField::of(field, fields);
+            let any = values.iter().filter_map(|value| target.within(ValueRange::at(value)));
             target.decided(Some(Clause::any(any)), wanted != *negated)
         }
         Filter::Between { field, negated, low, high } => {
-            let target = Target::of(field, fields);
-            target.decided(target.within(Range { low: Included(low), high: Included(high) }), wanted != *negated)
+            let target = FilterField::of(field, fields);
+            target.decided(target.within(ValueRange { low: Included(low), high: Included(high) }), wanted != *negated)
         }
         Filter::StartsWith { field, negated, prefix } => {
-            let target = Target::of(field, fields);
-            let starts = (target.form == Form::Keyword)
+            let target = FilterField::of(field, fields);
+            let starts = (target.form == ValueEncoding::Keyword)
                 .then(|| Clause::Query(json!({"prefix": {&*target.field: {"value": prefix}}})));
             target.decided(starts, wanted != *negated)
         }
         Filter::Holds { field, negated, keywords } => {
             let values = keywords.iter().map(|keyword| keyword.as_str().into()).collect();
-            let found = Clause::Terms { field: Target::of(field, fields).field, values };
+            let found = Clause::Terms { field: FilterField::of(field, fields).field, values };
             if wanted == *negated { found.not() } else { found }
         }
         Filter::Mentions { field, negated, phrases } => {
-            let field = Target::of(field, fields).field;
+            let field = FilterField::of(field, fields).field;
             let phrases = phrases.iter().filter(|phrase| !phrase.is_empty());
             let found = Clause::any(
                 phrases.map(|phrase| Clause::Query(json!({"match_phrase": {&*field: {"query": phrase.join(" ")}}}))),
@@ -164,22 +164,22 @@ pub(crate) fn clause(filter: &Filter, wanted: bool, fields: &Fields) -> Clause {
             if wanted == *negated { found.not() } else { found }
         }
         Filter::IsNull { field, negated } => {
-            let there = Target::of(field, fields).exists();
+            let there = FilterField::of(field, fields).exists();
             if wanted == *negated { there } else { there.not() }
         }
     }
 }
 
 /// A field, and how it holds its values.
-struct Target {
+struct FilterField {
     field: String,
     /// The field for times before 1970.
     early: Option<String>,
-    form: Form,
+    form: ValueEncoding,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum ValueEncoding {
     /// A status, stored by name. Filters use its number.
     Status,
     Keyword,
@@ -192,20 +192,20 @@ enum Form {
     Several,
 }
 
-impl Target {
-    fn of(field: &Field, fields: &Fields) -> Self {
+impl FilterField {
+    fn of(field: &Field, fields: &IndexFields) -> Self {
         let form = match (field, field.kind()) {
-            (Field::ExecutionStatus, _) => Form::Status,
-            (_, Kind::Keyword) => Form::Keyword,
-            (_, Kind::Bool) => Form::Bool,
-            (_, Kind::Int) => Form::Int,
-            (_, Kind::Double) => Form::Double,
-            (_, Kind::Datetime) => Form::Instant,
-            (_, Kind::KeywordList | Kind::Text) => Form::Several,
+            (Field::ExecutionStatus, _) => ValueEncoding::Status,
+            (_, Kind::Keyword) => ValueEncoding::Keyword,
+            (_, Kind::Bool) => ValueEncoding::Bool,
+            (_, Kind::Int) => ValueEncoding::Int,
+            (_, Kind::Double) => ValueEncoding::Double,
+            (_, Kind::Datetime) => ValueEncoding::Instant,
+            (_, Kind::KeywordList | Kind::Text) => ValueEncoding::Several,
         };
         let (field, early) = match field {
             Field::Attribute(attribute) => {
-                let early = (form == Form::Instant).then(|| fields::early(&attribute.name));
+                let early = (form == ValueEncoding::Instant).then(|| fields::early(&attribute.name));
                 (fields.searched(&attribute.name, attribute.kind).field, early)
             }
             field => (field.name().to_owned(), None),
@@ -229,28 +229,28 @@ impl Target {
     }
 
     /// Matches values in the range. `None` if its bounds have another type.
-    fn within(&self, range: Range<'_>) -> Option<Clause> {
+    fn within(&self, range: ValueRange<'_>) -> Option<Clause> {
         let field = &*self.field;
         match self.form {
-            Form::Int => integers(field, range, i64::MIN, Value::from),
-            Form::Instant => {
+            ValueEncoding::Int => integers(field, range, i64::MIN, Value::from),
+            ValueEncoding::Instant => {
                 let instants = integers(field, range, 0, |nanos| instant(Timestamp::from_nanos(nanos)).into())?;
                 let early = self.early.as_deref().and_then(|early| integers(early, range, i64::MIN, Value::from));
                 Some(Clause::any([instants].into_iter().chain(early)))
             }
-            Form::Bool => {
+            ValueEncoding::Bool => {
                 let (first, last) = range.integers()?;
                 let values = [false, true].into_iter().filter(|value| (first..=last).contains(&i128::from(*value)));
                 Some(Clause::any(values.map(|value| Clause::term(field, value))))
             }
-            Form::Status => {
+            ValueEncoding::Status => {
                 let (first, last) = range.integers()?;
                 let within =
                     |status: &WorkflowExecutionStatus| (first..=last).contains(&i128::from(i32::from(*status)));
                 let statuses = STATUSES.into_iter().filter(within);
                 Some(Clause::any(statuses.map(|status| Clause::term(field, status_name(status)))))
             }
-            Form::Double => range.doubles().map(|Doubles { low, high }| {
+            ValueEncoding::Double => range.doubles().map(|DoubleRange { low, high }| {
                 let mut ends = serde_json::Map::new();
                 for (end, included, excluded) in [(low, "gte", "gt"), (high, "lte", "lt")] {
                     match end {
@@ -261,12 +261,12 @@ impl Target {
                 }
                 Clause::Query(json!({"range": {field: ends}}))
             }),
-            Form::Keyword => self.keywords(range),
-            Form::Several => None,
+            ValueEncoding::Keyword => self.keywords(range),
+            ValueEncoding::Several => None,
         }
     }
 
-    fn keywords(&self, range: Range<'_>) -> Option<Clause> {
+    fn keywords(&self, range: ValueRange<'_>) -> Option<Clause> {
         let mut ends = serde_json::Map::new();
         for (end, included, excluded) in [(range.low, "gte", "gt"), (range.high, "lte", "lt")] {
             let (name, end) = match end {
@@ -285,7 +285,7 @@ impl Target {
 }
 
 /// Matches integers in the range, where the field's minimum is `least`. `value` encodes a bound.
-fn integers(field: &str, range: Range<'_>, least: i64, value: fn(i64) -> Value) -> Option<Clause> {
+fn integers(field: &str, range: ValueRange<'_>, least: i64, value: fn(i64) -> Value) -> Option<Clause> {
     let (first, last) = range.integers()?;
     if first > last || first > i128::from(i64::MAX) || last < i128::from(least) {
         return Some(Clause::None);
@@ -325,7 +325,7 @@ mod tests {
             Query::parse(text, &Names { custom: &custom, archetype: None }).unwrap_or_else(|error| panic!("{error}"));
         // The first condition is the implicit one on the division.
         let Some(Filter::All(filters)) = query.filter else { panic!("{text}") };
-        clause(&filters[1], true, &Fields::default()).query()
+        clause(&filters[1], true, &IndexFields::default()).query()
     }
 
     #[test]

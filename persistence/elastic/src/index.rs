@@ -5,8 +5,8 @@ use perdure_persistence::{Operation, StoreResult};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    client::{Answer, Client, Failure, Form},
-    fields::{self, Fields},
+    client::{ContentType, ElasticClient, HttpResponse, RequestError},
+    fields::{self, IndexFields},
     open::ElasticOpenError,
 };
 
@@ -18,7 +18,7 @@ const OLDEST: (u64, u64) = (7, 10);
 
 /// An index that is being opened.
 pub(crate) struct Index<'a> {
-    pub(crate) client: &'a Client,
+    pub(crate) client: &'a ElasticClient,
     pub(crate) name: &'a str,
     /// The addresses, for messages.
     pub(crate) server: &'a str,
@@ -26,7 +26,7 @@ pub(crate) struct Index<'a> {
 
 impl Index<'_> {
     /// Creates the index if it is missing, checks it against Temporal's template and returns its fields.
-    pub(crate) async fn open(&self) -> Result<Fields, ElasticOpenError> {
+    pub(crate) async fn open(&self) -> Result<IndexFields, ElasticOpenError> {
         self.check_version().await?;
         let path = format!("/{}", self.name);
         let mut found = self.ask(Method::GET, &path, None).await?;
@@ -45,7 +45,7 @@ impl Index<'_> {
         }
         let found = self.accepted(found)?;
         let found = only(&found);
-        let lacking = self.lacking(&Fields::of(&found["mappings"]["properties"]))?;
+        let lacking = self.lacking(&IndexFields::of(&found["mappings"]["properties"]))?;
         if !lacking.is_empty() {
             let mapping = json!({"dynamic": "false", "properties": lacking});
             self.accepted(self.ask(Method::PUT, &format!("{path}/_mapping"), Some(&mapping)).await?)?;
@@ -67,7 +67,8 @@ impl Index<'_> {
         }
         let found = self.accepted(found)?;
         let found = only(&found);
-        let fields = self.lacking(&Fields::of(&found["mappings"]["properties"]))?.into_iter().map(|(field, _)| field);
+        let fields =
+            self.lacking(&IndexFields::of(&found["mappings"]["properties"]))?.into_iter().map(|(field, _)| field);
         let setting = found["settings"]["index"]["gc_deletes"].is_null().then(|| "index.gc_deletes".to_owned());
         Ok(Some(fields.chain(setting).collect()))
     }
@@ -87,7 +88,7 @@ impl Index<'_> {
     }
 
     /// The standard fields that the index lacks. A field of the wrong type is an error.
-    fn lacking(&self, there: &Fields) -> Result<Map<String, Value>, ElasticOpenError> {
+    fn lacking(&self, there: &IndexFields) -> Result<Map<String, Value>, ElasticOpenError> {
         let mut lacking = Map::new();
         for (field, definition) in fields::standard() {
             let expected = definition["type"].as_str().unwrap_or_default();
@@ -107,16 +108,16 @@ impl Index<'_> {
         Ok(lacking)
     }
 
-    async fn ask(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Answer, ElasticOpenError> {
+    async fn ask(&self, method: Method, path: &str, body: Option<&Value>) -> Result<HttpResponse, ElasticOpenError> {
         let body = body.map(Value::to_string).unwrap_or_default();
-        self.client.send(method, path, Form::Json, body.into()).await.map_err(|failure| self.away(&failure))
+        self.client.send(method, path, ContentType::Json, body.into()).await.map_err(|failure| self.away(&failure))
     }
 
-    fn away(&self, failure: &Failure) -> ElasticOpenError {
+    fn away(&self, failure: &RequestError) -> ElasticOpenError {
         ElasticOpenError::Away { server: self.server.to_owned(), reason: failure.reason().to_owned() }
     }
 
-    fn accepted(&self, answer: Answer) -> Result<Value, ElasticOpenError> {
+    fn accepted(&self, answer: HttpResponse) -> Result<Value, ElasticOpenError> {
         let (server, reason) = (self.server.to_owned(), answer.reason());
         match answer.status {
             status if status.is_success() => Ok(answer.body),
@@ -136,10 +137,10 @@ fn only(answer: &Value) -> &Value {
 }
 
 /// Fetches the index's current fields on behalf of `operation`.
-pub(crate) async fn load(client: &Client, index: &str, operation: Operation) -> StoreResult<Fields> {
-    let answer = client.send(Method::GET, &format!("/{index}/_mapping"), Form::Json, Default::default()).await;
+pub(crate) async fn load(client: &ElasticClient, index: &str, operation: Operation) -> StoreResult<IndexFields> {
+    let answer = client.send(Method::GET, &format!("/{index}/_mapping"), ContentType::Json, Default::default()).await;
     let body = answer.map_err(|failure| failure.of(operation))?.checked(operation)?;
-    Ok(Fields::of(&only(&body)["mappings"]["properties"]))
+    Ok(IndexFields::of(&only(&body)["mappings"]["properties"]))
 }
 
 /// The definition of a new index, as in Temporal's template: sorted in list order and never search-idle.

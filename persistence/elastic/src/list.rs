@@ -11,7 +11,7 @@ use perdure_visibility::{GroupBy, Kind, Query, SortKey, evaluate::status_name};
 use serde_json::{Value, json};
 
 use crate::{
-    fields::{Fields, NAMESPACE_ID},
+    fields::{IndexFields, NAMESPACE_ID},
     filter::{self, Clause, instant},
 };
 
@@ -23,7 +23,7 @@ const GROUPS_MAX: usize = 10_000;
 
 /// A section of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Section {
+pub(crate) enum ListSection {
     /// Runs that are open, and those that have closed later than this.
     OpenOrClosedAfter(Timestamp),
     /// Runs that had closed by then.
@@ -31,7 +31,7 @@ pub(crate) enum Section {
 }
 
 /// The clause for a query within a namespace.
-pub(crate) fn query(namespace: &NamespaceId, query: &Query, fields: &Fields) -> Clause {
+pub(crate) fn query(namespace: &NamespaceId, query: &Query, fields: &IndexFields) -> Clause {
     let namespace = Clause::Terms { field: NAMESPACE_ID.to_owned(), values: vec![namespace.as_str().into()] };
     let filter = query.filter.as_ref().map_or(Clause::All, |filter| filter::clause(filter, true, fields));
     Clause::all([namespace, filter])
@@ -75,17 +75,17 @@ pub(crate) fn newest_close(query: Clause) -> Value {
 }
 
 /// A search for the records of a section after `after`.
-pub(crate) fn page(query: Clause, section: Section, after: Option<&SortKey>, limit: usize) -> Value {
+pub(crate) fn page(query: Clause, section: ListSection, after: Option<&SortKey>, limit: usize) -> Value {
     let until = |field: &str, at: Timestamp| Clause::Query(json!({"range": {field: {"lte": instant(at)}}}));
     let (of_section, sort) = match section {
-        Section::OpenOrClosedAfter(close) => {
+        ListSection::OpenOrClosedAfter(close) => {
             let not_closed = json!({"range": {"CloseTime": {"lte": instant(close)}}});
             (
                 Clause::Query(json!({"bool": {"must_not": [not_closed]}})),
                 json!([{"StartTime": "desc"}, {"RunId": "asc"}]),
             )
         }
-        Section::ClosedBy(close) => {
+        ListSection::ClosedBy(close) => {
             (until("CloseTime", close), json!([{"CloseTime": "desc"}, {"StartTime": "desc"}, {"RunId": "asc"}]))
         }
     };
@@ -96,10 +96,10 @@ pub(crate) fn page(query: Clause, section: Section, after: Option<&SortKey>, lim
             {"term": {"StartTime": start}}, {"range": {"RunId": {"lte": run_id}}},
         ]}});
         match section {
-            Section::OpenOrClosedAfter(_) => {
+            ListSection::OpenOrClosedAfter(_) => {
                 Clause::all([until("StartTime", *start_time), Clause::Query(json!({"bool": {"must_not": [seen_run]}}))])
             }
-            Section::ClosedBy(_) => {
+            ListSection::ClosedBy(_) => {
                 let started_later = json!({"range": {"StartTime": {"gt": start}}});
                 let seen = json!({"bool": {
                     "filter": [{"term": {"CloseTime": close}}],
@@ -130,7 +130,7 @@ pub(crate) fn hits(answer: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// A search that counts by group.
-pub(crate) fn groups(query: Clause, by: &GroupBy, fields: &Fields) -> Value {
+pub(crate) fn groups(query: Clause, by: &GroupBy, fields: &IndexFields) -> Value {
     let terms = match by {
         GroupBy::ExecutionStatus => json!({"field": "ExecutionStatus", "size": GROUPS_MAX}),
         GroupBy::Keyword(name) => json!({

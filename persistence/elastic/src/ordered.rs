@@ -5,12 +5,18 @@ use perdure_visibility::{Field, Kind, OrderBy};
 use serde_json::{Value, json};
 
 use crate::{
-    fields::{Fields, definition},
+    fields::{IndexFields, definition},
     filter::Clause,
 };
 
 /// The search for one page; `None` if the token does not fit the order.
-pub(crate) fn search(query: Clause, order: &[OrderBy], fields: &Fields, token: &[u8], limit: usize) -> Option<Value> {
+pub(crate) fn search(
+    query: Clause,
+    order: &[OrderBy],
+    fields: &IndexFields,
+    token: &[u8],
+    limit: usize,
+) -> Option<Value> {
     let by_run = OrderBy { field: Field::RunId, descending: true };
     // Servers reject a field that is named twice.
     let mut keys: Vec<&OrderBy> = Vec::new();
@@ -29,7 +35,7 @@ pub(crate) fn search(query: Clause, order: &[OrderBy], fields: &Fields, token: &
     Some(search)
 }
 
-fn sort_key(by: &OrderBy, fields: &Fields) -> Value {
+fn sort_key(by: &OrderBy, fields: &IndexFields) -> Value {
     let name = match &by.field {
         Field::Attribute(attribute) => fields.searched(&attribute.name, attribute.kind).field,
         field => field.name().to_owned(),

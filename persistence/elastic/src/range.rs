@@ -6,19 +6,19 @@ use perdure_visibility::{Comparison, Scalar};
 
 /// Values between two ends.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Range<'a> {
+pub(crate) struct ValueRange<'a> {
     pub(crate) low: Bound<&'a Scalar>,
     pub(crate) high: Bound<&'a Scalar>,
 }
 
 /// Floating-point numbers between two ends.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Doubles {
+pub(crate) struct DoubleRange {
     pub(crate) low: Bound<f64>,
     pub(crate) high: Bound<f64>,
 }
 
-impl<'a> Range<'a> {
+impl<'a> ValueRange<'a> {
     /// One value.
     pub(crate) fn at(value: &'a Scalar) -> Self {
         Self { low: Included(value), high: Included(value) }
@@ -54,7 +54,7 @@ impl<'a> Range<'a> {
 
     /// The floating-point bounds that enclose exactly the same floating-point numbers. `None` if a bound is not a
     /// number.
-    pub(crate) fn doubles(self) -> Option<Doubles> {
+    pub(crate) fn doubles(self) -> Option<DoubleRange> {
         // The float nearest to a bound is in the range or not, depending on which side of the bound it lies.
         let end = |end: Bound<&Scalar>, inwards: std::cmp::Ordering| {
             let (scalar, included) = match end {
@@ -75,7 +75,7 @@ impl<'a> Range<'a> {
             let nearest = nearest + 0.0;
             Some(if is_within { Included(nearest) } else { Excluded(nearest) })
         };
-        Some(Doubles {
+        Some(DoubleRange {
             low: end(self.low, std::cmp::Ordering::Greater)?,
             high: end(self.high, std::cmp::Ordering::Less)?,
         })
@@ -122,9 +122,9 @@ mod tests {
             (Greater, Scalar::Int(i64::MAX), (i128::from(i64::MAX) + 1, max)),
             (Less, Scalar::Bool(true), (min, 0)),
         ] {
-            assert_eq!(Range::of(comparison, &value).0.integers(), Some(expected), "{comparison:?} {value:?}");
+            assert_eq!(ValueRange::of(comparison, &value).0.integers(), Some(expected), "{comparison:?} {value:?}");
         }
-        assert_eq!(Range::at(&Scalar::Keyword(String::new())).integers(), None);
+        assert_eq!(ValueRange::at(&Scalar::Keyword(String::new())).integers(), None);
     }
 
     /// 2^53 + 1 has no floating-point form: 2^53 and 2^53 + 2 lie beside it.
@@ -138,9 +138,9 @@ mod tests {
             (Scalar::Int(odd), Excluded(below), Included(below)),
             (Scalar::Int(odd + 2), Included(below + 4.0), Excluded(below + 4.0)),
         ] {
-            let found = Range::at(&value).doubles();
-            assert_eq!(found, Some(Doubles { low, high }), "{value:?}");
+            let found = ValueRange::at(&value).doubles();
+            assert_eq!(found, Some(DoubleRange { low, high }), "{value:?}");
         }
-        assert_eq!(Range::at(&Scalar::Bool(true)).doubles(), None);
+        assert_eq!(ValueRange::at(&Scalar::Bool(true)).doubles(), None);
     }
 }

@@ -21,7 +21,7 @@ use prost::Message;
 use serde_json::{Map, Value};
 
 use crate::{
-    fields::{self, ANY_TEXT, ARCHETYPE, ATTRIBUTES, Fields, NAMESPACE_ID},
+    fields::{self, ANY_TEXT, ARCHETYPE, ATTRIBUTES, IndexFields, NAMESPACE_ID},
     filter::STATUSES,
 };
 
@@ -50,7 +50,7 @@ pub(crate) fn searchable(record: &VisibilityRecord) -> impl Iterator<Item = (&st
 }
 
 /// The document of a record.
-pub(crate) fn document(record: &VisibilityRecord, fields: &Fields) -> Value {
+pub(crate) fn document(record: &VisibilityRecord, fields: &IndexFields) -> Value {
     let mut document = Map::new();
     let mut put = |name: &str, value: Value| {
         document.insert(name.to_owned(), value);
@@ -120,7 +120,7 @@ fn indexed(kind: Kind, held: Held) -> Option<Value> {
 }
 
 /// Decodes a document. `None` if it does not describe a run.
-pub(crate) fn record(document: &Value, fields: &Fields) -> Option<VisibilityRecord> {
+pub(crate) fn record(document: &Value, fields: &IndexFields) -> Option<VisibilityRecord> {
     let text = |name: &str| document.get(name).and_then(Value::as_str);
     let number = |name: &str| document.get(name).and_then(Value::as_i64).unwrap_or_default();
     let time = |name: &str| text(name).and_then(Timestamp::from_rfc3339);
@@ -170,7 +170,7 @@ pub(crate) fn record(document: &Value, fields: &Fields) -> Option<VisibilityReco
 }
 
 /// The attributes of a document that Temporal wrote. A list of keywords with one element looks like a keyword.
-fn of_fields(document: &Map<String, Value>, fields: &Fields) -> SearchAttributes {
+fn of_fields(document: &Map<String, Value>, fields: &IndexFields) -> SearchAttributes {
     let is_attribute = |name: &str| {
         let others = [NAMESPACE_ID, MEMO, MEMO_ENCODING, TASK_KEY, ARCHETYPE];
         !others.contains(&name) && SYSTEM.binary_search_by_key(&name, |(known, _)| known).is_err()
@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn documents_of_temporal_are_records() {
-        let fields = Fields::of(&json!({"Amount": {"type": "long"}, "Customer": {"type": "keyword"}}));
+        let fields = IndexFields::of(&json!({"Amount": {"type": "long"}, "Customer": {"type": "keyword"}}));
         let record = record(&of_temporal(), &fields).unwrap();
         assert_eq!(record.key, ExecutionKey::workflow(&NamespaceId::from("ns"), "order-7", "run"));
         assert_eq!((record.status, &record.root), (WorkflowExecutionStatus::Completed, &None));
@@ -248,7 +248,7 @@ mod tests {
         for name in ["NamespaceId", "WorkflowId", "RunId", "ExecutionStatus", "StartTime"] {
             let mut document = of_temporal();
             document[name] = json!({});
-            assert_eq!(record(&document, &Fields::default()), None, "{name}");
+            assert_eq!(record(&document, &IndexFields::default()), None, "{name}");
         }
     }
 

@@ -24,11 +24,11 @@ use perdure_visibility::{Field, Filter, GroupBy, OrderBy, Query};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    bulk::{self, Replaces},
-    client::{Client, Form},
-    fields::Fields,
+    bulk::{self, VersionRule},
+    client::{ContentType, ElasticClient},
+    fields::IndexFields,
     index::{self, Index},
-    list::{self, PAGE_MAX, Section},
+    list::{self, ListSection, PAGE_MAX},
     open::ElasticOpenError,
     options::{ElasticOptions, Refresh},
     ordered, record,
@@ -45,10 +45,10 @@ const SERVER_CLOCK_STEP: Duration = Duration::from_secs(1);
 
 /// A visibility store in an Elasticsearch or OpenSearch index.
 pub struct ElasticStore {
-    client: Client,
+    client: ElasticClient,
     index: String,
     /// The cached mapping.
-    fields: ArcSwap<Fields>,
+    fields: ArcSwap<IndexFields>,
     /// When the mapping was fetched, in nanoseconds.
     fields_read_at: AtomicI64,
     clock: Arc<dyn Clock>,
@@ -92,12 +92,17 @@ impl ElasticStore {
     async fn search(&self, operation: Operation, body: &Value) -> StoreResult<Value> {
         // Partial results from an index with an unavailable shard would be wrong.
         let path = format!("/{}/_search?allow_partial_search_results=false", self.index);
-        let answer = self.client.send(Method::POST, &path, Form::Json, body.to_string().into()).await;
+        let answer = self.client.send(Method::POST, &path, ContentType::Json, body.to_string().into()).await;
         answer.map_err(|failure| failure.of(operation))?.checked(operation)
     }
 
     /// Returns the mapping, reloaded if the cached one lacks a field of the query.
-    async fn fields_for(&self, operation: Operation, query: &Query, order: &[OrderBy]) -> StoreResult<Arc<Fields>> {
+    async fn fields_for(
+        &self,
+        operation: Operation,
+        query: &Query,
+        order: &[OrderBy],
+    ) -> StoreResult<Arc<IndexFields>> {
         let fields = self.fields.load_full();
         let is_there = |field: &Field| match field {
             Field::Attribute(attribute) => fields.searched(&attribute.name, attribute.kind).is_there,
@@ -111,7 +116,7 @@ impl ElasticStore {
         self.load_fields(operation).await
     }
 
-    async fn load_fields(&self, operation: Operation) -> StoreResult<Arc<Fields>> {
+    async fn load_fields(&self, operation: Operation) -> StoreResult<Arc<IndexFields>> {
         let fields = Arc::new(index::load(&self.client, &self.index, operation).await?);
         self.fields.store(Arc::clone(&fields));
         self.fields_read_at.store(self.clock.now().as_nanos(), Ordering::Relaxed);
@@ -120,7 +125,7 @@ impl ElasticStore {
 
     /// Returns the mapping after adding the fields that the attributes need. If the index accepts no more fields, an
     /// attribute is returned but not searchable.
-    async fn fields_to_write(&self, changes: &[VisibilityChange]) -> StoreResult<Arc<Fields>> {
+    async fn fields_to_write(&self, changes: &[VisibilityChange]) -> StoreResult<Arc<IndexFields>> {
         let operation = Operation::WriteVisibility;
         let fields = self.fields.load_full();
         let age = self.clock.now().since(Timestamp::from_nanos(self.fields_read_at.load(Ordering::Relaxed)));
@@ -137,7 +142,7 @@ impl ElasticStore {
             }
             let names = format!("{:?}", lacking.keys().collect::<Vec<_>>());
             let (path, body) = (format!("/{}/_mapping", self.index), json!({"properties": lacking}).to_string());
-            let added = self.client.send(Method::PUT, &path, Form::Json, body.into()).await;
+            let added = self.client.send(Method::PUT, &path, ContentType::Json, body.into()).await;
             match added.map_err(|failure| failure.of(operation))?.checked(operation) {
                 Ok(_) => {}
                 Err(error) if error.kind == StoreErrorKind::Corrupt => {
@@ -163,11 +168,11 @@ impl ElasticStore {
         let operation = Operation::LoadVisibility;
         let body = json!({"ids": runs.iter().map(record::id).collect::<Vec<_>>()}).to_string();
         let path = format!("/{}/_mget?_source={with_source}", self.index);
-        let answer = self.client.send(Method::POST, &path, Form::Json, body.into()).await;
+        let answer = self.client.send(Method::POST, &path, ContentType::Json, body.into()).await;
         Ok(answer.map_err(|failure| failure.of(operation))?.checked(operation)?["docs"].take())
     }
 
-    async fn write(&self, changes: &[VisibilityChange], replaces: Replaces) -> StoreResult<()> {
+    async fn write(&self, changes: &[VisibilityChange], replaces: VersionRule) -> StoreResult<()> {
         let fields = self.fields_to_write(changes).await?;
         for body in bulk::bodies(changes, &fields, replaces) {
             self.bulk(body).await?;
@@ -182,23 +187,23 @@ impl ElasticStore {
             Refresh::AtOnce => "true",
         };
         let path = format!("/{}/_bulk?refresh={refresh}", self.index);
-        let answer = self.client.send(Method::POST, &path, Form::Lines, body).await;
+        let answer = self.client.send(Method::POST, &path, ContentType::Lines, body).await;
         bulk::done(&answer.map_err(|failure| failure.of(operation))?.checked(operation)?)
     }
 }
 
 /// Validates the index name and creates the client.
-fn client(options: &ElasticOptions, clock: Arc<dyn Clock>) -> Result<Client, ElasticOpenError> {
+fn client(options: &ElasticOptions, clock: Arc<dyn Clock>) -> Result<ElasticClient, ElasticOpenError> {
     let is_letter = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "-_.+".contains(letter);
     if options.index.is_empty() || !options.index.chars().all(is_letter) {
         let reason = format!("{:?} is not a valid index name; use lower-case letters, digits, - and _", options.index);
         return Err(ElasticOpenError::Options { reason });
     }
-    Client::new(options, clock).map_err(|reason| ElasticOpenError::Options { reason })
+    ElasticClient::new(options, clock).map_err(|reason| ElasticOpenError::Options { reason })
 }
 
 /// The mapping properties that the index lacks for the attributes of these changes.
-fn lacking(changes: &[VisibilityChange], fields: &Fields) -> Map<String, Value> {
+fn lacking(changes: &[VisibilityChange], fields: &IndexFields) -> Map<String, Value> {
     let records = changes.iter().filter_map(|change| match change {
         VisibilityChange::Put { record, .. } => Some(record),
         VisibilityChange::Remove { .. } => None,
@@ -212,11 +217,11 @@ fn lacking(changes: &[VisibilityChange], fields: &Fields) -> Map<String, Value> 
 #[async_trait]
 impl VisibilityWriter for ElasticStore {
     async fn write_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
-        self.write(&changes, Replaces::Older).await
+        self.write(&changes, VersionRule::Older).await
     }
 
     async fn rewrite_visibility(&self, changes: Vec<VisibilityChange>) -> StoreResult<()> {
-        self.write(&changes, Replaces::OlderAndEqual).await
+        self.write(&changes, VersionRule::OlderAndEqual).await
     }
 
     /// The server remembers the version of a deleted document for `index.gc_deletes`.
@@ -227,7 +232,7 @@ impl VisibilityWriter for ElasticStore {
         self.bulk(bulk::deletions(runs)).await?;
         let operation = Operation::RemoveVisibility;
         let path = format!("/{}/_settings/index.gc_deletes?flat_settings=true", self.index);
-        let answer = self.client.send(Method::GET, &path, Form::Json, Bytes::new()).await;
+        let answer = self.client.send(Method::GET, &path, ContentType::Json, Bytes::new()).await;
         let answer = answer.map_err(|failure| failure.of(operation))?.checked(operation)?;
         // The response is keyed by the index's name, which an alias hides.
         let set = answer
@@ -282,13 +287,13 @@ impl VisibilityStore for ElasticStore {
         let key = after.map(|after| &after.key);
         let mut open = Vec::new();
         if key.is_none_or(|key| key.is_open()) && admits_open {
-            open = read(list::page(query.clone(), Section::OpenOrClosedAfter(newest_close), key, limit)).await?;
+            open = read(list::page(query.clone(), ListSection::OpenOrClosedAfter(newest_close), key, limit)).await?;
         }
         let mut closed = Vec::new();
         if open.len() < limit {
             let key = key.filter(|key| !key.is_open());
             let limit = limit - open.len();
-            let search = list::page(query, Section::ClosedBy(newest_close), key, limit);
+            let search = list::page(query, ListSection::ClosedBy(newest_close), key, limit);
             closed = match list::page_by_times(read(list::by_times(search.clone(), limit)).await?, limit) {
                 Some(page) => page,
                 None => read(search).await?,

@@ -11,7 +11,7 @@ use perdure_persistence::{
 use crate::{key, visibility::Columns};
 
 /// A histogram bucket of a level's tasks: level, least pass, oldest creation time, count.
-pub(crate) type Span = (i32, i64, i64, i64);
+pub(crate) type BacklogBucket = (i32, i64, i64, i64);
 
 /// The last pass of a key: level, key, pass.
 pub(crate) type LastPass = (i32, i64, i64);
@@ -27,7 +27,7 @@ pub(crate) fn corrupt(operation: Operation, what: &str) -> StoreError {
 }
 
 /// Builds a backlog's level summaries. Both inputs are ordered by level.
-pub(crate) fn levels(spans: Vec<Span>, last_passes: Vec<LastPass>) -> Vec<LevelSummary> {
+pub(crate) fn levels(spans: Vec<BacklogBucket>, last_passes: Vec<LastPass>) -> Vec<LevelSummary> {
     let mut levels: Vec<LevelSummary> = Vec::new();
     for (level, pass, oldest, count) in spans {
         if levels.last().is_none_or(|last| last.level != level) {

@@ -96,35 +96,35 @@ impl<S: Store + ?Sized> FaultStore<S> {
 /// The interceptor of [`FaultStore`], which picks faults at random.
 #[derive(Debug)]
 pub struct Faults {
-    by_operation: [Option<Drawing>; Operation::COUNT],
+    by_operation: [Option<FaultDistribution>; Operation::COUNT],
 }
 
 #[derive(Debug)]
-struct Drawing {
+struct FaultDistribution {
     /// Cumulative probabilities with their faults, ascending.
-    thresholds: Vec<(f64, Fault)>,
+    thresholds: Vec<(f64, InjectedFault)>,
     delay: Option<DelayFault>,
     random: Mutex<SplitMix>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Fault {
+struct InjectedFault {
     name: &'static str,
     kind: StoreErrorKind,
     /// True if the call is executed before the error is returned.
     executes: bool,
 }
 
-const FAULTS: [Fault; 7] = {
+const FAULTS: [InjectedFault; 7] = {
     use StoreErrorKind as K;
     [
-        Fault { name: "ShardOwnershipLost", kind: K::LeaseLost, executes: false },
-        Fault { name: "ConditionFailed", kind: K::Conflict, executes: false },
-        Fault { name: "Unavailable", kind: K::Unavailable, executes: false },
-        Fault { name: "ResourceExhausted", kind: K::Unavailable, executes: false },
-        Fault { name: "Timeout", kind: K::OutcomeUnknown, executes: false },
-        Fault { name: "DeadlineExceeded", kind: K::OutcomeUnknown, executes: false },
-        Fault { name: "ExecuteAndTimeout", kind: K::OutcomeUnknown, executes: true },
+        InjectedFault { name: "ShardOwnershipLost", kind: K::LeaseLost, executes: false },
+        InjectedFault { name: "ConditionFailed", kind: K::Conflict, executes: false },
+        InjectedFault { name: "Unavailable", kind: K::Unavailable, executes: false },
+        InjectedFault { name: "ResourceExhausted", kind: K::Unavailable, executes: false },
+        InjectedFault { name: "Timeout", kind: K::OutcomeUnknown, executes: false },
+        InjectedFault { name: "DeadlineExceeded", kind: K::OutcomeUnknown, executes: false },
+        InjectedFault { name: "ExecuteAndTimeout", kind: K::OutcomeUnknown, executes: true },
     ]
 };
 
@@ -137,7 +137,7 @@ impl Faults {
                 let mut found = false;
                 for operation in Operation::all() {
                     if operation.data_store() == store && operation.method() == method {
-                        by_operation[operation.index()] = Some(Drawing::new(method, faults)?);
+                        by_operation[operation.index()] = Some(FaultDistribution::new(method, faults)?);
                         found = true;
                     }
                 }
@@ -157,7 +157,7 @@ impl Faults {
     }
 }
 
-impl Drawing {
+impl FaultDistribution {
     fn new(method: &str, config: &MethodFaults) -> Result<Self, FaultConfigError> {
         let probabilities = config.errors.values().copied().chain(config.delay.map(|delay| delay.probability));
         let total: f64 = config.errors.values().sum();
@@ -182,7 +182,7 @@ impl Drawing {
     }
 
     /// Picks the delay and the fault for the next call.
-    fn draw(&self) -> (Option<Duration>, Option<Fault>) {
+    fn draw(&self) -> (Option<Duration>, Option<InjectedFault>) {
         let mut random = self.random.lock().unwrap_or_else(PoisonError::into_inner);
         let delay = self.delay.filter(|delay| unit(&mut *random) < delay.probability);
         let delay = delay.map(|delay| delay.max.mul_f64(unit(&mut *random)));

@@ -20,11 +20,11 @@ impl<S: ?Sized> MetricsStore<S> {
 /// The interceptor of [`MetricsStore`]. Series have the label `operation`, and latency is in seconds.
 #[derive(Debug)]
 pub struct StoreMetrics {
-    by_operation: [Series; Operation::COUNT],
+    by_operation: [OperationSeries; Operation::COUNT],
 }
 
 #[derive(Debug)]
-struct Series {
+struct OperationSeries {
     requests: Counter,
     errors: Counter,
     latency: Histogram,
@@ -36,7 +36,7 @@ impl StoreMetrics {
         Self {
             by_operation: array::from_fn(|index| {
                 let operation = operations[index].metric_label();
-                Series {
+                OperationSeries {
                     requests: counter!("persistence_requests", "operation" => operation),
                     errors: counter!("persistence_errors", "operation" => operation),
                     latency: histogram!("persistence_latency", "operation" => operation),

@@ -21,18 +21,21 @@ use std::{
 
 use perdure_kernel::ShardId;
 
-use self::{registry::Registry, shard::Shard, task_queue::Queue, visibility::Visibility, visibility_writer::Written};
+use self::{
+    registry::StoredRegistry, shard::StoredShard, task_queue::StoredQueue, visibility::Visibility,
+    visibility_writer::WriteVersions,
+};
 use crate::{Operation, StoreError, StoreErrorKind, StoreResult, task_queue::QueueKey};
 
 /// A store whose data lives in this process's memory.
 #[derive(Debug, Default)]
 pub struct MemoryStore {
-    shards: RwLock<BTreeMap<ShardId, Arc<Mutex<Shard>>>>,
-    queues: RwLock<BTreeMap<QueueKey, Arc<Mutex<Queue>>>>,
-    registry: Mutex<Registry>,
+    shards: RwLock<BTreeMap<ShardId, Arc<Mutex<StoredShard>>>>,
+    queues: RwLock<BTreeMap<QueueKey, Arc<Mutex<StoredQueue>>>>,
+    registry: Mutex<StoredRegistry>,
     visibility: Mutex<Visibility>,
     /// Used only when this is a separate visibility store.
-    written: Mutex<Written>,
+    written: Mutex<WriteVersions>,
     closed: AtomicBool,
 }
 

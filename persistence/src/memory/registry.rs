@@ -14,7 +14,7 @@ use crate::{
 };
 
 #[derive(Debug, Default)]
-pub(super) struct Registry {
+pub(super) struct StoredRegistry {
     namespaces: BTreeMap<NamespaceId, NamespaceRow>,
     ids_by_name: BTreeMap<String, NamespaceId>,
     records: BTreeMap<String, (i64, Bytes)>,

@@ -23,11 +23,11 @@ const HISTORY_GROWTH: usize = 4;
 const HISTORY_DOUBLES_FROM: usize = 64;
 
 #[derive(Debug, Default)]
-pub(super) struct Shard {
+pub(super) struct StoredShard {
     range_id: i64,
     immediate_ack: i64,
     timer_ack: Timestamp,
-    businesses: BTreeMap<BusinessKey, Business>,
+    businesses: BTreeMap<BusinessKey, BusinessRuns>,
     /// Maps the first task id to the last id and the tasks.
     immediate: BTreeMap<i64, (i64, Bytes)>,
     timers: BTreeMap<(Timestamp, i64), Bytes>,
@@ -35,13 +35,13 @@ pub(super) struct Shard {
 
 /// All runs of one business id. Most have one, so a sorted vector is smaller than a map.
 #[derive(Debug, Default)]
-struct Business {
+struct BusinessRuns {
     current: Option<Arc<str>>,
-    runs: Vec<Run>,
+    runs: Vec<StoredRun>,
 }
 
 #[derive(Debug)]
-struct Run {
+struct StoredRun {
     run_id: Arc<str>,
     version: i64,
     record: Bytes,
@@ -50,8 +50,8 @@ struct Run {
     history: Vec<HistoryBatch>,
 }
 
-impl Business {
-    fn run(&self, run_id: &str) -> Option<&Run> {
+impl BusinessRuns {
+    fn run(&self, run_id: &str) -> Option<&StoredRun> {
         self.position(run_id).ok().map(|at| &self.runs[at])
     }
 
@@ -64,7 +64,7 @@ impl Business {
     }
 }
 
-impl Run {
+impl StoredRun {
     fn put_items(&mut self, put: Vec<(ItemKey, Bytes)>, deleted: &[ItemKey]) {
         for key in deleted {
             self.items.remove(key);
@@ -91,8 +91,8 @@ impl Run {
     }
 }
 
-impl Shard {
-    fn run(&self, key: &ExecutionKey) -> Option<&Run> {
+impl StoredShard {
+    fn run(&self, key: &ExecutionKey) -> Option<&StoredRun> {
         self.businesses.get(&key.business)?.run(&key.run_id)
     }
 
@@ -178,7 +178,7 @@ impl Shard {
                 let at = match business.position(&key.run_id) {
                     Ok(at) => at,
                     Err(at) => {
-                        let run = Run {
+                        let run = StoredRun {
                             run_id: key.run_id,
                             version,
                             record: Bytes::new(),
@@ -207,7 +207,7 @@ impl Shard {
         if let Some(CurrentRunWrite { run_id, expected: _ }) = current {
             self.businesses.entry(key.business.clone()).or_default().current = run_id.map(Arc::from);
         }
-        if self.businesses.get(&key.business).is_some_and(Business::is_empty) {
+        if self.businesses.get(&key.business).is_some_and(BusinessRuns::is_empty) {
             self.businesses.remove(&key.business);
         }
     }
@@ -234,7 +234,7 @@ impl MemoryStore {
         &self,
         operation: Operation,
         shard: ShardId,
-        read: impl FnOnce(&Shard) -> T,
+        read: impl FnOnce(&StoredShard) -> T,
     ) -> StoreResult<T> {
         self.check_open(operation)?;
         Ok(find(&self.shards, &shard).map(|shard| read(&lock(&shard))).unwrap_or_default())

@@ -19,7 +19,7 @@ use crate::{
 };
 
 #[derive(Debug, Default)]
-pub(super) struct Queue {
+pub(super) struct StoredQueue {
     range_id: i64,
     record: Bytes,
     backlog: BTreeMap<TaskPosition, BacklogTask>,
@@ -34,10 +34,10 @@ impl MemoryStore {
         operation: Operation,
         key: &QueueKey,
         range_id: i64,
-        change: impl FnOnce(&mut Queue),
+        change: impl FnOnce(&mut StoredQueue),
     ) -> StoreResult<()> {
         self.check_open(operation)?;
-        let found: Option<Arc<Mutex<Queue>>> = find(&self.queues, key);
+        let found: Option<Arc<Mutex<StoredQueue>>> = find(&self.queues, key);
         let mut queue = found.as_deref().map(lock);
         let held = queue.as_ref().filter(|queue| !queue.deleted).map_or(0, |queue| queue.range_id);
         match &mut queue {

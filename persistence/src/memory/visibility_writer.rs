@@ -16,7 +16,7 @@ const REMOVED_MAX: usize = 100_000;
 
 /// The versions and tombstones that decide whether a change is stale.
 #[derive(Debug, Default)]
-pub(super) struct Written {
+pub(super) struct WriteVersions {
     /// Versions of the existing rows.
     versions: HashMap<ExecutionKey, i64>,
     removed: BTreeSet<ExecutionKey>,
@@ -24,7 +24,7 @@ pub(super) struct Written {
     in_order: VecDeque<ExecutionKey>,
 }
 
-impl Written {
+impl WriteVersions {
     /// Returns true if a put of this version changes the row, and records the version if so.
     fn put(&mut self, key: &ExecutionKey, version: i64) -> bool {
         if self.removed.contains(key) || self.versions.get(key).is_some_and(|known| *known >= version) {
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn tombstones_are_bounded() {
-        let mut written = Written::default();
+        let mut written = WriteVersions::default();
         let key = |n: usize| ExecutionKey::workflow(&NamespaceId::from("ns"), "order", &n.to_string());
         (0..=REMOVED_MAX).for_each(|n| written.remove(&key(n)));
         written.remove(&key(1));

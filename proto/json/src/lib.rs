@@ -10,7 +10,7 @@ pub mod schema;
 mod text;
 mod write;
 
-pub use read::{Takes, read};
+pub use read::{Leniency, read};
 pub use schema::Schema;
 pub use text::indent;
 pub use write::{Unreadable, write};

@@ -23,13 +23,13 @@ const MESSAGE_TYPE_FIELD: &str = "_protoMessageType";
 /// A payload written in full.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Full {
+struct FullPayload {
     metadata: BTreeMap<String, String>,
     data: Option<String>,
 }
 
 /// An object whose values are left unparsed.
-type Fields<'a> = BTreeMap<String, &'a RawValue>;
+type RawObject<'a> = BTreeMap<String, &'a RawValue>;
 
 /// Encodes a payload from JSON that is either a shorthand value or a payload in full.
 pub(crate) fn expand(json: &str, out: &mut Vec<u8>) -> Result<(), String> {
@@ -68,7 +68,7 @@ pub(crate) fn shorten(payload: &Payload, out: &mut Vec<u8>) -> bool {
                 return false;
             };
             let (Ok(name), Ok(mut fields)) =
-                (serde_json::value::to_raw_value(name), serde_json::from_slice::<Fields<'_>>(&payload.data))
+                (serde_json::value::to_raw_value(name), serde_json::from_slice::<RawObject<'_>>(&payload.data))
             else {
                 return false;
             };
@@ -86,7 +86,7 @@ fn payload<const N: usize>(metadata: [(&str, &str); N], data: Vec<u8>) -> Payloa
 
 /// Parses a payload written in full. Returns `None` for an object that only resembles one, which is a user value.
 fn in_full(json: &str) -> Option<Payload> {
-    let full: Full = serde_json::from_str(json).ok()?;
+    let full: FullPayload = serde_json::from_str(json).ok()?;
     let bytes = |(key, value): (String, String)| Some((key, scalars::bytes(&value)?.into()));
     let metadata: BTreeMap<_, _> = full.metadata.into_iter().map(bytes).collect::<Option<_>>()?;
     let data = match &full.data {
@@ -99,7 +99,7 @@ fn in_full(json: &str) -> Option<Payload> {
 
 /// Converts the JSON of a protobuf message with its type field. Without that field it is a plain JSON object.
 fn of_message(json: &str) -> Result<Payload, String> {
-    let mut fields: Fields<'_> = serde_json::from_str(json).map_err(|error| error.to_string())?;
+    let mut fields: RawObject<'_> = serde_json::from_str(json).map_err(|error| error.to_string())?;
     let Some(name) = fields.remove(MESSAGE_TYPE_FIELD) else {
         return Ok(payload([(ENCODING, PLAIN)], json.as_bytes().to_vec()));
     };

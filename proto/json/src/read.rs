@@ -11,8 +11,8 @@ use serde_json::value::RawValue;
 
 use crate::{
     payloads,
-    scalars::{self, Given},
-    schema::{Field, Form, Kind, MessageId, MessageType, Repeats, Schema},
+    scalars::{self, InputValue},
+    schema::{Cardinality, Field, FieldKind, JsonForm, MessageId, MessageType, Schema},
 };
 
 /// Maximum message nesting depth. The services reject depths over 100, but with the wrong status.
@@ -20,7 +20,7 @@ const NESTING_MAX: usize = 90;
 
 /// Extensions that the reader accepts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Takes {
+pub struct Leniency {
     /// Payloads as plain values.
     pub shorthand: bool,
     /// Ignore unknown fields, which a newer writer may have added.
@@ -32,24 +32,24 @@ pub struct Takes {
 /// # Errors
 ///
 /// The input is not valid JSON, or does not match the message type.
-pub fn read(schema: &Schema, message: MessageId, takes: Takes, json: &[u8]) -> Result<Vec<u8>, serde_json::Error> {
+pub fn read(schema: &Schema, message: MessageId, takes: Leniency, json: &[u8]) -> Result<Vec<u8>, serde_json::Error> {
     let mut out = Vec::with_capacity(json.len());
     if !json.trim_ascii().is_empty() {
         let mut json = serde_json::Deserializer::from_slice(json);
-        let place = Place { schema, takes, depth: 0 };
-        Content { place, message: schema.message(message), out: &mut out }.deserialize(&mut json)?;
+        let place = JsonLocation { schema, takes, depth: 0 };
+        MessageContent { place, message: schema.message(message), out: &mut out }.deserialize(&mut json)?;
     }
     Ok(out)
 }
 
 #[derive(Clone, Copy)]
-struct Place<'s> {
+struct JsonLocation<'s> {
     schema: &'s Schema,
-    takes: Takes,
+    takes: Leniency,
     depth: usize,
 }
 
-impl Place<'_> {
+impl JsonLocation<'_> {
     fn deeper<E: serde::de::Error>(self, levels: usize) -> Result<Self, E> {
         let depth = self.depth + levels;
         if depth > NESTING_MAX {
@@ -60,40 +60,40 @@ impl Place<'_> {
 }
 
 /// The content of a message, without its length.
-struct Content<'s, 'o> {
-    place: Place<'s>,
+struct MessageContent<'s, 'o> {
+    place: JsonLocation<'s>,
     message: &'s MessageType,
     out: &'o mut Vec<u8>,
 }
 
-impl<'de> DeserializeSeed<'de> for Content<'_, '_> {
+impl<'de> DeserializeSeed<'de> for MessageContent<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
         match self.message.form {
-            Form::Payload if self.place.takes.shorthand => {
+            JsonForm::Payload if self.place.takes.shorthand => {
                 let value = <&RawValue>::deserialize(json)?;
                 payloads::expand(value.get(), self.out).map_err(D::Error::custom)
             }
-            Form::Wrapper => {
+            JsonForm::Wrapper => {
                 let Some(field) = self.message.fields.first() else { return Ok(()) };
-                One { place: self.place, field, out: self.out }.deserialize(json)
+                FieldValue { place: self.place, field, out: self.out }.deserialize(json)
             }
-            Form::Any => Err(D::Error::custom("google.protobuf.Any is not supported here")),
+            JsonForm::Any => Err(D::Error::custom("google.protobuf.Any is not supported here")),
             _ => json.deserialize_any(self),
         }
     }
 }
 
-impl<'de> Visitor<'de> for Content<'_, '_> {
+impl<'de> Visitor<'de> for MessageContent<'_, '_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.message.form {
-            Form::Timestamp => f.write_str("a time such as \"2026-12-22T21:30:58Z\""),
-            Form::Duration => f.write_str("a duration such as \"90s\""),
-            Form::FieldMask => f.write_str("a string of comma-separated field names"),
-            Form::Payloads if self.place.takes.shorthand => f.write_str("a list of values"),
+            JsonForm::Timestamp => f.write_str("a time such as \"2026-12-22T21:30:58Z\""),
+            JsonForm::Duration => f.write_str("a duration such as \"90s\""),
+            JsonForm::FieldMask => f.write_str("a string of comma-separated field names"),
+            JsonForm::Payloads if self.place.takes.shorthand => f.write_str("a list of values"),
             _ => write!(f, "an object ({})", self.message.name),
         }
     }
@@ -104,21 +104,21 @@ impl<'de> Visitor<'de> for Content<'_, '_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
-        let (Form::Payloads, true, Some(field)) =
+        let (JsonForm::Payloads, true, Some(field)) =
             (self.message.form, self.place.takes.shorthand, self.message.fields.first())
         else {
             return Err(A::Error::invalid_type(Unexpected::Seq, &self));
         };
-        while list.next_element_seed(One { place: self.place, field, out: self.out })?.is_some() {}
+        while list.next_element_seed(FieldValue { place: self.place, field, out: self.out })?.is_some() {}
         Ok(())
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<(), A::Error> {
-        if matches!(self.message.form, Form::Timestamp | Form::Duration | Form::FieldMask) {
+        if matches!(self.message.form, JsonForm::Timestamp | JsonForm::Duration | JsonForm::FieldMask) {
             return Err(A::Error::invalid_type(Unexpected::Map, &self));
         }
         let mut seen: Vec<&Field> = Vec::new();
-        while let Some(field) = object.next_key_seed(Name(self.message, self.place.takes))? {
+        while let Some(field) = object.next_key_seed(FieldResolver(self.message, self.place.takes))? {
             let Some(field) = field else {
                 object.next_value::<IgnoredAny>()?;
                 continue;
@@ -129,7 +129,7 @@ impl<'de> Visitor<'de> for Content<'_, '_> {
             let before = self.out.len();
             object.next_value_seed(Values { place: self.place, field, out: self.out })?;
             // A null value counts as unset.
-            if self.out.len() == before && field.repeats == Repeats::Once {
+            if self.out.len() == before && field.repeats == Cardinality::Once {
                 continue;
             }
             if let Some(other) = seen.iter().find(|other| field.choice.is_some() && other.choice == field.choice) {
@@ -143,9 +143,9 @@ impl<'de> Visitor<'de> for Content<'_, '_> {
 }
 
 /// Resolves a field name; `None` for an ignored field.
-struct Name<'s>(&'s MessageType, Takes);
+struct FieldResolver<'s>(&'s MessageType, Leniency);
 
-impl<'de, 's> DeserializeSeed<'de> for Name<'s> {
+impl<'de, 's> DeserializeSeed<'de> for FieldResolver<'s> {
     type Value = Option<&'s Field>;
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<Self::Value, D::Error> {
@@ -153,7 +153,7 @@ impl<'de, 's> DeserializeSeed<'de> for Name<'s> {
     }
 }
 
-impl<'s> Visitor<'_> for Name<'s> {
+impl<'s> Visitor<'_> for FieldResolver<'s> {
     type Value = Option<&'s Field>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -171,7 +171,7 @@ impl<'s> Visitor<'_> for Name<'s> {
 
 /// A field's whole JSON value: a single value, a list or a map.
 struct Values<'s, 'o> {
-    place: Place<'s>,
+    place: JsonLocation<'s>,
     field: &'s Field,
     out: &'o mut Vec<u8>,
 }
@@ -189,9 +189,9 @@ impl<'de> Visitor<'de> for Values<'_, '_> {
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.field.repeats {
-            Repeats::List => write!(f, "a list for {:?}", self.field.json_name),
-            Repeats::Map => write!(f, "an object for {:?}", self.field.json_name),
-            Repeats::Once => write!(f, "a value for {:?}", self.field.json_name),
+            Cardinality::List => write!(f, "a list for {:?}", self.field.json_name),
+            Cardinality::Map => write!(f, "an object for {:?}", self.field.json_name),
+            Cardinality::Once => write!(f, "a value for {:?}", self.field.json_name),
         }
     }
 
@@ -205,25 +205,25 @@ impl<'de> Visitor<'de> for Values<'_, '_> {
 
     fn visit_some<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
         match self.field.repeats {
-            Repeats::Once => One { place: self.place, field: self.field, out: self.out }.deserialize(json),
-            Repeats::List => json.deserialize_seq(self),
-            Repeats::Map => json.deserialize_map(self),
+            Cardinality::Once => FieldValue { place: self.place, field: self.field, out: self.out }.deserialize(json),
+            Cardinality::List => json.deserialize_seq(self),
+            Cardinality::Map => json.deserialize_map(self),
         }
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
-        while list.next_element_seed(One { place: self.place, field: self.field, out: self.out })?.is_some() {}
+        while list.next_element_seed(FieldValue { place: self.place, field: self.field, out: self.out })?.is_some() {}
         Ok(())
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<(), A::Error> {
-        let Kind::Message(entry) = self.field.kind else { return Ok(()) };
+        let FieldKind::Message(entry) = self.field.kind else { return Ok(()) };
         let [key, value] = self.place.schema.message(entry).fields.as_slice() else { return Ok(()) };
         let place = self.place.deeper(1)?;
         while let Some(name) = object.next_key::<String>()? {
             let start = open(self.field.number, self.out);
-            One { place, field: key, out: self.out }.deserialize(StrDeserializer::new(&name))?;
-            object.next_value_seed(One { place, field: value, out: self.out })?;
+            FieldValue { place, field: key, out: self.out }.deserialize(StrDeserializer::new(&name))?;
+            object.next_value_seed(FieldValue { place, field: value, out: self.out })?;
             close(start, self.out);
         }
         Ok(())
@@ -231,65 +231,65 @@ impl<'de> Visitor<'de> for Values<'_, '_> {
 }
 
 /// One value of a field.
-struct One<'s, 'o> {
-    place: Place<'s>,
+struct FieldValue<'s, 'o> {
+    place: JsonLocation<'s>,
     field: &'s Field,
     out: &'o mut Vec<u8>,
 }
 
-impl<'de> DeserializeSeed<'de> for One<'_, '_> {
+impl<'de> DeserializeSeed<'de> for FieldValue<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
-        let Kind::Message(message) = self.field.kind else { return json.deserialize_any(self) };
+        let FieldKind::Message(message) = self.field.kind else { return json.deserialize_any(self) };
         let place = self.place.deeper(1)?;
         let start = open(self.field.number, self.out);
-        Content { place, message: place.schema.message(message), out: self.out }.deserialize(json)?;
+        MessageContent { place, message: place.schema.message(message), out: self.out }.deserialize(json)?;
         close(start, self.out);
         Ok(())
     }
 }
 
-impl One<'_, '_> {
-    fn put<E: serde::de::Error>(self, given: Given<'_>, shown: Unexpected<'_>) -> Result<(), E> {
+impl FieldValue<'_, '_> {
+    fn put<E: serde::de::Error>(self, given: InputValue<'_>, shown: Unexpected<'_>) -> Result<(), E> {
         let written = scalars::put(self.place.schema, self.field.kind, self.field.number, given, self.out);
         written.ok_or_else(|| E::invalid_value(shown, &self))
     }
 }
 
-impl Visitor<'_> for One<'_, '_> {
+impl Visitor<'_> for FieldValue<'_, '_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = match self.field.kind {
-            Kind::Bool => "true or false",
-            Kind::Text => "a string",
-            Kind::Bytes => "bytes in base64",
-            Kind::Float | Kind::Double => "a number",
-            Kind::Enum(id) => return write!(f, "a value of {}", self.place.schema.enumeration(id).name),
+            FieldKind::Bool => "true or false",
+            FieldKind::Text => "a string",
+            FieldKind::Bytes => "bytes in base64",
+            FieldKind::Float | FieldKind::Double => "a number",
+            FieldKind::Enum(id) => return write!(f, "a value of {}", self.place.schema.enumeration(id).name),
             _ => "an integer in range",
         };
         write!(f, "{kind} for {:?}", self.field.json_name)
     }
 
     fn visit_bool<E: serde::de::Error>(self, value: bool) -> Result<(), E> {
-        self.put(Given::Bool(value), Unexpected::Bool(value))
+        self.put(InputValue::Bool(value), Unexpected::Bool(value))
     }
 
     fn visit_i64<E: serde::de::Error>(self, value: i64) -> Result<(), E> {
-        self.put(Given::Integer(value.into()), Unexpected::Signed(value))
+        self.put(InputValue::Integer(value.into()), Unexpected::Signed(value))
     }
 
     fn visit_u64<E: serde::de::Error>(self, value: u64) -> Result<(), E> {
-        self.put(Given::Integer(value.into()), Unexpected::Unsigned(value))
+        self.put(InputValue::Integer(value.into()), Unexpected::Unsigned(value))
     }
 
     fn visit_f64<E: serde::de::Error>(self, value: f64) -> Result<(), E> {
-        self.put(Given::Number(value), Unexpected::Float(value))
+        self.put(InputValue::Number(value), Unexpected::Float(value))
     }
 
     fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<(), E> {
-        self.put(Given::Text(text), Unexpected::Str(text))
+        self.put(InputValue::Text(text), Unexpected::Str(text))
     }
 }
 

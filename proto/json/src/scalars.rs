@@ -7,7 +7,7 @@ use prost::{
 };
 use prost_types::{Duration, FieldMask, Timestamp};
 
-use crate::schema::{EnumType, Form, Kind, Schema};
+use crate::schema::{EnumType, FieldKind, JsonForm, Schema};
 
 /// Decodes either base64 alphabet, with or without padding.
 const LENIENT: engine::GeneralPurposeConfig =
@@ -17,7 +17,7 @@ const URL_SAFE: engine::GeneralPurpose = engine::GeneralPurpose::new(&alphabet::
 
 /// An input value, before conversion to the field's type.
 #[derive(Clone, Copy, Debug)]
-pub enum Given<'a> {
+pub enum InputValue<'a> {
     /// True or false.
     Bool(bool),
     /// A whole number.
@@ -40,7 +40,7 @@ pub(crate) fn base64(bytes: &[u8]) -> String {
 }
 
 /// Writes a field. Returns `None` if the value does not fit the field's type.
-pub fn put(schema: &Schema, kind: Kind, number: u32, given: Given<'_>, out: &mut Vec<u8>) -> Option<()> {
+pub fn put(schema: &Schema, kind: FieldKind, number: u32, given: InputValue<'_>, out: &mut Vec<u8>) -> Option<()> {
     let varint = |value: u64, out: &mut Vec<u8>| {
         encode_key(number, WireType::Varint, out);
         encode_varint(value, out);
@@ -54,32 +54,32 @@ pub fn put(schema: &Schema, kind: Kind, number: u32, given: Given<'_>, out: &mut
         out.extend_from_slice(&value);
     };
     match kind {
-        Kind::Bool => {
-            let Given::Bool(value) = given else { return None };
+        FieldKind::Bool => {
+            let InputValue::Bool(value) = given else { return None };
             varint(value.into(), out);
         }
-        Kind::Int32 => varint(i64::from(i32::try_from(integer(given)?).ok()?).cast_unsigned(), out),
-        Kind::Int64 => varint(i64::try_from(integer(given)?).ok()?.cast_unsigned(), out),
-        Kind::Uint32 => varint(u32::try_from(integer(given)?).ok()?.into(), out),
-        Kind::Uint64 => varint(u64::try_from(integer(given)?).ok()?, out),
-        Kind::Sint32 => varint(zigzag(i32::try_from(integer(given)?).ok()?.into()), out),
-        Kind::Sint64 => varint(zigzag(i64::try_from(integer(given)?).ok()?), out),
-        Kind::Fixed32 => fixed32(u32::try_from(integer(given)?).ok()?.to_le_bytes(), out),
-        Kind::Fixed64 => fixed64(u64::try_from(integer(given)?).ok()?.to_le_bytes(), out),
-        Kind::Sfixed32 => fixed32(i32::try_from(integer(given)?).ok()?.to_le_bytes(), out),
-        Kind::Sfixed64 => fixed64(i64::try_from(integer(given)?).ok()?.to_le_bytes(), out),
-        Kind::Float => fixed32((float(given)? as f32).to_le_bytes(), out),
-        Kind::Double => fixed64(float(given)?.to_le_bytes(), out),
-        Kind::Enum(id) => varint(i64::from(enumeration(schema.enumeration(id), given)?).cast_unsigned(), out),
-        Kind::Text => {
-            let Given::Text(text) = given else { return None };
+        FieldKind::Int32 => varint(i64::from(i32::try_from(integer(given)?).ok()?).cast_unsigned(), out),
+        FieldKind::Int64 => varint(i64::try_from(integer(given)?).ok()?.cast_unsigned(), out),
+        FieldKind::Uint32 => varint(u32::try_from(integer(given)?).ok()?.into(), out),
+        FieldKind::Uint64 => varint(u64::try_from(integer(given)?).ok()?, out),
+        FieldKind::Sint32 => varint(zigzag(i32::try_from(integer(given)?).ok()?.into()), out),
+        FieldKind::Sint64 => varint(zigzag(i64::try_from(integer(given)?).ok()?), out),
+        FieldKind::Fixed32 => fixed32(u32::try_from(integer(given)?).ok()?.to_le_bytes(), out),
+        FieldKind::Fixed64 => fixed64(u64::try_from(integer(given)?).ok()?.to_le_bytes(), out),
+        FieldKind::Sfixed32 => fixed32(i32::try_from(integer(given)?).ok()?.to_le_bytes(), out),
+        FieldKind::Sfixed64 => fixed64(i64::try_from(integer(given)?).ok()?.to_le_bytes(), out),
+        FieldKind::Float => fixed32((float(given)? as f32).to_le_bytes(), out),
+        FieldKind::Double => fixed64(float(given)?.to_le_bytes(), out),
+        FieldKind::Enum(id) => varint(i64::from(enumeration(schema.enumeration(id), given)?).cast_unsigned(), out),
+        FieldKind::Text => {
+            let InputValue::Text(text) = given else { return None };
             put_bytes(number, text.as_bytes(), out);
         }
-        Kind::Bytes => {
-            let Given::Text(text) = given else { return None };
+        FieldKind::Bytes => {
+            let InputValue::Text(text) = given else { return None };
             put_bytes(number, &bytes(text)?, out);
         }
-        Kind::Message(_) => return None,
+        FieldKind::Message(_) => return None,
     }
     Some(())
 }
@@ -92,44 +92,44 @@ pub fn put_bytes(number: u32, bytes: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Encodes a well-known type that JSON represents as a string. Returns `None` for invalid text or any other type.
-pub fn put_special(form: Form, text: &str, out: &mut Vec<u8>) -> Option<()> {
+pub fn put_special(form: JsonForm, text: &str, out: &mut Vec<u8>) -> Option<()> {
     let bytes = match form {
-        Form::Timestamp => text.parse::<Timestamp>().ok()?.encode_to_vec(),
-        Form::Duration => text.parse::<Duration>().ok()?.encode_to_vec(),
-        Form::FieldMask => {
+        JsonForm::Timestamp => text.parse::<Timestamp>().ok()?.encode_to_vec(),
+        JsonForm::Duration => text.parse::<Duration>().ok()?.encode_to_vec(),
+        JsonForm::FieldMask => {
             let paths = text.split(',').filter(|path| !path.is_empty()).map(snake_case).collect();
             FieldMask { paths }.encode_to_vec()
         }
-        Form::Fields | Form::Wrapper | Form::Any | Form::Payload | Form::Payloads => return None,
+        JsonForm::Fields | JsonForm::Wrapper | JsonForm::Any | JsonForm::Payload | JsonForm::Payloads => return None,
     };
     out.extend_from_slice(&bytes);
     Some(())
 }
 
-fn integer(given: Given<'_>) -> Option<i128> {
+fn integer(given: InputValue<'_>) -> Option<i128> {
     match given {
-        Given::Integer(value) => Some(value),
+        InputValue::Integer(value) => Some(value),
         // `1e3` is an integer too. Larger values than this are out of range.
-        Given::Number(value) if value.fract() == 0.0 && value.abs() <= 1e19 => Some(value as i128),
-        Given::Text(text) => text.parse().ok(),
-        Given::Number(_) | Given::Bool(_) => None,
+        InputValue::Number(value) if value.fract() == 0.0 && value.abs() <= 1e19 => Some(value as i128),
+        InputValue::Text(text) => text.parse().ok(),
+        InputValue::Number(_) | InputValue::Bool(_) => None,
     }
 }
 
-fn float(given: Given<'_>) -> Option<f64> {
+fn float(given: InputValue<'_>) -> Option<f64> {
     match given {
-        Given::Integer(value) => Some(value as f64),
-        Given::Number(value) => Some(value),
-        Given::Text("NaN") => Some(f64::NAN),
-        Given::Text("Infinity") => Some(f64::INFINITY),
-        Given::Text("-Infinity") => Some(f64::NEG_INFINITY),
-        Given::Text(text) => text.parse().ok().filter(|value: &f64| value.is_finite()),
-        Given::Bool(_) => None,
+        InputValue::Integer(value) => Some(value as f64),
+        InputValue::Number(value) => Some(value),
+        InputValue::Text("NaN") => Some(f64::NAN),
+        InputValue::Text("Infinity") => Some(f64::INFINITY),
+        InputValue::Text("-Infinity") => Some(f64::NEG_INFINITY),
+        InputValue::Text(text) => text.parse().ok().filter(|value: &f64| value.is_finite()),
+        InputValue::Bool(_) => None,
     }
 }
 
-fn enumeration(described: &EnumType, given: Given<'_>) -> Option<i32> {
-    let Given::Text(text) = given else { return i32::try_from(integer(given)?).ok() };
+fn enumeration(described: &EnumType, given: InputValue<'_>) -> Option<i32> {
+    let InputValue::Text(text) = given else { return i32::try_from(integer(given)?).ok() };
     let named = |(number, name): &(i32, Box<str>)| is_called(&described.name, name, text).then_some(*number);
     described.values.iter().find_map(named)
 }

@@ -26,14 +26,14 @@ pub struct MessageType {
     /// Its full name.
     pub name: Box<str>,
     /// Its JSON representation.
-    pub form: Form,
+    pub form: JsonForm,
     /// Its fields.
     pub fields: Vec<Field>,
 }
 
 /// The JSON representation of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum JsonForm {
     /// An object of its fields.
     Fields,
     /// `"2026-12-22T21:30:58.188Z"`
@@ -62,16 +62,16 @@ pub struct Field {
     /// Its name in JSON.
     pub json_name: Box<str>,
     /// Its type.
-    pub kind: Kind,
+    pub kind: FieldKind,
     /// Its cardinality.
-    pub repeats: Repeats,
+    pub repeats: Cardinality,
     /// The index of its `oneof`, if any.
     pub choice: Option<i32>,
 }
 
 /// How many values a field has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Repeats {
+pub enum Cardinality {
     /// One at most.
     Once,
     /// Any number.
@@ -82,7 +82,7 @@ pub enum Repeats {
 
 /// A field's type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum FieldKind {
     /// `bool`
     Bool,
     /// `int32`
@@ -136,20 +136,20 @@ impl Schema {
     ///
     /// The descriptors cannot be decoded.
     pub fn new() -> Result<Self, DecodeError> {
-        let mut names = Names::default();
+        let mut names = TypeIndex::default();
         each_type(|name, described| match described {
-            Described::Message(message) => {
+            Descriptor::Message(message) => {
                 if message.options.as_ref().is_some_and(|options| options.map_entry()) {
                     names.entries.insert(names.messages.len());
                 }
                 names.messages.insert(name, names.messages.len());
             }
-            Described::Enum(_) => drop(names.enums.insert(name, names.enums.len())),
+            Descriptor::Enum(_) => drop(names.enums.insert(name, names.enums.len())),
         })?;
         let mut schema = Self::default();
         each_type(|name, described| match described {
-            Described::Message(described) => schema.messages.push(message(&name, described, &names)),
-            Described::Enum(described) => schema.enums.push(enumeration(described)),
+            Descriptor::Message(described) => schema.messages.push(message(&name, described, &names)),
+            Descriptor::Enum(described) => schema.enums.push(enumeration(described)),
         })?;
         Ok(Self { by_name: names.messages, ..schema })
     }
@@ -170,7 +170,7 @@ impl Schema {
         for name in names {
             let Some(field) = self.message(message).field(name) else { break };
             numbers.push(field.number);
-            let Kind::Message(inner) = field.kind else { break };
+            let FieldKind::Message(inner) = field.kind else { break };
             message = inner;
         }
         numbers
@@ -196,21 +196,21 @@ impl MessageType {
 
 /// Type indices by full name.
 #[derive(Default)]
-struct Names {
+struct TypeIndex {
     messages: HashMap<String, MessageId>,
     enums: HashMap<String, usize>,
     /// Messages that are the entries of maps.
     entries: HashSet<MessageId>,
 }
 
-enum Described<'a> {
+enum Descriptor<'a> {
     Message(&'a DescriptorProto),
     Enum(&'a EnumDescriptorProto),
 }
 
 /// Visits the types of [`PACKAGES`] with their full names, in a fixed order. Files are decoded one at a time, because
 /// together they take megabytes.
-fn each_type(mut each: impl FnMut(String, Described<'_>)) -> Result<(), DecodeError> {
+fn each_type(mut each: impl FnMut(String, Descriptor<'_>)) -> Result<(), DecodeError> {
     let mut rest = FILE_DESCRIPTOR_SET;
     while !rest.is_empty() {
         decode_key(&mut rest)?;
@@ -228,26 +228,26 @@ fn within(
     prefix: &str,
     messages: &[DescriptorProto],
     enums: &[EnumDescriptorProto],
-    each: &mut impl FnMut(String, Described<'_>),
+    each: &mut impl FnMut(String, Descriptor<'_>),
 ) {
     for described in enums {
-        each(format!("{prefix}{}", described.name()), Described::Enum(described));
+        each(format!("{prefix}{}", described.name()), Descriptor::Enum(described));
     }
     for described in messages {
         let name = format!("{prefix}{}", described.name());
         let inner = format!("{name}.");
-        each(name, Described::Message(described));
+        each(name, Descriptor::Message(described));
         within(&inner, &described.nested_type, &described.enum_type, each);
     }
 }
 
-fn message(name: &str, described: &DescriptorProto, names: &Names) -> MessageType {
+fn message(name: &str, described: &DescriptorProto, names: &TypeIndex) -> MessageType {
     let fields = described.field.iter().filter_map(|field| {
         let kind = kind(field.r#type(), field.type_name().trim_start_matches('.'), names)?;
         let repeats = match (field.label(), kind) {
-            (described::Label::Repeated, Kind::Message(id)) if names.entries.contains(&id) => Repeats::Map,
-            (described::Label::Repeated, _) => Repeats::List,
-            _ => Repeats::Once,
+            (described::Label::Repeated, FieldKind::Message(id)) if names.entries.contains(&id) => Cardinality::Map,
+            (described::Label::Repeated, _) => Cardinality::List,
+            _ => Cardinality::Once,
         };
         Some(Field {
             number: u32::try_from(field.number()).ok()?,
@@ -261,14 +261,14 @@ fn message(name: &str, described: &DescriptorProto, names: &Names) -> MessageTyp
     MessageType { name: name.into(), form: form(name), fields: fields.collect() }
 }
 
-fn form(name: &str) -> Form {
+fn form(name: &str) -> JsonForm {
     match name {
-        "google.protobuf.Timestamp" => Form::Timestamp,
-        "google.protobuf.Duration" => Form::Duration,
-        "google.protobuf.FieldMask" => Form::FieldMask,
-        "google.protobuf.Any" => Form::Any,
-        "temporal.api.common.v1.Payload" => Form::Payload,
-        "temporal.api.common.v1.Payloads" => Form::Payloads,
+        "google.protobuf.Timestamp" => JsonForm::Timestamp,
+        "google.protobuf.Duration" => JsonForm::Duration,
+        "google.protobuf.FieldMask" => JsonForm::FieldMask,
+        "google.protobuf.Any" => JsonForm::Any,
+        "temporal.api.common.v1.Payload" => JsonForm::Payload,
+        "temporal.api.common.v1.Payloads" => JsonForm::Payloads,
         "google.protobuf.BoolValue"
         | "google.protobuf.BytesValue"
         | "google.protobuf.DoubleValue"
@@ -277,31 +277,31 @@ fn form(name: &str) -> Form {
         | "google.protobuf.Int64Value"
         | "google.protobuf.StringValue"
         | "google.protobuf.UInt32Value"
-        | "google.protobuf.UInt64Value" => Form::Wrapper,
-        _ => Form::Fields,
+        | "google.protobuf.UInt64Value" => JsonForm::Wrapper,
+        _ => JsonForm::Fields,
     }
 }
 
 /// Returns `None` for types outside [`PACKAGES`], which the API never refers to.
-fn kind(kind: described::Type, type_name: &str, names: &Names) -> Option<Kind> {
+fn kind(kind: described::Type, type_name: &str, names: &TypeIndex) -> Option<FieldKind> {
     Some(match kind {
-        described::Type::Bool => Kind::Bool,
-        described::Type::Int32 => Kind::Int32,
-        described::Type::Int64 => Kind::Int64,
-        described::Type::Uint32 => Kind::Uint32,
-        described::Type::Uint64 => Kind::Uint64,
-        described::Type::Sint32 => Kind::Sint32,
-        described::Type::Sint64 => Kind::Sint64,
-        described::Type::Fixed32 => Kind::Fixed32,
-        described::Type::Fixed64 => Kind::Fixed64,
-        described::Type::Sfixed32 => Kind::Sfixed32,
-        described::Type::Sfixed64 => Kind::Sfixed64,
-        described::Type::Float => Kind::Float,
-        described::Type::Double => Kind::Double,
-        described::Type::String => Kind::Text,
-        described::Type::Bytes => Kind::Bytes,
-        described::Type::Enum => Kind::Enum(*names.enums.get(type_name)?),
-        described::Type::Message | described::Type::Group => Kind::Message(*names.messages.get(type_name)?),
+        described::Type::Bool => FieldKind::Bool,
+        described::Type::Int32 => FieldKind::Int32,
+        described::Type::Int64 => FieldKind::Int64,
+        described::Type::Uint32 => FieldKind::Uint32,
+        described::Type::Uint64 => FieldKind::Uint64,
+        described::Type::Sint32 => FieldKind::Sint32,
+        described::Type::Sint64 => FieldKind::Sint64,
+        described::Type::Fixed32 => FieldKind::Fixed32,
+        described::Type::Fixed64 => FieldKind::Fixed64,
+        described::Type::Sfixed32 => FieldKind::Sfixed32,
+        described::Type::Sfixed64 => FieldKind::Sfixed64,
+        described::Type::Float => FieldKind::Float,
+        described::Type::Double => FieldKind::Double,
+        described::Type::String => FieldKind::Text,
+        described::Type::Bytes => FieldKind::Bytes,
+        described::Type::Enum => FieldKind::Enum(*names.enums.get(type_name)?),
+        described::Type::Message | described::Type::Group => FieldKind::Message(*names.messages.get(type_name)?),
     })
 }
 

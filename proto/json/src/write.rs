@@ -13,7 +13,7 @@ use prost_types::{Any, Duration, FieldMask, Timestamp};
 use crate::{
     payloads::shorten,
     scalars::base64,
-    schema::{Field, Form, Kind, MessageId, Repeats, Schema},
+    schema::{Cardinality, Field, FieldKind, JsonForm, MessageId, Schema},
 };
 
 /// Maximum message nesting depth: what the services accept, plus the messages that they wrap around it.
@@ -58,23 +58,23 @@ impl Writer<'_> {
     fn message(&mut self, message: MessageId, bytes: &[u8]) -> Result<(), Unreadable> {
         let described = self.schema.message(message);
         match described.form {
-            Form::Timestamp => {
+            JsonForm::Timestamp => {
                 let time = Timestamp::decode(bytes)?.normalized();
                 self.text(&Timestamp { seconds: time.seconds.clamp(TIMES.0, TIMES.1), ..time }.to_string());
             }
-            Form::Duration => {
+            JsonForm::Duration => {
                 let span = Duration::decode(bytes)?.normalized();
                 self.text(&Duration { seconds: span.seconds.clamp(-SPAN_MAX, SPAN_MAX), ..span }.to_string());
             }
-            Form::FieldMask => {
+            JsonForm::FieldMask => {
                 let paths = FieldMask::decode(bytes)?.paths;
                 self.text(&paths.iter().map(|path| camel_case(path)).collect::<Vec<_>>().join(","));
             }
-            Form::Wrapper => self.wrapped(message, bytes)?,
-            Form::Any => self.any(&Any::decode(bytes)?)?,
-            Form::Payload if self.shorthand && shorten(&Payload::decode(bytes)?, &mut self.out) => {}
-            Form::Payloads if self.shorthand && self.list(&Payloads::decode(bytes)?) => {}
-            Form::Fields | Form::Payload | Form::Payloads => {
+            JsonForm::Wrapper => self.wrapped(message, bytes)?,
+            JsonForm::Any => self.any(&Any::decode(bytes)?)?,
+            JsonForm::Payload if self.shorthand && shorten(&Payload::decode(bytes)?, &mut self.out) => {}
+            JsonForm::Payloads if self.shorthand && self.list(&Payloads::decode(bytes)?) => {}
+            JsonForm::Fields | JsonForm::Payload | JsonForm::Payloads => {
                 self.out.push(b'{');
                 self.fields(message, bytes)?;
                 self.out.push(b'}');
@@ -98,8 +98,8 @@ impl Writer<'_> {
             };
             self.name(&field.json_name);
             match field.repeats {
-                Repeats::Once => self.value(field, wire, &mut bytes)?,
-                Repeats::List | Repeats::Map => bytes = self.values(field, wire, bytes)?,
+                Cardinality::Once => self.value(field, wire, &mut bytes)?,
+                Cardinality::List | Cardinality::Map => bytes = self.values(field, wire, bytes)?,
             }
         }
         self.depth -= 1;
@@ -108,11 +108,11 @@ impl Writer<'_> {
 
     /// Writes all values of a repeated field whose first key was already read. Returns the remaining bytes.
     fn values<'b>(&mut self, field: &Field, mut wire: WireType, mut bytes: &'b [u8]) -> Result<&'b [u8], Unreadable> {
-        let map = field.repeats == Repeats::Map;
+        let map = field.repeats == Cardinality::Map;
         self.out.push(if map { b'{' } else { b'[' });
         loop {
-            let packed =
-                wire == WireType::LengthDelimited && !matches!(field.kind, Kind::Text | Kind::Bytes | Kind::Message(_));
+            let packed = wire == WireType::LengthDelimited
+                && !matches!(field.kind, FieldKind::Text | FieldKind::Bytes | FieldKind::Message(_));
             if map {
                 self.entry(field, delimited(&mut bytes)?)?;
             } else if packed {
@@ -141,7 +141,7 @@ impl Writer<'_> {
 
     /// Writes a map entry. A missing key or value has its default.
     fn entry(&mut self, field: &Field, mut bytes: &[u8]) -> Result<(), Unreadable> {
-        let Kind::Message(entry) = field.kind else { return Err(Unreadable) };
+        let FieldKind::Message(entry) = field.kind else { return Err(Unreadable) };
         let [key, value] = self.schema.message(entry).fields.as_slice() else { return Err(Unreadable) };
         let (mut name, mut content) = (String::new(), None);
         while bytes.has_remaining() {
@@ -153,7 +153,7 @@ impl Writer<'_> {
                 content = Some((wire, part));
             } else if number == key.number {
                 name = match key.kind {
-                    Kind::Text => utf8(delimited(&mut part)?)?.to_owned(),
+                    FieldKind::Text => utf8(delimited(&mut part)?)?.to_owned(),
                     _ => decode_varint(&mut part)?.to_string(),
                 };
             }
@@ -161,12 +161,12 @@ impl Writer<'_> {
         self.name(&name);
         match (content, value.kind) {
             (Some((wire, mut part)), _) => self.value(value, wire, &mut part),
-            (None, Kind::Message(message)) => self.message(message, &[]),
-            (None, Kind::Text | Kind::Bytes) => {
+            (None, FieldKind::Message(message)) => self.message(message, &[]),
+            (None, FieldKind::Text | FieldKind::Bytes) => {
                 self.text("");
                 Ok(())
             }
-            (None, Kind::Bool) => {
+            (None, FieldKind::Bool) => {
                 self.out.extend_from_slice(b"false");
                 Ok(())
             }
@@ -177,12 +177,12 @@ impl Writer<'_> {
     /// One value of a field.
     fn value(&mut self, field: &Field, wire: WireType, bytes: &mut &[u8]) -> Result<(), Unreadable> {
         match (field.kind, wire) {
-            (Kind::Message(message), WireType::LengthDelimited) => self.message(message, delimited(bytes)?)?,
-            (Kind::Text, WireType::LengthDelimited) => {
+            (FieldKind::Message(message), WireType::LengthDelimited) => self.message(message, delimited(bytes)?)?,
+            (FieldKind::Text, WireType::LengthDelimited) => {
                 let text = utf8(delimited(bytes)?)?;
                 self.text(text);
             }
-            (Kind::Bytes, WireType::LengthDelimited) => {
+            (FieldKind::Bytes, WireType::LengthDelimited) => {
                 let text = base64(delimited(bytes)?);
                 self.text(&text);
             }
@@ -190,18 +190,18 @@ impl Writer<'_> {
             (kind, WireType::ThirtyTwoBit) => {
                 let bits = bytes.try_get_u32_le().map_err(|_| Unreadable)?;
                 match kind {
-                    Kind::Fixed32 => self.plain(bits),
-                    Kind::Sfixed32 => self.plain(bits.cast_signed()),
-                    Kind::Float => self.float(f32::from_bits(bits).into(), f32::from_bits(bits)),
+                    FieldKind::Fixed32 => self.plain(bits),
+                    FieldKind::Sfixed32 => self.plain(bits.cast_signed()),
+                    FieldKind::Float => self.float(f32::from_bits(bits).into(), f32::from_bits(bits)),
                     _ => return Err(Unreadable),
                 }
             }
             (kind, WireType::SixtyFourBit) => {
                 let bits = bytes.try_get_u64_le().map_err(|_| Unreadable)?;
                 match kind {
-                    Kind::Fixed64 => self.text(&bits.to_string()),
-                    Kind::Sfixed64 => self.text(&bits.cast_signed().to_string()),
-                    Kind::Double => self.float(f64::from_bits(bits), f64::from_bits(bits)),
+                    FieldKind::Fixed64 => self.text(&bits.to_string()),
+                    FieldKind::Sfixed64 => self.text(&bits.cast_signed().to_string()),
+                    FieldKind::Double => self.float(f64::from_bits(bits), f64::from_bits(bits)),
                     _ => return Err(Unreadable),
                 }
             }
@@ -210,19 +210,19 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn varint(&mut self, kind: Kind, value: u64) -> Result<(), Unreadable> {
+    fn varint(&mut self, kind: FieldKind, value: u64) -> Result<(), Unreadable> {
         let signed = value.cast_signed();
         let unzigzagged = (value >> 1).cast_signed() ^ -(value & 1).cast_signed();
         match kind {
-            Kind::Bool => self.plain(value != 0),
-            Kind::Int32 => self.plain(signed as i32),
-            Kind::Uint32 => self.plain(value as u32),
-            Kind::Sint32 => self.plain(unzigzagged as i32),
+            FieldKind::Bool => self.plain(value != 0),
+            FieldKind::Int32 => self.plain(signed as i32),
+            FieldKind::Uint32 => self.plain(value as u32),
+            FieldKind::Sint32 => self.plain(unzigzagged as i32),
             // JSON numbers cannot represent every 64-bit integer, so these are strings.
-            Kind::Int64 => self.text(&signed.to_string()),
-            Kind::Uint64 => self.text(&value.to_string()),
-            Kind::Sint64 => self.text(&unzigzagged.to_string()),
-            Kind::Enum(id) => {
+            FieldKind::Int64 => self.text(&signed.to_string()),
+            FieldKind::Uint64 => self.text(&value.to_string()),
+            FieldKind::Sint64 => self.text(&unzigzagged.to_string()),
+            FieldKind::Enum(id) => {
                 let values = &self.schema.enumeration(id).values;
                 match values.iter().find(|(number, _)| i64::from(*number) == signed) {
                     Some((_, name)) => self.text(name),
@@ -242,9 +242,9 @@ impl Writer<'_> {
             return self.value(field, wire, &mut bytes);
         }
         match field.kind {
-            Kind::Text | Kind::Bytes => self.text(""),
-            Kind::Int64 | Kind::Uint64 => self.text("0"),
-            Kind::Bool => self.plain(false),
+            FieldKind::Text | FieldKind::Bytes => self.text(""),
+            FieldKind::Int64 | FieldKind::Uint64 => self.text("0"),
+            FieldKind::Bool => self.plain(false),
             _ => self.plain(0),
         }
         Ok(())
@@ -257,7 +257,7 @@ impl Writer<'_> {
         self.text(&any.type_url);
         let name = any.type_url.rsplit('/').next().unwrap_or_default();
         match self.schema.find(name).map(|message| (message, self.schema.message(message).form)) {
-            Some((message, Form::Fields)) => self.fields(message, &any.value)?,
+            Some((message, JsonForm::Fields)) => self.fields(message, &any.value)?,
             Some((message, _)) => {
                 self.name("value");
                 self.message(message, &any.value)?;
@@ -319,19 +319,19 @@ impl Writer<'_> {
 }
 
 /// The wire type of one unpacked value of this kind.
-fn unpacked(kind: Kind) -> WireType {
+fn unpacked(kind: FieldKind) -> WireType {
     match kind {
-        Kind::Fixed32 | Kind::Sfixed32 | Kind::Float => WireType::ThirtyTwoBit,
-        Kind::Fixed64 | Kind::Sfixed64 | Kind::Double => WireType::SixtyFourBit,
-        Kind::Text | Kind::Bytes | Kind::Message(_) => WireType::LengthDelimited,
-        Kind::Bool
-        | Kind::Int32
-        | Kind::Int64
-        | Kind::Uint32
-        | Kind::Uint64
-        | Kind::Sint32
-        | Kind::Sint64
-        | Kind::Enum(_) => WireType::Varint,
+        FieldKind::Fixed32 | FieldKind::Sfixed32 | FieldKind::Float => WireType::ThirtyTwoBit,
+        FieldKind::Fixed64 | FieldKind::Sfixed64 | FieldKind::Double => WireType::SixtyFourBit,
+        FieldKind::Text | FieldKind::Bytes | FieldKind::Message(_) => WireType::LengthDelimited,
+        FieldKind::Bool
+        | FieldKind::Int32
+        | FieldKind::Int64
+        | FieldKind::Uint32
+        | FieldKind::Uint64
+        | FieldKind::Sint32
+        | FieldKind::Sint64
+        | FieldKind::Enum(_) => WireType::Varint,
     }
 }
 

@@ -5,16 +5,16 @@
 use std::collections::BTreeSet;
 
 use perdure_json::{
-    Takes, indent, read,
-    scalars::{self, Given},
-    schema::{Field, Form, Kind, MessageId, Repeats, Schema},
+    Leniency, indent, read,
+    scalars::{self, InputValue},
+    schema::{Cardinality, Field, FieldKind, JsonForm, MessageId, Schema},
     write,
 };
 use perdure_proto::{HTTP_RULES, api::common::Payloads};
 use prost::Message;
 
 /// The options of the HTTP API.
-const SHORT: Takes = Takes { shorthand: true, unknown_fields: false };
+const SHORT: Leniency = Leniency { shorthand: true, unknown_fields: false };
 
 /// How deep messages are filled.
 const DEPTH: usize = 5;
@@ -23,9 +23,9 @@ const DEPTH: usize = 5;
 fn sample(schema: &Schema, message: MessageId, turn: usize, depth: usize) -> Vec<u8> {
     let described = schema.message(message);
     match described.form {
-        Form::Timestamp => return prost_types::Timestamp { seconds: 1, nanos: 5000 }.encode_to_vec(),
-        Form::Duration => return prost_types::Duration { seconds: 90, nanos: 0 }.encode_to_vec(),
-        Form::FieldMask => return prost_types::FieldMask { paths: vec!["a_b".into(), "c".into()] }.encode_to_vec(),
+        JsonForm::Timestamp => return prost_types::Timestamp { seconds: 1, nanos: 5000 }.encode_to_vec(),
+        JsonForm::Duration => return prost_types::Duration { seconds: 90, nanos: 0 }.encode_to_vec(),
+        JsonForm::FieldMask => return prost_types::FieldMask { paths: vec!["a_b".into(), "c".into()] }.encode_to_vec(),
         _ => {}
     }
     let mut out = Vec::new();
@@ -33,8 +33,8 @@ fn sample(schema: &Schema, message: MessageId, turn: usize, depth: usize) -> Vec
         let choices = described.fields.iter().filter(|other| field.choice.is_some() && other.choice == field.choice);
         let choices: Vec<_> = choices.map(|other| other.number).collect();
         let set = choices.is_empty() || choices[turn % choices.len()] == field.number;
-        if set && (depth > 0 || !matches!(field.kind, Kind::Message(_))) {
-            let times = if field.repeats == Repeats::List { 2 } else { 1 };
+        if set && (depth > 0 || !matches!(field.kind, FieldKind::Message(_))) {
+            let times = if field.repeats == Cardinality::List { 2 } else { 1 };
             (0..times).for_each(|_| fill(schema, field, turn, depth, &mut out));
         }
     }
@@ -43,17 +43,17 @@ fn sample(schema: &Schema, message: MessageId, turn: usize, depth: usize) -> Vec
 
 fn fill(schema: &Schema, field: &Field, turn: usize, depth: usize, out: &mut Vec<u8>) {
     let given = match field.kind {
-        Kind::Message(inner) => {
+        FieldKind::Message(inner) => {
             // Map entries get values at any depth.
-            let depth = if field.repeats == Repeats::Map { depth } else { depth - 1 };
+            let depth = if field.repeats == Cardinality::Map { depth } else { depth - 1 };
             return scalars::put_bytes(field.number, &sample(schema, inner, turn, depth), out);
         }
-        Kind::Bool => Given::Bool(true),
-        Kind::Text => Given::Text("<a \"text\"\n> é"),
-        Kind::Bytes => Given::Text("_-8="),
-        Kind::Enum(id) => Given::Integer(schema.enumeration(id).values.last().unwrap().0.into()),
-        Kind::Float | Kind::Double => Given::Number(1.5),
-        _ => Given::Integer(7),
+        FieldKind::Bool => InputValue::Bool(true),
+        FieldKind::Text => InputValue::Text("<a \"text\"\n> é"),
+        FieldKind::Bytes => InputValue::Text("_-8="),
+        FieldKind::Enum(id) => InputValue::Integer(schema.enumeration(id).values.last().unwrap().0.into()),
+        FieldKind::Float | FieldKind::Double => InputValue::Number(1.5),
+        _ => InputValue::Integer(7),
     };
     scalars::put(schema, field.kind, field.number, given, out).unwrap();
 }
@@ -75,7 +75,7 @@ fn every_message_round_trips() {
                 continue;
             }
             for json in [indent(&json), json] {
-                let back = read(&schema, message, Takes::default(), &json)
+                let back = read(&schema, message, Leniency::default(), &json)
                     .unwrap_or_else(|error| panic!("{name}: {error}: {text}"));
                 assert!(back == bytes, "{name}: {text}");
             }
@@ -158,7 +158,7 @@ fn errors_describe_the_invalid_input() {
     for json in ["", " \n", "{}", "{\"identity\":null,\"input\":null,\"memo\":null}"] {
         assert!(read(&schema, message, SHORT, json.as_bytes()).unwrap().is_empty(), "{json}");
     }
-    let newer = Takes { unknown_fields: true, ..SHORT };
+    let newer = Leniency { unknown_fields: true, ..SHORT };
     assert!(read(&schema, message, newer, br#"{"nope":{"a":[1]}}"#).unwrap().is_empty());
     let brief = read(
         &schema,

@@ -13,14 +13,14 @@ use tracing_subscriber::layer::{Context, Layer};
 pub(super) const TARGET: &str = "h2::server";
 
 /// Turns that event into a warning, and drops the other debug events of its target.
-pub(super) struct Authority;
+pub(super) struct AuthorityWarning;
 
-impl<S: Subscriber> Layer<S> for Authority {
+impl<S: Subscriber> Layer<S> for AuthorityWarning {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         if event.metadata().target() != TARGET || *event.metadata().level() <= Level::WARN {
             return true;
         }
-        let mut cause = Text::default();
+        let mut cause = MessageVisitor::default();
         event.record(&mut cause);
         if cause.0.contains("malformed authority") {
             tracing::warn!(
@@ -35,9 +35,9 @@ impl<S: Subscriber> Layer<S> for Authority {
 }
 
 #[derive(Default)]
-struct Text(String);
+struct MessageVisitor(String);
 
-impl Visit for Text {
+impl Visit for MessageVisitor {
     fn record_debug(&mut self, _: &Field, value: &dyn fmt::Debug) {
         // Writing to a String cannot fail.
         let _ = write!(self.0, "{value:?}");

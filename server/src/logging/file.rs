@@ -25,7 +25,7 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long an exiting process waits for the queue to be flushed.
 const LAST_LINES_WAIT: Duration = Duration::from_secs(2);
 
-enum Note {
+enum LogCommand {
     Line(Vec<u8>),
     /// Acknowledged once all earlier lines are written.
     Finish(SyncSender<()>),
@@ -33,15 +33,15 @@ enum Note {
 
 /// Queues lines for the file. Never blocks.
 #[derive(Clone)]
-pub(super) struct Lines {
-    notes: SyncSender<Note>,
+pub(super) struct LineSender {
+    notes: SyncSender<LogCommand>,
     dropped: Arc<AtomicU64>,
 }
 
-impl Lines {
+impl LineSender {
     /// Opens the file and starts the writer thread.
     pub(super) fn to(path: &Path) -> io::Result<Self> {
-        let target = Target::open(path)?;
+        let target = OpenLog::open(path)?;
         let (notes, waiting) = sync_channel(LINES_WAITING_MAX);
         let dropped = Arc::new(AtomicU64::new(0));
         let lines = Self { notes, dropped: Arc::clone(&dropped) };
@@ -52,16 +52,16 @@ impl Lines {
     /// Waits up to [`LAST_LINES_WAIT`] for the queued lines to be written.
     pub(super) fn finish(&self) {
         let (done, written) = sync_channel(1);
-        if self.notes.try_send(Note::Finish(done)).is_ok() {
+        if self.notes.try_send(LogCommand::Finish(done)).is_ok() {
             let _ = written.recv_timeout(LAST_LINES_WAIT);
         }
     }
 }
 
-impl Write for Lines {
+impl Write for LineSender {
     /// Each call carries one whole line.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if self.notes.try_send(Note::Line(line.to_vec())).is_err() {
+        if self.notes.try_send(LogCommand::Line(line.to_vec())).is_err() {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
         Ok(line.len())
@@ -72,7 +72,7 @@ impl Write for Lines {
     }
 }
 
-impl<'w> MakeWriter<'w> for Lines {
+impl<'w> MakeWriter<'w> for LineSender {
     type Writer = Self;
 
     fn make_writer(&'w self) -> Self {
@@ -80,11 +80,11 @@ impl<'w> MakeWriter<'w> for Lines {
     }
 }
 
-fn write(mut target: Target, waiting: &Receiver<Note>, dropped: &AtomicU64) {
+fn write(mut target: OpenLog, waiting: &Receiver<LogCommand>, dropped: &AtomicU64) {
     loop {
         match waiting.recv_timeout(LOOK_INTERVAL) {
-            Ok(Note::Line(line)) => target.write(&line),
-            Ok(Note::Finish(done)) => {
+            Ok(LogCommand::Line(line)) => target.write(&line),
+            Ok(LogCommand::Finish(done)) => {
                 let _ = done.send(());
             }
             Err(RecvTimeoutError::Timeout) => {}
@@ -99,7 +99,7 @@ fn write(mut target: Target, waiting: &Receiver<Note>, dropped: &AtomicU64) {
 }
 
 /// The open log file and its path.
-struct Target {
+struct OpenLog {
     path: PathBuf,
     file: File,
     looked: Instant,
@@ -107,7 +107,7 @@ struct Target {
     troubled: bool,
 }
 
-impl Target {
+impl OpenLog {
     fn open(path: &Path) -> io::Result<Self> {
         Ok(Self { path: path.to_owned(), file: open(path)?, looked: Instant::now(), troubled: false })
     }
@@ -159,7 +159,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (path, moved) = (folder.path().join("log"), folder.path().join("log.1"));
         fs::write(&path, "before\n").unwrap();
-        let mut target = Target::open(&path).unwrap();
+        let mut target = OpenLog::open(&path).unwrap();
         let mut write = |line: &str| {
             target.looked -= LOOK_INTERVAL;
             target.follow();
@@ -179,12 +179,12 @@ mod tests {
     fn what_was_logged_is_written_in_the_end() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log");
-        let mut lines = Lines::to(&path).unwrap();
+        let mut lines = LineSender::to(&path).unwrap();
         for line in 0..1000 {
             writeln!(lines, "{line}").unwrap();
         }
         lines.finish();
         assert_eq!(fs::read_to_string(&path).unwrap().lines().count(), 1000);
-        assert!(Lines::to(&folder.path().join("none/log")).is_err());
+        assert!(LineSender::to(&folder.path().join("none/log")).is_err());
     }
 }

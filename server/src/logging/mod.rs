@@ -23,26 +23,26 @@ use tracing_subscriber::{
 };
 
 use crate::{LogFormat, LogLevel, LogOptions, StartError};
-use authority::Authority;
-use file::Lines;
-use line::{Bounded, Form};
+use authority::AuthorityWarning;
+use file::LineSender;
+use line::{BoundedWriter, LineFormat};
 use throttle::Throttle;
-use time::Time;
+use time::LogClock;
 
 /// Dependencies that log every frame or statement at debug level. They are limited to warnings.
 const CHATTY: [&str; 7] = ["h2", "hyper", "hyper_util", "scylla", "sqlx", "tonic", "tower"];
 
 /// The file that is logged to, if any.
-static FILE: OnceLock<Lines> = OnceLock::new();
+static FILE: OnceLock<LineSender> = OnceLock::new();
 
 /// Starts logging to stderr. Call once per process.
 pub fn start(options: LogOptions) -> Result<(), StartError> {
-    start_to(options, BoxMakeWriter::new(stderr), stderr().is_terminal(), Time::Real)
+    start_to(options, BoxMakeWriter::new(stderr), stderr().is_terminal(), LogClock::Real)
 }
 
 /// Like [`start`], for simulations: lines carry simulated time and are not throttled.
 pub fn start_simulated(options: LogOptions) -> Result<(), StartError> {
-    start_to(options, BoxMakeWriter::new(stderr), stderr().is_terminal(), Time::Simulated)
+    start_to(options, BoxMakeWriter::new(stderr), stderr().is_terminal(), LogClock::Simulated)
 }
 
 /// Starts logging from a static configuration. `level` and `format` override it. Call once per process.
@@ -65,17 +65,17 @@ pub fn start_configured(log: &Log, level: Option<LogLevel>, format: Option<LogFo
         }),
     };
     if *log.stdout {
-        return start_to(options, BoxMakeWriter::new(stdout), stdout().is_terminal(), Time::Real);
+        return start_to(options, BoxMakeWriter::new(stdout), stdout().is_terminal(), LogClock::Real);
     }
     match log.output_file.as_str() {
         "" => start(options),
         path => {
-            let lines = Lines::to(Path::new(path)).map_err(|error| {
+            let lines = LineSender::to(Path::new(path)).map_err(|error| {
                 let text =
                     format!("log.outputFile: {path} cannot be written ({error}); write another, or stdout: true");
                 StartError::Usage(text)
             })?;
-            start_to(options, BoxMakeWriter::new(lines.clone()), false, Time::Real)?;
+            start_to(options, BoxMakeWriter::new(lines.clone()), false, LogClock::Real)?;
             let _ = FILE.set(lines);
             Ok(())
         }
@@ -89,7 +89,7 @@ pub fn finish() {
     }
 }
 
-fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: Time) -> Result<(), StartError> {
+fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: LogClock) -> Result<(), StartError> {
     let level = match options.level {
         LogLevel::Debug => LevelFilter::DEBUG,
         LogLevel::Info => LevelFilter::INFO,
@@ -102,11 +102,11 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: Ti
     let filter =
         Targets::new().with_default(level).with_targets(chatty).with_target(authority::TARGET, LevelFilter::DEBUG);
     let form = match options.format {
-        LogFormat::Json => Form::Json,
-        LogFormat::Pretty if terminal => Form::Coloured,
-        LogFormat::Pretty | LogFormat::Text => Form::Text,
+        LogFormat::Json => LineFormat::Json,
+        LogFormat::Pretty if terminal => LineFormat::Coloured,
+        LogFormat::Pretty | LogFormat::Text => LineFormat::Text,
     };
-    let lines = fmt::layer().with_writer(Bounded(writer, form)).with_timer(time);
+    let lines = fmt::layer().with_writer(BoundedWriter(writer, form)).with_timer(time);
     let lines = match options.format {
         LogFormat::Text => lines.with_ansi(false).boxed(),
         LogFormat::Pretty => lines.with_ansi(terminal).boxed(),
@@ -114,8 +114,8 @@ fn start_to(options: LogOptions, writer: BoxMakeWriter, terminal: bool, time: Ti
     };
     tracing_subscriber::registry()
         .with(lines)
-        .with((time == Time::Real).then(Throttle::default))
-        .with(Authority)
+        .with((time == LogClock::Real).then(Throttle::default))
+        .with(AuthorityWarning)
         .with(filter)
         .try_init()
         .map_err(|error| StartError::Failed(format!("cannot start logging: {error}")))

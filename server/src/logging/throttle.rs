@@ -20,15 +20,15 @@ const WINDOW: Duration = Duration::from_secs(60);
 /// Drops lines with [`MARK`] that exceed the limit.
 #[derive(Default)]
 pub(super) struct Throttle {
-    windows: Mutex<HashMap<Identifier, Window>>,
+    windows: Mutex<HashMap<Identifier, ThrottleWindow>>,
 }
 
-struct Window {
+struct ThrottleWindow {
     began: Instant,
     lines: u32,
 }
 
-impl Window {
+impl ThrottleWindow {
     fn admits(&mut self, now: Instant) -> bool {
         if now.duration_since(self.began) >= WINDOW {
             *self = Self { began: now, lines: 0 };
@@ -46,7 +46,7 @@ impl<S: Subscriber> Layer<S> for Throttle {
             return true;
         }
         let now = Instant::now();
-        lock(&self.windows).entry(place.callsite()).or_insert(Window { began: now, lines: 0 }).admits(now)
+        lock(&self.windows).entry(place.callsite()).or_insert(ThrottleWindow { began: now, lines: 0 }).admits(now)
     }
 }
 
@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn the_limit_resets_in_the_next_window() {
         let began = Instant::now();
-        let mut window = Window { began, lines: LINES_MAX };
+        let mut window = ThrottleWindow { began, lines: LINES_MAX };
         assert!(!window.admits(began + WINDOW / 2));
         assert!(window.admits(began + WINDOW));
     }

@@ -9,13 +9,13 @@ use tracing_subscriber::fmt::{
 
 /// The clock that timestamps come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Time {
+pub(super) enum LogClock {
     Real,
     /// Seconds since the simulation began, as in its report and timeline.
     Simulated,
 }
 
-impl FormatTime for Time {
+impl FormatTime for LogClock {
     fn format_time(&self, line: &mut Writer<'_>) -> fmt::Result {
         match self {
             Self::Real => SystemTime.format_time(line),

@@ -18,13 +18,13 @@ const OMITTED: &str = "__omitted__";
 const KINDS_MAX: usize = 2000;
 
 /// Wraps a recorder and limits the number of series of each metric.
-pub(super) struct Bounded<R> {
+pub(super) struct BoundedRecorder<R> {
     inner: R,
     /// Hashes of the known series, by metric name.
     kinds: Mutex<BTreeMap<String, HashSet<u64>>>,
 }
 
-impl<R> Bounded<R> {
+impl<R> BoundedRecorder<R> {
     pub(super) fn new(inner: R) -> Self {
         Self { inner, kinds: Mutex::default() }
     }
@@ -52,7 +52,7 @@ impl<R> Bounded<R> {
     }
 }
 
-impl<R: Recorder> Recorder for Bounded<R> {
+impl<R: Recorder> Recorder for BoundedRecorder<R> {
     fn describe_counter(&self, key: KeyName, unit: Option<metrics::Unit>, description: SharedString) {
         self.inner.describe_counter(key, unit, description);
     }
@@ -89,7 +89,7 @@ mod tests {
         let recorder = PrometheusBuilder::new().build_recorder();
         let page = recorder.handle();
         let others = 10_000 - KINDS_MAX;
-        metrics::with_local_recorder(&Bounded::new(recorder), || {
+        metrics::with_local_recorder(&BoundedRecorder::new(recorder), || {
             for _again in 0..2 {
                 for number in 0..10_000 {
                     let namespace = format!("namespace-{number}");

@@ -3,10 +3,10 @@
 use metrics::{KeyName, Recorder};
 
 /// A metric's name, as it is recorded, and its meaning.
-type Explained = (&'static str, &'static str);
+type MetricHelp = (&'static str, &'static str);
 
 /// All counters, sorted by name.
-pub const COUNTERS: &[Explained] = &[
+pub const COUNTERS: &[MetricHelp] = &[
     ("actor_restarts_total", "Actor restarts after a panic, by kind. Each one is a bug: see the log."),
     ("batcher_processor_errors", "Executions on which a batch operation failed. The log has the cause."),
     ("batcher_processor_requests", "Executions processed by batch operations."),
@@ -84,7 +84,7 @@ pub const COUNTERS: &[Explained] = &[
 ];
 
 /// All gauges, sorted by name.
-pub const GAUGES: &[Explained] = &[
+pub const GAUGES: &[MetricHelp] = &[
     ("actor_count", "Actors that are running, by kind."),
     ("actor_mailbox_depth", "Messages queued in actor mailboxes, by kind."),
     ("certificates_expired", "Certificates in use that have expired, CAs and intermediates included."),
@@ -105,7 +105,7 @@ pub const GAUGES: &[Explained] = &[
 ];
 
 /// All histograms, sorted by name.
-pub const HISTOGRAMS: &[Explained] = &[
+pub const HISTOGRAMS: &[MetricHelp] = &[
     ("actor_handling_seconds", "Time that an actor spent handling a message, by kind."),
     ("archiver_archive_target_latency", "Latency of archiving a closed workflow, by target and outcome."),
     ("asyncmatch_latency", "Time from a task's arrival to its dispatch, for tasks from the backlog."),

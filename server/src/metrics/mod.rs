@@ -14,8 +14,8 @@ use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder};
 use perdure_config::static_config::{Framework, Item, Metrics};
 
 use crate::{StartError, listen::listen};
-use bound::Bounded;
-use names::{Names, Unit};
+use bound::BoundedRecorder;
+use names::{RenamingRecorder, Unit};
 
 /// Latency buckets in seconds, as Temporal's dashboards expect.
 const SECONDS: [f64; 19] = [
@@ -107,7 +107,7 @@ pub fn serve_with(address: SocketAddr, flag: &'static str, options: &MetricsOpti
     let builder = builder(options).map_err(failed)?.with_http_listener(address);
     let (recorder, exporter) = builder.build().map_err(failed)?;
     tokio::spawn(exporter);
-    let recorder = Names::new(Bounded::new(recorder), options.clone());
+    let recorder = RenamingRecorder::new(BoundedRecorder::new(recorder), options.clone());
     help::explain(&recorder);
     ::metrics::set_global_recorder(recorder).map_err(failed)?;
     tokio::spawn(process::watch());
@@ -153,7 +153,7 @@ mod tests {
     fn page(options: &MetricsOptions) -> String {
         let recorder = builder(options).unwrap().build_recorder();
         let handle = recorder.handle();
-        let recorder = Names::new(recorder, options.clone());
+        let recorder = RenamingRecorder::new(recorder, options.clone());
         help::explain(&recorder);
         ::metrics::with_local_recorder(&recorder, || {
             ::metrics::histogram!("service_latency").record(0.004);
@@ -225,7 +225,7 @@ global:
         let series = |options: MetricsOptions| {
             let recorder = builder(&options).unwrap().build_recorder();
             let handle = recorder.handle();
-            ::metrics::with_local_recorder(&Names::new(recorder, options), || {
+            ::metrics::with_local_recorder(&RenamingRecorder::new(recorder, options), || {
                 for queue in ["my-queue.eu", r"a\b", r"a\\b"] {
                     ::metrics::counter!("polls", "taskqueue" => queue).increment(1);
                 }

@@ -30,12 +30,12 @@ pub(super) const UNITS: &[(&str, Unit)] = &[
 ];
 
 /// Wraps a recorder and renames metrics according to the options.
-pub(super) struct Names<R> {
+pub(super) struct RenamingRecorder<R> {
     inner: R,
     options: MetricsOptions,
 }
 
-impl<R> Names<R> {
+impl<R> RenamingRecorder<R> {
     pub(super) fn new(inner: R, options: MetricsOptions) -> Self {
         Self { inner, options }
     }
@@ -104,7 +104,7 @@ impl HistogramFn for Milliseconds {
     }
 }
 
-impl<R: Recorder> Recorder for Names<R> {
+impl<R: Recorder> Recorder for RenamingRecorder<R> {
     fn describe_counter(&self, key: KeyName, unit: Option<metrics::Unit>, description: SharedString) {
         self.inner.describe_counter(self.prefixed(&counter(key.as_str(), &self.options)).into(), unit, description);
     }

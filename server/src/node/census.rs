@@ -9,9 +9,9 @@ const COUNTED: [Service; 4] = [Service::Frontend, Service::History, Service::Mat
 
 /// Counts from the latest membership view.
 #[derive(Debug, Default)]
-pub(super) struct Census([AtomicUsize; COUNTED.len()]);
+pub(super) struct MemberCounts([AtomicUsize; COUNTED.len()]);
 
-impl Census {
+impl MemberCounts {
     /// Nodes that run `service`; at least 1, because this node is asking.
     pub(super) fn count(&self, service: Service) -> usize {
         let found = COUNTED.iter().zip(&self.0).find(|(counted, _)| **counted == service);

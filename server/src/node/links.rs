@@ -4,12 +4,12 @@ use std::{net::TcpListener, sync::Arc, time::Duration};
 
 use perdure_execution::archetype::Registry;
 use perdure_history::History;
-use perdure_member::{Membership, Options, Problem};
+use perdure_member::{ClusterProblem, Membership, Options};
 use perdure_membership::{Member, Services};
 use perdure_persistence::SharedStore;
 use perdure_rpc::{
     PeerClient, Peers, Views,
-    peer::{Identity, Owners},
+    peer::{Identity, LocalHandlers},
     transport::{NodeTls, Tcp, Transport},
 };
 use perdure_runtime::ActorSystem;
@@ -27,7 +27,7 @@ const MEMBERSHIP_STAGE: u32 = 0;
 /// How other nodes reach this one.
 pub(crate) struct PeerParts {
     /// The transport between nodes.
-    pub(crate) network: Between,
+    pub(crate) network: PeerTransport,
     /// The `host:port` advertised to peers.
     pub(crate) address: String,
     /// The address advertised for clients.
@@ -37,7 +37,7 @@ pub(crate) struct PeerParts {
 }
 
 /// The transport between nodes.
-pub(crate) enum Between {
+pub(crate) enum PeerTransport {
     /// TCP, with the listener that peers connect to.
     Tcp(TcpListener),
     /// The network of a simulation.
@@ -65,8 +65,8 @@ impl Links {
         let address: Arc<str> = address.into();
         let identity = Identity { cluster_id: cluster.id.clone(), address: Arc::clone(&address) };
         let (transport, probe): (Arc<dyn Transport>, _) = match network {
-            Between::Tcp(listener) => (Arc::new(Tcp::new(listener, tls.clone())), Some(tls_probe::new(tls))),
-            Between::Simulated(transport) => (transport, None),
+            PeerTransport::Tcp(listener) => (Arc::new(Tcp::new(listener, tls.clone())), Some(tls_probe::new(tls))),
+            PeerTransport::Simulated(transport) => (transport, None),
         };
         let peers = Peers::start(system, identity, transport);
         let generation = u64::try_from(system.clock().now().as_nanos() / 1_000_000).unwrap_or(0);
@@ -93,13 +93,13 @@ impl Links {
     }
 
     /// Starts accepting calls from peers, and joins the cluster.
-    pub(super) async fn join(&self, owners: Owners) -> Result<(), StartError> {
+    pub(super) async fn join(&self, owners: LocalHandlers) -> Result<(), StartError> {
         self.peers.set_owners(owners);
         self.membership.join().await.map_err(|error| failed("this node cannot join others", &error))
     }
 
     /// The problems that membership has detected.
-    pub(super) fn problems(&self) -> Vec<Problem> {
+    pub(super) fn problems(&self) -> Vec<ClusterProblem> {
         self.membership.problems()
     }
 

@@ -45,14 +45,14 @@ use crate::{
     StartError, TimeSkipping, VERSION,
     actors::Actors,
     dynamic::{Follower, Rejection},
-    probes::{Answering, Probe},
+    probes::{HealthListener, HealthPort},
     report, time_zones,
 };
 use links::Links;
-pub(crate) use links::{Between, PeerParts};
+pub(crate) use links::{PeerParts, PeerTransport};
 use node_context::NodeContext;
-pub(crate) use parts::{ClusterParts, Entry, Machine, Parts, Stores};
-pub(crate) use security::{Security, Sources};
+pub(crate) use parts::{ClientEndpoint, ClusterParts, Parts, Platform, Stores};
+pub(crate) use security::{KeyFetcher, Security};
 
 /// Options of an embedded node.
 pub struct NodeOptions {
@@ -90,7 +90,7 @@ pub struct Node {
     /// Membership and peer connections; `None` for a standalone node.
     links: Option<Arc<Links>>,
     /// Services that answer health checks on their own ports, with internode TLS.
-    probed: Vec<Answering>,
+    probed: Vec<HealthListener>,
     node_tls: Option<Arc<ServerSide>>,
     /// TLS for clients, including browsers.
     client_tls: Option<Arc<ServerSide>>,
@@ -146,12 +146,12 @@ impl Node {
         let node_tls = parts.security.nodes.server.clone();
         let client_tls = parts.security.clients.clone();
         let frontend = match parts.entry {
-            Entry::None => None,
+            ClientEndpoint::None => None,
             entry => {
                 let Security { clients, nodes, guard, .. } = parts.security;
                 let frontend =
                     services::frontend(&node_context, history.client(), matching, jobs, guard, rejection.clone()).await;
-                if let Entry::Socket(listener) = entry {
+                if let ClientEndpoint::Socket(listener) = entry {
                     frontend
                         .listen(&node_context.system, listener, ListenerOptions { tls: clients, trusted: false })
                         .map_err(unusable)?;
@@ -202,7 +202,7 @@ impl Node {
     }
 
     /// Answers health checks on these ports.
-    pub(crate) async fn answer(&mut self, probes: Vec<Probe>) {
+    pub(crate) async fn answer(&mut self, probes: Vec<HealthPort>) {
         for probe in probes {
             let (service, history) = (probe.service(), Arc::clone(&self.history));
             let ready = async move {

@@ -15,8 +15,8 @@ use perdure_persistence::{
 use perdure_runtime::{ActorSystem, Placement, SystemClock, TimeSkipper};
 
 use super::{
-    ClusterParts, Machine, Parts, Stores,
-    census::Census,
+    ClusterParts, Parts, Platform, Stores,
+    census::MemberCounts,
     failed,
     links::{Links, PeerParts},
     settings,
@@ -48,7 +48,7 @@ pub(super) struct NodeContext {
     pub(super) stores: Stores,
     /// The main store behind the rate limit of background jobs.
     pub(super) jobs_store: SharedStore,
-    pub(super) census: Arc<Census>,
+    pub(super) census: Arc<MemberCounts>,
     pub(super) archives: Arc<Archives>,
     /// The stored cluster metadata.
     pub(super) cluster: Cluster,
@@ -69,7 +69,7 @@ impl NodeContext {
     pub(super) async fn lay(address: SocketAddr, peers: Option<PeerParts>, parts: &Parts) -> Result<Self, StartError> {
         let mut time = None;
         let system = match &parts.machine {
-            Machine::Threads(count) => {
+            Platform::Threads(count) => {
                 let mut clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
                 if let Some(skipping) = parts.time_skipping {
                     let skipper = TimeSkipper::new(clock, u64::from(skipping.locked));
@@ -79,7 +79,7 @@ impl NodeContext {
                 ActorSystem::threads(*count, clock)
                     .map_err(|error| failed("actor threads cannot be started", &error))?
             }
-            Machine::Simulated(system) => system.clone(),
+            Platform::Simulated(system) => system.clone(),
         };
         let cluster = {
             let told = &parts.cluster;
@@ -91,7 +91,7 @@ impl NodeContext {
             Links::new(&system, &cluster, &parts.stores.main, &archetypes, (peers, tls), parts.seed)
         };
         let links = peers.map(join).transpose()?.map(Arc::new);
-        let census = Arc::<Census>::default();
+        let census = Arc::<MemberCounts>::default();
         let rates = settings::store_rates(&parts.config, &census);
         let stores = parts.stores.limited(&rates);
         let jobs_store = Decorated::with(Arc::clone(&parts.stores.main), RateLimits::of_class(rates, CallClass::Jobs));
@@ -134,7 +134,7 @@ async fn namespaces(
     system: &ActorSystem,
     parts: &Parts,
     store: &SharedStore,
-    census: &Arc<Census>,
+    census: &Arc<MemberCounts>,
     links: Option<&Links>,
 ) -> Result<Namespaces, StartError> {
     let config = &parts.config;

@@ -24,7 +24,7 @@ pub(crate) struct Parts {
     /// The main store and the visibility store.
     pub(crate) stores: Stores,
     /// Where clients connect.
-    pub(crate) entry: Entry,
+    pub(crate) entry: ClientEndpoint,
     /// The internal frontend's listener, which skips authorization.
     pub(crate) internal: Option<TcpListener>,
     /// TLS and authorization.
@@ -42,7 +42,7 @@ pub(crate) struct Parts {
     /// Search attributes registered in each of them.
     pub(crate) search_attributes: Vec<(String, IndexedValueType)>,
     /// The threads that run actors and connections.
-    pub(crate) machine: Machine,
+    pub(crate) machine: Platform,
     /// Archetypes in addition to the built-in ones.
     pub(crate) archetypes: Registry,
     /// Time-skipping options. Not used in simulations, which have their own clock.
@@ -54,21 +54,21 @@ pub(crate) struct Parts {
 impl Parts {
     /// The node's address for clients, or else its peer address.
     pub(super) fn address(&self) -> io::Result<SocketAddr> {
-        if let (Entry::InProcess, Some(internal)) = (&self.entry, &self.internal) {
+        if let (ClientEndpoint::InProcess, Some(internal)) = (&self.entry, &self.internal) {
             return internal.local_addr();
         }
         match (&self.entry, &self.peers) {
-            (Entry::Socket(listener), _) => listener.local_addr(),
-            (Entry::None | Entry::InProcess, Some(peers)) => {
+            (ClientEndpoint::Socket(listener), _) => listener.local_addr(),
+            (ClientEndpoint::None | ClientEndpoint::InProcess, Some(peers)) => {
                 peers.address.parse().map_err(|_| io::ErrorKind::AddrNotAvailable.into())
             }
-            (Entry::None | Entry::InProcess, None) => Err(io::ErrorKind::AddrNotAvailable.into()),
+            (ClientEndpoint::None | ClientEndpoint::InProcess, None) => Err(io::ErrorKind::AddrNotAvailable.into()),
         }
     }
 }
 
 /// Where clients connect.
-pub(crate) enum Entry {
+pub(crate) enum ClientEndpoint {
     /// Nowhere: this node has no frontend.
     None,
     /// A listening socket.
@@ -78,7 +78,7 @@ pub(crate) enum Entry {
 }
 
 /// What a node runs on.
-pub(crate) enum Machine {
+pub(crate) enum Platform {
     /// This many dedicated threads.
     Threads(usize),
     /// The thread of a simulation.
@@ -156,7 +156,7 @@ impl From<NodeOptions> for Parts {
         } = options;
         Self {
             stores: Stores { main: store, lists: visibility },
-            entry: Entry::Socket(listener),
+            entry: ClientEndpoint::Socket(listener),
             internal: None,
             security: Security::default(),
             peers: None,
@@ -165,7 +165,7 @@ impl From<NodeOptions> for Parts {
             config,
             namespaces: namespaces.into_iter().map(|name| (name, None)).collect(),
             search_attributes,
-            machine: Machine::Threads(threads),
+            machine: Platform::Threads(threads),
             archetypes,
             time_skipping: None,
             seed,

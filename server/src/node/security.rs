@@ -57,7 +57,8 @@ impl Security {
         let refused = |problem: Problem| StartError::Usage(problem.cause.to_string());
         let tls = &config.global.tls;
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
-        let guard = Guard::new(&config.global.authorization, own, Arc::new(Sources::new()), &clock).map_err(refused)?;
+        let guard =
+            Guard::new(&config.global.authorization, own, Arc::new(KeyFetcher::new()), &clock).map_err(refused)?;
         let nodes = &tls.internode;
         // Not fatal: a node without peers works, and so does one whose peers trust other CAs than it does.
         for problem in perdure_tls::check_node(nodes, *config.global.membership.broadcast_address, clock.time_of_day())
@@ -87,7 +88,7 @@ impl Security {
             repeat(system, "certificates", self.certificates_read, move || {
                 let (sides, clock) = (Arc::clone(&sides), Arc::clone(&clock));
                 let renew = move || {
-                    sides.iter().for_each(Side::renew);
+                    sides.iter().for_each(TlsRole::renew);
                     // Updating the gauges here clears the alert on renewal, and raises it in time for a certificate
                     // that lasts an hour.
                     measure_expiry(&sides, windows, clock.time_of_day());
@@ -143,12 +144,15 @@ impl Security {
         }
     }
 
-    fn sides(&self) -> Vec<Side> {
+    fn sides(&self) -> Vec<TlsRole> {
         let servers = [("clients", &self.clients), ("nodes", &self.nodes.server)];
-        let servers = servers.into_iter().filter_map(|(of, side)| Some(Side::Server(of, Arc::clone(side.as_ref()?))));
+        let servers =
+            servers.into_iter().filter_map(|(of, side)| Some(TlsRole::Server(of, Arc::clone(side.as_ref()?))));
         let authorizer = self.guard.as_ref().and_then(|guard| guard.authorizer_tls());
         let clients = [("nodes", self.nodes.client.as_ref()), ("authorizer", authorizer)];
-        servers.chain(clients.into_iter().filter_map(|(of, side)| Some(Side::Client(of, Arc::clone(side?))))).collect()
+        servers
+            .chain(clients.into_iter().filter_map(|(of, side)| Some(TlsRole::Client(of, Arc::clone(side?)))))
+            .collect()
     }
 }
 
@@ -158,12 +162,12 @@ fn given(item: &Item<Duration>, otherwise: Duration) -> Duration {
 }
 
 /// A server or client TLS configuration, with its name for logs.
-enum Side {
+enum TlsRole {
     Server(&'static str, Arc<ServerSide>),
     Client(&'static str, Arc<ClientSide>),
 }
 
-impl Side {
+impl TlsRole {
     fn renew(&self) {
         let (of, renewed) = match self {
             Self::Server(of, side) => (*of, side.renew()),
@@ -187,8 +191,8 @@ impl Side {
 }
 
 /// Sets the gauges, and returns each certificate in use once with its state.
-fn measure_expiry(sides: &[Side], windows: ExpiryWindows, now: Timestamp) -> Vec<(Certificate, Expiry)> {
-    let mut certificates: Vec<Certificate> = sides.iter().flat_map(Side::certificates).collect();
+fn measure_expiry(sides: &[TlsRole], windows: ExpiryWindows, now: Timestamp) -> Vec<(Certificate, Expiry)> {
+    let mut certificates: Vec<Certificate> = sides.iter().flat_map(TlsRole::certificates).collect();
     certificates.sort_by(|a, b| a.der.cmp(&b.der));
     certificates.dedup();
     let states: Vec<Expiry> = certificates.iter().map(|certificate| windows.expiry(certificate, now)).collect();
@@ -210,16 +214,16 @@ fn log_expiry(certificate: &Certificate, expiry: Expiry, now: Timestamp) {
 }
 
 /// Reads key sources.
-pub(crate) struct Sources(Documents);
+pub(crate) struct KeyFetcher(Documents);
 
-impl Sources {
+impl KeyFetcher {
     pub(crate) fn new() -> Self {
         Self(Documents::new(Proxies::from_environment(&|name| std::env::var(name).ok())))
     }
 }
 
 #[async_trait]
-impl Fetch for Sources {
+impl Fetch for KeyFetcher {
     async fn fetch(&self, uri: &str) -> Result<Vec<u8>, String> {
         match uri.strip_prefix("file://") {
             Some(rest) => {

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use perdure_auth::Guard;
 use perdure_config::{At, Settings};
-use perdure_frontend::{ClusterInfo, Frontend, FrontendParts, TestTime, Unread};
+use perdure_frontend::{ClusterInfo, DelayedConfirmations, Frontend, FrontendParts, TestTime};
 use perdure_history::{History, HistoryParts, HistorySettings};
 use perdure_kernel::settings::MemorySettings;
 use perdure_matching::{Matching, MatchingParts};
 use perdure_outbound::{HttpSender, Proxies};
-use perdure_rpc::{HistoryClient, Views, jobs::JobService, peer::Owners};
+use perdure_rpc::{HistoryClient, Views, jobs::JobService, peer::LocalHandlers};
 use perdure_runtime::{ActorSystem, Permits, Placement};
 use perdure_worker::{Jobs, JobsParts};
 
@@ -42,7 +42,7 @@ pub(super) fn history_and_matching(node_context: &NodeContext) -> (Arc<History>,
         history: history.client(),
         peer_client: peer_client.clone(),
         store: Arc::clone(&node_context.stores.main) as _,
-        settings: Arc::new(settings::Matching(node_context.config.clone())),
+        settings: Arc::new(settings::MatchingSettingsSource(node_context.config.clone())),
         queues_max: QUEUES_MAX,
         stage: MATCHING_STAGE,
         seed: node_context.seed.rotate_left(17),
@@ -83,9 +83,9 @@ pub(super) fn owners(
     history: &Arc<History>,
     matching: &Matching,
     rejection: Rejection,
-) -> Owners {
+) -> LocalHandlers {
     let (system, told) = (node_context.system.clone(), matching.clone());
-    Owners {
+    LocalHandlers {
         history: Some(Arc::clone(history) as _),
         matching: Some(Arc::new(matching.clone())),
         namespaces: node_context.namespaces.clone(),
@@ -150,7 +150,7 @@ pub(super) async fn frontend(
             .time
             .clone()
             .map(|time| TestTime { time, any_namespace: node_context.any_namespace.then_some(TEST_RETENTION) }),
-        unread: node_context.links.as_ref().map(|_| Unread::start(&node_context.system)),
+        unread: node_context.links.as_ref().map(|_| DelayedConfirmations::start(&node_context.system)),
         seed: node_context.seed.rotate_left(33),
     })
     .await

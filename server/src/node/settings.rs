@@ -12,7 +12,7 @@ use perdure_proto::api::enums::TaskQueueType;
 use perdure_rpc::{QueueName, TaskType};
 use perdure_task_queue::workers::RegistrySettings;
 
-use super::census::Census;
+use super::census::MemberCounts;
 
 /// Returns a function that reads the current value of server-wide settings.
 pub(super) fn source<G: Group>(config: &DynamicConfig) -> Arc<dyn Fn() -> G + Send + Sync> {
@@ -21,7 +21,7 @@ pub(super) fn source<G: Group>(config: &DynamicConfig) -> Arc<dyn Fn() -> G + Se
 }
 
 /// The frontend's settings, recomputed only when the configuration or the number of frontends has changed.
-pub(super) fn frontend(config: &DynamicConfig, census: &Arc<Census>) -> perdure_frontend::SettingsSource {
+pub(super) fn frontend(config: &DynamicConfig, census: &Arc<MemberCounts>) -> perdure_frontend::SettingsSource {
     let (config, census) = (config.clone(), Arc::clone(census));
     let read = |settings: &Settings, frontends: usize| {
         let (own, shared): (FrontendSettings, ClusterFrontendSettings) =
@@ -49,7 +49,7 @@ pub(super) fn frontend(config: &DynamicConfig, census: &Arc<Census>) -> perdure_
 }
 
 /// This node's share of the limits on database calls.
-pub(super) fn store_rates(config: &DynamicConfig, census: &Arc<Census>) -> RateSource {
+pub(super) fn store_rates(config: &DynamicConfig, census: &Arc<MemberCounts>) -> RateSource {
     let (config, census) = (config.clone(), Arc::clone(census));
     Arc::new(move |class| {
         let rates: StoreRates = config.settings().read(At::Server);
@@ -67,9 +67,9 @@ pub(super) fn store_rates(config: &DynamicConfig, census: &Arc<Census>) -> RateS
 }
 
 /// Settings of task queues.
-pub(super) struct Matching(pub(super) DynamicConfig);
+pub(super) struct MatchingSettingsSource(pub(super) DynamicConfig);
 
-impl Matching {
+impl MatchingSettingsSource {
     fn read<G: Group>(&self, namespace: &str, queue: &QueueName) -> G {
         let kind = match queue.task_type {
             TaskType::Workflow => TaskQueueType::Workflow,
@@ -79,7 +79,7 @@ impl Matching {
     }
 }
 
-impl perdure_matching::SettingsSource for Matching {
+impl perdure_matching::SettingsSource for MatchingSettingsSource {
     fn queue(&self, namespace: &str, queue: &QueueName) -> QueueSettings {
         self.read(namespace, queue)
     }

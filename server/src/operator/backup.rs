@@ -10,7 +10,7 @@ use std::{
 use perdure_persistence_sql::{SqliteOptions, SqliteStore};
 
 use super::{
-    database::{Database, Schema},
+    database::{DatabaseTarget, SchemaStatus},
     facts::Fact,
     flags::BackupOptions,
     print,
@@ -22,23 +22,23 @@ use crate::{
 
 pub(super) async fn backup(options: &BackupOptions) -> Result<(), StartError> {
     let target = &options.target;
-    let database = Database::named_by(&options.database)?;
+    let database = DatabaseTarget::named_by(&options.database)?;
     let source = match &database {
-        Database::File(source) => source,
-        Database::Server { product: Product::Postgres, .. } => {
+        DatabaseTarget::File(source) => source,
+        DatabaseTarget::Server { product: Product::Postgres, .. } => {
             return copies(&database, "PostgreSQL", "pg_dump --format=custom");
         }
-        Database::Server { product: Product::Mysql, .. } => {
+        DatabaseTarget::Server { product: Product::Mysql, .. } => {
             return copies(&database, "MySQL", "mysqldump --single-transaction");
         }
-        Database::Keyspace { .. } => return copies(&database, "Cassandra", "nodetool snapshot"),
-        Database::Index { .. } => return copies(&database, "Elasticsearch", "its snapshots"),
+        DatabaseTarget::Keyspace { .. } => return copies(&database, "Cassandra", "nodetool snapshot"),
+        DatabaseTarget::Index { .. } => return copies(&database, "Elasticsearch", "its snapshots"),
     };
-    if let Schema::Tables { found: 0, .. } = database.schema().await? {
+    if let SchemaStatus::Tables { found: 0, .. } = database.schema().await? {
         return Err(database.refuse_schema("no server was ever started on it; there is nothing to copy"));
     }
     let stop = signals::stop_requested().map_err(|error| unwritable(target, &error))?;
-    let copy = Unfinished::make(source, target)?;
+    let copy = PartialBackup::make(source, target)?;
     tokio::select! {
         biased;
         copied = SqliteStore::copy(SqliteOptions::file(source), copy.name()?) => {
@@ -52,17 +52,17 @@ pub(super) async fn backup(options: &BackupOptions) -> Result<(), StartError> {
 }
 
 /// The error for a database that has its own backup tools.
-fn copies(database: &Database, product: &str, how: &str) -> Result<(), StartError> {
+fn copies(database: &DatabaseTarget, product: &str, how: &str) -> Result<(), StartError> {
     Err(StartError::Usage(format!("{database} is on {product}; back it up with {how}")))
 }
 
 /// A backup under a temporary name. It is renamed once complete and synced, and deleted otherwise.
-struct Unfinished {
+struct PartialBackup {
     path: PathBuf,
     file: File,
 }
 
-impl Unfinished {
+impl PartialBackup {
     fn make(source: &Path, target: &Path) -> Result<Self, StartError> {
         if target.exists() {
             return Err(refuse(target, "it already exists; name a new file"));
@@ -102,7 +102,7 @@ impl Unfinished {
     }
 }
 
-impl Drop for Unfinished {
+impl Drop for PartialBackup {
     fn drop(&mut self) {
         // A finished backup has been renamed, so this does nothing.
         let _ = fs::remove_file(&self.path);

@@ -10,9 +10,9 @@ use perdure_worker::scavenger::{Check, VisibilityCheck};
 
 use super::{
     client::{connect, refused},
-    database::{Database, Schema},
-    facts::Facts,
-    flags::{CheckOptions, Checked, DatabaseSource, Server},
+    database::{DatabaseTarget, SchemaStatus},
+    facts::FactList,
+    flags::{CheckOptions, CheckTarget, DatabaseSource, Server},
     print,
 };
 use crate::{StartError, cluster};
@@ -20,8 +20,8 @@ use crate::{StartError, cluster};
 pub(super) async fn check(options: CheckOptions) -> Result<(), StartError> {
     let json = options.json;
     let summary = match &options.of {
-        Checked::Here(source) => check_here(source, &options).await?,
-        Checked::There { server, namespace, repair } => {
+        CheckTarget::Here(source) => check_here(source, &options).await?,
+        CheckTarget::There { server, namespace, repair } => {
             let request = admin::CheckDatabaseRequest {
                 namespace: namespace.clone(),
                 without_histories: options.without_histories,
@@ -31,7 +31,7 @@ pub(super) async fn check(options: CheckOptions) -> Result<(), StartError> {
             check_there(server, request, json).await?
         }
     };
-    let facts = Facts::default()
+    let facts = FactList::default()
         .with("Runs", summary.runs)
         .with("Visibility records", summary.rows)
         .with("Skipped (changing)", summary.unsettled)
@@ -47,7 +47,7 @@ pub(super) async fn check(options: CheckOptions) -> Result<(), StartError> {
 
 /// Checks a database and its separate visibility stores from this process.
 async fn check_here(source: &DatabaseSource, options: &CheckOptions) -> Result<admin::CheckSummary, StartError> {
-    let mut databases = Database::all_named_by(source, None)?;
+    let mut databases = DatabaseTarget::all_named_by(source, None)?;
     for database in &databases {
         check_schema(database, database.schema().await?)?;
     }
@@ -94,21 +94,23 @@ async fn check_here(source: &DatabaseSource, options: &CheckOptions) -> Result<a
     Ok(summary.into())
 }
 
-fn unused(database: &Database) -> StartError {
+fn unused(database: &DatabaseTarget) -> StartError {
     database.refuse_schema("no server was ever started on it; there is nothing to check")
 }
 
 /// Requires this release's schema, because a check never migrates.
-fn check_schema(database: &Database, schema: Schema) -> Result<(), StartError> {
+fn check_schema(database: &DatabaseTarget, schema: SchemaStatus) -> Result<(), StartError> {
     let old = match schema {
-        Schema::Tables { found: 0, .. } | Schema::Documents { lacking: None } => return Err(unused(database)),
-        Schema::Tables { found, known } if found < known => {
+        SchemaStatus::Tables { found: 0, .. } | SchemaStatus::Documents { lacking: None } => {
+            return Err(unused(database));
+        }
+        SchemaStatus::Tables { found, known } if found < known => {
             format!("it has schema version {found}, this release checks version {known}")
         }
-        Schema::Documents { lacking: Some(lacking) } if !lacking.is_empty() => {
+        SchemaStatus::Documents { lacking: Some(lacking) } if !lacking.is_empty() => {
             format!("it lacks {}", lacking.join(", "))
         }
-        Schema::Tables { .. } | Schema::Documents { .. } => return Ok(()),
+        SchemaStatus::Tables { .. } | SchemaStatus::Documents { .. } => return Ok(()),
     };
     Err(database.refuse_schema(&format!("{old}; run perdure db migrate first")))
 }
@@ -147,7 +149,7 @@ impl FindingSink for Printer {
 /// Formats a finding as one line.
 fn shown(finding: &admin::Finding, json: bool) -> String {
     if json {
-        return Facts::default()
+        return FactList::default()
             .with("Problem", finding.problem.as_str())
             .with("Text", finding.text.as_str())
             .with("Namespace id", finding.namespace_id.as_str())

@@ -18,7 +18,7 @@ use crate::StartError;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A client that sends its token with every call.
-pub(super) type Client = AdminServiceClient<InterceptedService<Channel, Bearer>>;
+pub(super) type OperatorClient = AdminServiceClient<InterceptedService<Channel, Bearer>>;
 
 /// The `authorization` header, if there is a token.
 #[derive(Clone)]
@@ -34,7 +34,7 @@ impl Interceptor for Bearer {
 }
 
 /// Connects to the server at `address`.
-pub(super) async fn connect(address: &str, credentials: &Credentials) -> Result<Client, StartError> {
+pub(super) async fn connect(address: &str, credentials: &Credentials) -> Result<OperatorClient, StartError> {
     let unusable = |error: &dyn std::fmt::Display| {
         StartError::Usage(format!("invalid --address {address:?}: it takes HOST:PORT ({error})"))
     };

@@ -20,7 +20,7 @@ use crate::{
 
 /// A database that is not open yet. `name` is a short description for messages.
 #[derive(Clone, Debug)]
-pub(crate) enum Database {
+pub(crate) enum DatabaseTarget {
     /// A SQLite file.
     File(PathBuf),
     /// A PostgreSQL or MySQL database.
@@ -32,14 +32,14 @@ pub(crate) enum Database {
 }
 
 /// A database's schema, compared with this release's.
-pub(super) enum Schema {
+pub(super) enum SchemaStatus {
     /// The stored and the expected schema version. `found` is 0 if there are no tables.
     Tables { found: u32, known: u32 },
     /// The fields and settings that the index lacks; `None` if there is no index.
     Documents { lacking: Option<Vec<String>> },
 }
 
-impl fmt::Display for Database {
+impl fmt::Display for DatabaseTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path) => write!(f, "{}", path.display()),
@@ -48,7 +48,7 @@ impl fmt::Display for Database {
     }
 }
 
-impl Database {
+impl DatabaseTarget {
     /// The main database of the command line. A file given by flag must exist; a configured one need not.
     pub(super) fn named_by(source: &DatabaseSource) -> Result<Self, StartError> {
         Ok(Self::all_named_by(source, None)?.swap_remove(0))
@@ -101,27 +101,29 @@ impl Database {
     }
 
     /// Reads the schema version without changing anything.
-    pub(super) async fn schema(&self) -> Result<Schema, StartError> {
+    pub(super) async fn schema(&self) -> Result<SchemaStatus, StartError> {
         Ok(match self {
-            Self::File(path) if !path.exists() => Schema::Tables { found: 0, known: perdure_schema::SQLITE.current() },
+            Self::File(path) if !path.exists() => {
+                SchemaStatus::Tables { found: 0, known: perdure_schema::SQLITE.current() }
+            }
             Self::File(path) => {
                 let schema = SqliteStore::schema(SqliteOptions::file(path)).await;
                 let SqliteSchema { found, known } = schema.map_err(|error| stores::refused(path, &error))?;
-                Schema::Tables { found, known }
+                SchemaStatus::Tables { found, known }
             }
             Self::Server { product, name, options } => {
                 let schema = product.schema((**options).clone()).await;
                 let ServerSchema { found, known } = schema.map_err(|error| servers::refused(name, &error))?;
-                Schema::Tables { found, known }
+                SchemaStatus::Tables { found, known }
             }
             Self::Keyspace { name, options } => {
                 let schema = CassandraStore::schema((**options).clone()).await;
                 let CassandraSchema { found, known } = schema.map_err(|error| cassandra::refused(name, &error))?;
-                Schema::Tables { found, known }
+                SchemaStatus::Tables { found, known }
             }
             Self::Index { name, options } => {
                 let lacking = ElasticStore::lacking((**options).clone(), Arc::new(SystemClock::new())).await;
-                Schema::Documents { lacking: lacking.map_err(|error| elastic::refused(name, &error))? }
+                SchemaStatus::Documents { lacking: lacking.map_err(|error| elastic::refused(name, &error))? }
             }
         })
     }

@@ -11,8 +11,8 @@ use perdure_proto::{
 use super::{
     client::{connect, refused},
     credentials::Credentials,
-    facts::{Fact, Facts},
-    flags::{DescribeOptions, Server, Subject},
+    facts::{Fact, FactList},
+    flags::{DescribeOptions, DescribeTarget, Server},
     print,
 };
 use crate::StartError;
@@ -22,21 +22,23 @@ pub(super) async fn describe(options: DescribeOptions) -> Result<(), StartError>
     let mut client = connect(&address, &credentials).await?;
     let mut failures = 0;
     let facts = match subject {
-        Subject::Shard { number, workflow_id, namespace } => {
+        DescribeTarget::Shard { number, workflow_id, namespace } => {
             let workflow_id = workflow_id.unwrap_or_default();
             let request = DescribeShardRequest { shard: number.unwrap_or_default(), namespace, workflow_id };
             client.describe_shard(request).await.map(|answer| shard(answer.into_inner()))
         }
-        Subject::Queue { name, namespace } => {
+        DescribeTarget::Queue { name, namespace } => {
             let request = DescribeQueueRequest { namespace, name };
             client.describe_queue(request).await.map(|answer| queue(answer.into_inner()))
         }
-        Subject::Namespace { name } => {
+        DescribeTarget::Namespace { name } => {
             let request = DescribeNamespaceRequest { namespace: name };
             client.describe_namespace(request).await.map(|answer| namespace(answer.into_inner()))
         }
-        Subject::Node => client.describe_node(DescribeNodeRequest {}).await.map(|answer| node(answer.into_inner())),
-        Subject::Cluster { check } => match client.describe_cluster(DescribeClusterRequest {}).await {
+        DescribeTarget::Node => {
+            client.describe_node(DescribeNodeRequest {}).await.map(|answer| node(answer.into_inner()))
+        }
+        DescribeTarget::Cluster { check } => match client.describe_cluster(DescribeClusterRequest {}).await {
             Ok(answer) => {
                 let (facts, problems) = cluster(answer.into_inner(), &credentials).await;
                 failures = if check { problems } else { 0 };
@@ -50,16 +52,16 @@ pub(super) async fn describe(options: DescribeOptions) -> Result<(), StartError>
     if failures == 0 { Ok(()) } else { Err(StartError::Failed(format!("problems in the cluster: {failures}"))) }
 }
 
-fn shard(shard: admin::DescribeShardResponse) -> Facts {
+fn shard(shard: admin::DescribeShardResponse) -> FactList {
     let range = |range: admin::TokenRange| {
         let token = |token: u32| format!("{token:#010x}");
-        Facts::default().with("First", token(range.first)).with("Last", token(range.last))
+        FactList::default().with("First", token(range.first)).with("Last", token(range.last))
     };
     let lease = match shard.range_id {
         0 => "waits for its lease".to_owned(),
         id => id.to_string(),
     };
-    Facts::default()
+    FactList::default()
         .with("Shard", shard.shard)
         .with("Share of ids", Fact::Share(shard.share))
         .with("Owner", shard.owner)
@@ -78,13 +80,13 @@ fn shard(shard: admin::DescribeShardResponse) -> Facts {
         .with("Token ranges", shard.ranges.into_iter().map(range).collect::<Vec<_>>())
 }
 
-fn queue(queue: admin::DescribeQueueResponse) -> Facts {
+fn queue(queue: admin::DescribeQueueResponse) -> FactList {
     let mut pollers = Vec::new();
     let mut partitions = Vec::new();
     for part in queue.partitions {
         for poller in &part.pollers {
             pollers.push(
-                Facts::default()
+                FactList::default()
                     .with("Type", part.r#type.as_str())
                     .with("Partition", part.partition)
                     .with("Identity", poller.identity.as_str())
@@ -92,7 +94,7 @@ fn queue(queue: admin::DescribeQueueResponse) -> Facts {
             );
         }
         partitions.push(
-            Facts::default()
+            FactList::default()
                 .with("Type", part.r#type)
                 .with("Partition", part.partition)
                 .with("Backlog", u64::try_from(part.backlog).unwrap_or_default())
@@ -102,16 +104,16 @@ fn queue(queue: admin::DescribeQueueResponse) -> Facts {
                 .with("Rate limit", Fact::Rate(part.rate_limit.into())),
         );
     }
-    Facts::default()
+    FactList::default()
         .with("Task queue", queue.name)
         .with("Namespace", queue.namespace)
         .with("Partitions", partitions)
         .with("Pollers", pollers)
 }
 
-fn namespace(namespace: admin::DescribeNamespaceResponse) -> Facts {
-    let count = |count: admin::Count| Facts::default().with("Status", count.name).with("Count", count.count);
-    let facts = Facts::default()
+fn namespace(namespace: admin::DescribeNamespaceResponse) -> FactList {
+    let count = |count: admin::Count| FactList::default().with("Status", count.name).with("Count", count.count);
+    let facts = FactList::default()
         .with("Namespace", namespace.name)
         .with("Id", namespace.id)
         .with("State", namespace.state)
@@ -134,7 +136,7 @@ fn namespace(namespace: admin::DescribeNamespaceResponse) -> Facts {
 }
 
 /// Combines one node's view of the cluster with each node's own report. Also returns the number of problems.
-async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credentials) -> (Facts, usize) {
+async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credentials) -> (FactList, usize) {
     let mut nodes = Vec::new();
     let mut problems = cluster.problems;
     for member in cluster.nodes {
@@ -153,7 +155,7 @@ async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credenti
         let breaches = told.iter().flat_map(|told| &told.breaches);
         problems.extend(breaches.map(|breach| report_violation(address, breach)));
         nodes.push(
-            Facts::default()
+            FactList::default()
                 .with("Address", public)
                 .with("Internal address", member.internal_address)
                 .with("Services", member.services)
@@ -164,9 +166,9 @@ async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credenti
                 .with("Memory", told.as_ref().map_or(Fact::Nothing, |told| Fact::Bytes(told.resident_bytes))),
         );
     }
-    let problem = |text: String| Facts::default().with("Problem", text);
+    let problem = |text: String| FactList::default().with("Problem", text);
     let count = problems.len();
-    let facts = Facts::default()
+    let facts = FactList::default()
         .with("Cluster", cluster.name)
         .with("Cluster id", cluster.id)
         .with("Store", cluster.store)
@@ -194,9 +196,9 @@ async fn ask_node(address: &str, credentials: &Credentials) -> Option<admin::Des
     client.describe_node(DescribeNodeRequest {}).await.ok().map(tonic::Response::into_inner)
 }
 
-fn node(node: admin::DescribeNodeResponse) -> Facts {
+fn node(node: admin::DescribeNodeResponse) -> FactList {
     let check = node.last_check;
-    Facts::default()
+    FactList::default()
         .with("Version", node.version)
         .with("Address", node.address)
         .with("Cluster", node.cluster_name)

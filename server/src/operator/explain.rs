@@ -10,7 +10,7 @@ use perdure_runtime::SystemClock;
 use perdure_tls::Certificate;
 
 use super::print;
-use crate::{ConfigSource, StartError, config_flags::ConfigFlags, files, node::Sources};
+use crate::{ConfigSource, StartError, config_flags::ConfigFlags, files, node::KeyFetcher};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -102,7 +102,7 @@ pub(super) async fn explain(options: &ExplainOptions) -> Result<(), StartError> 
     let api = method(&options.method).map_err(StartError::Usage)?;
     let loaded = options.source.load(&|name| std::env::var(name).ok())?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
-    let guard = Guard::new(&loaded.config.global.authorization, Own::default(), Arc::new(Sources::new()), &clock);
+    let guard = Guard::new(&loaded.config.global.authorization, Own::default(), Arc::new(KeyFetcher::new()), &clock);
     let guard = guard.map_err(|problem| loaded.refused(vec![problem]))?;
     let Some(guard) = guard else {
         print("allowed: global.authorization names no authorizer, so every call is allowed");

@@ -21,7 +21,7 @@ const RELEASED_KEYS: [(&str, &str); 7] = [
 
 /// An ordered list of labelled values.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Facts(Vec<(&'static str, Fact)>);
+pub(super) struct FactList(Vec<(&'static str, Fact)>);
 
 /// One value.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,10 +38,10 @@ pub(super) enum Fact {
     Time(Timestamp),
     Span(Duration),
     /// A table. All rows have the same labels.
-    Rows(Vec<Facts>),
+    Rows(Vec<FactList>),
 }
 
-impl Facts {
+impl FactList {
     pub(super) fn with(mut self, label: &'static str, fact: impl Into<Fact>) -> Self {
         self.0.push((label, fact.into()));
         self
@@ -101,7 +101,7 @@ impl Fact {
             Self::Rate(number) | Self::Share(number) => (*number).into(),
             Self::Time(at) => at.to_string().into(),
             Self::Span(span) => span.to_string().into(),
-            Self::Rows(rows) => rows.iter().map(Facts::json).collect(),
+            Self::Rows(rows) => rows.iter().map(FactList::json).collect(),
         }
     }
 }
@@ -121,7 +121,7 @@ fn rounded(span: Duration) -> String {
 }
 
 /// Renders a header line and one line per row, with aligned columns.
-fn table(rows: &[Facts]) -> String {
+fn table(rows: &[FactList]) -> String {
     let Some(first) = rows.first() else { return "  none\n".to_owned() };
     let labels = first.0.iter().map(|(label, _)| (*label).to_owned()).collect();
     let cells = rows.iter().map(|row| row.0.iter().map(|(_, fact)| fact.text()).collect());
@@ -154,7 +154,7 @@ from! {
     u32 => Count,
     Timestamp => Time,
     Duration => Span,
-    Vec<Facts> => Rows,
+    Vec<FactList> => Rows,
 }
 
 impl<T: Into<Fact>> From<Option<T>> for Fact {
@@ -167,9 +167,9 @@ impl<T: Into<Fact>> From<Option<T>> for Fact {
 mod tests {
     use super::*;
 
-    fn facts() -> Facts {
-        let row = |name: &str, count: u64| Facts::default().with("Name", name).with("Count", count);
-        Facts::default()
+    fn facts() -> FactList {
+        let row = |name: &str, count: u64| FactList::default().with("Name", name).with("Count", count);
+        FactList::default()
             .with("Name", "default")
             .with("Next timer", None::<Timestamp>)
             .with("Since", Timestamp { seconds: 1_700_000_000, nanos: 0 })
@@ -197,7 +197,7 @@ Others
 
     #[test]
     fn text_of_users_stays_on_its_line() {
-        let facts = Facts::default().with("Id", "a\x1b[2J\nStatus  Completed");
+        let facts = FactList::default().with("Id", "a\x1b[2J\nStatus  Completed");
         assert_eq!(facts.text(), r"Id  a\u001b[2J\u000aStatus  Completed");
         assert_eq!(facts.json()["id"], "a\x1b[2J\nStatus  Completed");
     }
@@ -222,7 +222,7 @@ Others
 
     #[test]
     fn a_reworded_label_keeps_its_json_key() {
-        let facts = Facts::default().with("Visibility records", 2_u32);
+        let facts = FactList::default().with("Visibility records", 2_u32);
         assert_eq!(facts.json(), serde_json::json!({ "rows_of_lists": 2 }));
     }
 

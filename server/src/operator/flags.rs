@@ -33,7 +33,7 @@ pub enum Operate {
 /// Options of `db check`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckOptions {
-    pub(crate) of: Checked,
+    pub(crate) of: CheckTarget,
     pub(crate) without_histories: bool,
     pub(crate) rate: u32,
     pub(crate) json: bool,
@@ -41,7 +41,7 @@ pub struct CheckOptions {
 
 /// Where a check runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Checked {
+pub(crate) enum CheckTarget {
     /// In this process, whether or not servers use the database.
     Here(DatabaseSource),
     /// In a running server, on its own database.
@@ -81,14 +81,14 @@ pub(crate) enum DatabaseSource {
 /// Options of `describe`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeOptions {
-    pub(crate) subject: Subject,
+    pub(crate) subject: DescribeTarget,
     pub(crate) server: Server,
     pub(crate) json: bool,
 }
 
 /// What is described.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-pub(crate) enum Subject {
+pub(crate) enum DescribeTarget {
     /// Show a history shard: its lease, its cache and its pending work.
     Shard {
         /// Shard number.
@@ -326,7 +326,7 @@ Exit codes:
 #[derive(Args)]
 pub(crate) struct DescribeFlags {
     #[command(subcommand)]
-    pub(crate) subject: Subject,
+    pub(crate) subject: DescribeTarget,
     #[command(flatten)]
     pub(crate) server: Server,
 }
@@ -345,9 +345,11 @@ impl DbCommand {
                 let of = match address {
                     Some(address) => {
                         let server = Server::new(address, credentials)?;
-                        Checked::There { server, namespace: namespace.unwrap_or_default(), repair }
+                        CheckTarget::There { server, namespace: namespace.unwrap_or_default(), repair }
                     }
-                    None => Checked::Here(database.source(environment, ", --address HOST:PORT for that of a server")?),
+                    None => {
+                        CheckTarget::Here(database.source(environment, ", --address HOST:PORT for that of a server")?)
+                    }
                 };
                 Operate::Check(CheckOptions { of, without_histories, rate, json })
             }

@@ -3,7 +3,7 @@
 use perdure_persistence_cassandra::Replicas;
 
 use super::{
-    database::{Database, Schema},
+    database::{DatabaseTarget, SchemaStatus},
     flags::{DatabaseSource, MigrateOptions},
     print,
 };
@@ -12,8 +12,8 @@ use crate::StartError;
 pub(super) async fn migrate(options: &MigrateOptions) -> Result<(), StartError> {
     let databases = match (&options.database, &options.create) {
         // Only `db create` accepts a missing file.
-        (DatabaseSource::File(path), Some(_)) => vec![Database::File(path.clone())],
-        (source, _) => Database::all_named_by(source, options.datastore.as_deref())?,
+        (DatabaseSource::File(path), Some(_)) => vec![DatabaseTarget::File(path.clone())],
+        (source, _) => DatabaseTarget::all_named_by(source, options.datastore.as_deref())?,
     };
     if let Some(user) = &options.user {
         check_user(user, &databases)?;
@@ -42,7 +42,7 @@ pub(super) async fn migrate(options: &MigrateOptions) -> Result<(), StartError> 
 }
 
 /// Requires exactly one database server, because a role and its password belong to one.
-fn check_user(user: &str, databases: &[Database]) -> Result<(), StartError> {
+fn check_user(user: &str, databases: &[DatabaseTarget]) -> Result<(), StartError> {
     match databases.iter().filter(|database| database.user().is_some()).count() {
         0 => Err(StartError::Usage("--user needs a database server; a file has no roles".to_owned())),
         1 => Ok(()),
@@ -53,7 +53,7 @@ fn check_user(user: &str, databases: &[Database]) -> Result<(), StartError> {
 }
 
 /// Creates the keyspace if it is missing. Returns true if it was missing.
-async fn make_keyspace(database: &Database, wanted: &Replicas, dry_run: bool) -> Result<bool, StartError> {
+async fn make_keyspace(database: &DatabaseTarget, wanted: &Replicas, dry_run: bool) -> Result<bool, StartError> {
     let Some(replicas) = database.replicas(wanted).await? else { return Ok(false) };
     let each: Vec<String> = replicas.iter().map(|(datacenter, count)| format!("{count} in {datacenter}")).collect();
     let replicas_text = each.join(", ");
@@ -67,28 +67,28 @@ async fn make_keyspace(database: &Database, wanted: &Replicas, dry_run: bool) ->
 }
 
 /// Migrates a database to this release's schema, and returns a line that describes the change.
-async fn bring_up_to_date(database: &Database, dry_run: bool) -> Result<String, StartError> {
+async fn bring_up_to_date(database: &DatabaseTarget, dry_run: bool) -> Result<String, StartError> {
     let (would, was) = match database.schema().await? {
-        Schema::Tables { found, known } if found == known => {
+        SchemaStatus::Tables { found, known } if found == known => {
             return Ok(format!("{database} has schema version {known}, which is this release's: nothing to do"));
         }
-        Schema::Tables { found, known } if found > known => {
+        SchemaStatus::Tables { found, known } if found > known => {
             return Ok(format!("{database} has schema version {found}, with which this release works: nothing to do"));
         }
-        Schema::Tables { found: 0, known } => {
+        SchemaStatus::Tables { found: 0, known } => {
             (format!("has no schema: it would get version {known}"), format!("was given schema version {known}"))
         }
-        Schema::Tables { found, known } => (
+        SchemaStatus::Tables { found, known } => (
             format!("has schema version {found}: it would be migrated to version {known}"),
             format!("was migrated from schema version {found} to {known}"),
         ),
-        Schema::Documents { lacking: None } => {
+        SchemaStatus::Documents { lacking: None } => {
             ("does not exist: it would be created with Temporal's template".to_owned(), "was created".to_owned())
         }
-        Schema::Documents { lacking: Some(lacking) } if lacking.is_empty() => {
+        SchemaStatus::Documents { lacking: Some(lacking) } if lacking.is_empty() => {
             return Ok(format!("{database} has all that this release needs: nothing to do"));
         }
-        Schema::Documents { lacking: Some(lacking) } => {
+        SchemaStatus::Documents { lacking: Some(lacking) } => {
             let lacking = lacking.join(", ");
             (format!("lacks {lacking}: it would get them"), format!("was given {lacking}"))
         }

@@ -13,7 +13,7 @@ mod migrate;
 pub(crate) mod rebuild;
 pub(crate) mod tls;
 
-pub(crate) use database::Database;
+pub(crate) use database::DatabaseTarget;
 pub use flags::Operate;
 
 use crate::StartError;

@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use perdure_config::Environment;
 use perdure_worker::rebuild::{Rebuild, Rebuilt};
 
-use super::{facts::Facts, print};
+use super::{facts::FactList, print};
 use crate::{ConfigSource, StartError, cluster, config_flags::ConfigFlags, stores};
 
 const EXAMPLES: &str = "\
@@ -93,7 +93,7 @@ pub(super) async fn rebuild(options: &RebuildOptions) -> Result<(), StartError> 
         problem: format!("{error}; run it again"),
     })?;
     let took = perdure_kernel::time::span_to_proto(began.elapsed());
-    let facts = Facts::default()
+    let facts = FactList::default()
         .with("Runs", rebuilt.runs)
         .with("Rows written", rebuilt.rows)
         .with("Rows removed", rebuilt.removed)

@@ -22,7 +22,7 @@ use perdure_persistence_sql::{SqliteOpenError, SqliteOptions, SqliteStore};
 use perdure_runtime::SystemClock;
 
 use self::{dual_visibility::DualVisibility, servers::Product};
-use crate::{StartError, database::check_database, node::Stores, operator::Database};
+use crate::{StartError, database::check_database, node::Stores, operator::DatabaseTarget};
 
 /// Read connections to a SQLite file. Each costs a thread and memory, and the cache absorbs most reads.
 const READERS: u32 = 2;
@@ -158,7 +158,7 @@ fn secondary_visibility<'a>(
 
 /// The configured databases, for commands that open them directly: the main one and then its visibility stores, or only
 /// that of the datastore `only`. Custom stores are not supported.
-pub(crate) fn databases(persistence: &Persistence, only: Option<&str>) -> Result<Vec<Database>, StartError> {
+pub(crate) fn databases(persistence: &Persistence, only: Option<&str>) -> Result<Vec<DatabaseTarget>, StartError> {
     let main = datastore(persistence, &persistence.default_store)?;
     let first = datastore(persistence, &persistence.visibility_store)?;
     let beside = [Some((first, VISIBILITY_INDEX)), secondary_visibility(persistence, first)?].into_iter().flatten();
@@ -180,29 +180,29 @@ pub(crate) fn databases(persistence: &Persistence, only: Option<&str>) -> Result
     named.into_iter().map(|(store, index)| database(store, index)).collect()
 }
 
-fn database(store: &DataStore, index: &str) -> Result<Database, StartError> {
+fn database(store: &DataStore, index: &str) -> Result<DatabaseTarget, StartError> {
     if let Some(keyspace) = &store.cassandra {
         let options = Box::new(cassandra::options(keyspace)?);
-        return Ok(Database::Keyspace { name: cassandra::name(keyspace), options });
+        return Ok(DatabaseTarget::Keyspace { name: cassandra::name(keyspace), options });
     }
     if let Some(elasticsearch) = &store.elasticsearch {
         let options = Box::new(elastic::options(elasticsearch, index)?);
-        return Ok(Database::Index { name: elastic::name(elasticsearch, index), options });
+        return Ok(DatabaseTarget::Index { name: elastic::name(elasticsearch, index), options });
     }
     let sql = store.sql.as_ref().ok_or_else(|| not_served(store))?;
     match *sql.plugin_name {
         Some(SqlPlugin::Sqlite) if sql.is_in_memory() => {
             Err(StartError::Usage(format!("{} is in memory, so only its own server can open it", store.origin.path)))
         }
-        Some(SqlPlugin::Sqlite) => Ok(Database::File(sql.database_name.as_str().into())),
+        Some(SqlPlugin::Sqlite) => Ok(DatabaseTarget::File(sql.database_name.as_str().into())),
         Some(SqlPlugin::Postgres12 | SqlPlugin::Postgres12Pgx) => served_by(Product::Postgres, sql),
         Some(SqlPlugin::Mysql8) => served_by(Product::Mysql, sql),
         None => Err(not_served(store)),
     }
 }
 
-fn served_by(product: Product, sql: &Sql) -> Result<Database, StartError> {
-    Ok(Database::Server { product, name: servers::name(sql), options: Box::new(servers::options(product, sql)?) })
+fn served_by(product: Product, sql: &Sql) -> Result<DatabaseTarget, StartError> {
+    Ok(DatabaseTarget::Server { product, name: servers::name(sql), options: Box::new(servers::options(product, sql)?) })
 }
 
 fn not_served(store: &DataStore) -> StartError {

@@ -18,9 +18,9 @@ use tokio::{
 use tracing::{info, warn};
 
 use super::{
-    exporter::{Exporter, Failure},
-    form::Process,
-    settings::Settings,
+    exporter::{ExportError, Exporter},
+    form::ProcessResource,
+    settings::TraceSettings,
 };
 use crate::StartError;
 
@@ -41,27 +41,27 @@ const BATCH_WAIT: Duration = Duration::from_secs(1);
 
 /// Queues finished spans. Never blocks.
 #[derive(Clone, Debug)]
-pub(super) struct Inlet {
-    spans: mpsc::Sender<Note>,
+pub(super) struct SpanSender {
+    spans: mpsc::Sender<CollectorMsg>,
     lost: Arc<AtomicU64>,
 }
 
 #[derive(Debug)]
-enum Note {
+enum CollectorMsg {
     Span(Box<Span>),
     /// Ends the stream. Acknowledged once all earlier spans are sent.
     Finish(oneshot::Sender<()>),
 }
 
-impl SpanSink for Inlet {
+impl SpanSink for SpanSender {
     fn take(&self, span: Box<Span>) {
-        if self.spans.try_send(Note::Span(span)).is_err() {
+        if self.spans.try_send(CollectorMsg::Span(span)).is_err() {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
 }
 
-impl Inlet {
+impl SpanSender {
     /// Spans dropped since the last batch because the queue was full.
     #[cfg(test)]
     pub(super) fn lost(&self) -> u64 {
@@ -71,17 +71,17 @@ impl Inlet {
     /// Flushes the queue, without retrying the last batch, and then signals `done`.
     pub(super) fn finish(&self, done: oneshot::Sender<()>) {
         // A full queue means that the collector is unavailable, so there is no point in waiting.
-        let _ = self.spans.try_send(Note::Finish(done));
+        let _ = self.spans.try_send(CollectorMsg::Finish(done));
     }
 }
 
 /// Exports the queued spans.
-pub(super) struct Outlet {
-    notes: mpsc::Receiver<Note>,
+pub(super) struct SpanReceiver {
+    notes: mpsc::Receiver<CollectorMsg>,
     lost: Arc<AtomicU64>,
     exporter: Exporter,
-    settings: Settings,
-    process: Process,
+    settings: TraceSettings,
+    process: ProcessResource,
     counters: (Counter, Counter),
     /// When dropped spans were last logged.
     said: Option<Instant>,
@@ -89,13 +89,13 @@ pub(super) struct Outlet {
     troubled: bool,
 }
 
-impl Outlet {
-    pub(super) fn new(settings: Settings) -> Result<(Inlet, Self), StartError> {
+impl SpanReceiver {
+    pub(super) fn new(settings: TraceSettings) -> Result<(SpanSender, Self), StartError> {
         let (spans, notes) = mpsc::channel(SPANS_WAITING_MAX);
         let lost = Arc::new(AtomicU64::new(0));
-        let inlet = Inlet { spans, lost: Arc::clone(&lost) };
+        let inlet = SpanSender { spans, lost: Arc::clone(&lost) };
         let counters = (metrics::counter!("trace_spans_sent_total"), metrics::counter!("trace_spans_dropped_total"));
-        let (exporter, process) = (Exporter::new(&settings)?, Process::of(&settings));
+        let (exporter, process) = (Exporter::new(&settings)?, ProcessResource::of(&settings));
         Ok((inlet, Self { notes, lost, exporter, settings, process, counters, said: None, troubled: false }))
     }
 
@@ -114,8 +114,8 @@ impl Outlet {
                 };
                 match note {
                     None => return,
-                    Some(Note::Span(span)) => batch.push(*span),
-                    Some(Note::Finish(done)) => finish = Some(done),
+                    Some(CollectorMsg::Span(span)) => batch.push(*span),
+                    Some(CollectorMsg::Finish(done)) => finish = Some(done),
                 }
                 until.get_or_insert_with(|| Instant::now() + BATCH_WAIT);
             }
@@ -164,7 +164,7 @@ impl Outlet {
 
     /// Sends spans once.
     #[cfg(test)]
-    pub(super) async fn try_once(&mut self, spans: Vec<Span>) -> Result<(), Failure> {
+    pub(super) async fn try_once(&mut self, spans: Vec<Span>) -> Result<(), ExportError> {
         let request = self.process.request(spans);
         self.send(&request).await
     }
@@ -177,7 +177,7 @@ impl Outlet {
         }
     }
 
-    async fn send(&mut self, message: &ExportTraceServiceRequest) -> Result<(), Failure> {
+    async fn send(&mut self, message: &ExportTraceServiceRequest) -> Result<(), ExportError> {
         if message.resource_spans.is_empty() {
             return Ok(());
         }

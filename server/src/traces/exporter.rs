@@ -17,11 +17,11 @@ use tonic::{
     transport::{Channel, Endpoint, Uri},
 };
 
-use super::settings::Settings;
+use super::settings::TraceSettings;
 use crate::StartError;
 
 /// Why an export failed, and whether a retry may help.
-pub(super) type Failure = (String, bool);
+pub(super) type ExportError = (String, bool);
 
 /// A client of the collector.
 pub(super) enum Exporter {
@@ -30,7 +30,7 @@ pub(super) enum Exporter {
 }
 
 impl Exporter {
-    pub(super) fn new(settings: &Settings) -> Result<Self, StartError> {
+    pub(super) fn new(settings: &TraceSettings) -> Result<Self, StartError> {
         let Some(url) = settings.url.clone() else { return client(settings).map(Self::Grpc) };
         let proxies = Proxies::from_environment(&|name| std::env::var(name).ok());
         Ok(Self::Http(Box::new(Clients::with_tls(proxies, settings.tls.clone())), url))
@@ -39,8 +39,8 @@ impl Exporter {
     pub(super) async fn export(
         &mut self,
         message: &ExportTraceServiceRequest,
-        settings: &Settings,
-    ) -> Result<(), Failure> {
+        settings: &TraceSettings,
+    ) -> Result<(), ExportError> {
         match self {
             Self::Grpc(client) => call(client, message, settings).await,
             Self::Http(client, url) => post(client, url, message, settings).await,
@@ -52,8 +52,8 @@ async fn post(
     client: &Clients,
     url: &Uri,
     message: &ExportTraceServiceRequest,
-    settings: &Settings,
-) -> Result<(), Failure> {
+    settings: &TraceSettings,
+) -> Result<(), ExportError> {
     let mut request = http::Request::post(url)
         .header(header::CONTENT_TYPE, "application/x-protobuf")
         .header(header::USER_AGENT, &settings.user_agent);
@@ -80,8 +80,8 @@ async fn post(
 async fn call(
     client: &mut TraceServiceClient<Channel>,
     message: &ExportTraceServiceRequest,
-    settings: &Settings,
-) -> Result<(), Failure> {
+    settings: &TraceSettings,
+) -> Result<(), ExportError> {
     let mut request = Request::new(message.clone());
     request.set_timeout(settings.timeout);
     for (name, value) in &settings.headers {
@@ -115,7 +115,7 @@ fn reason(status: &Status) -> String {
     cause.map_or_else(|| status.message().to_owned(), ToString::to_string)
 }
 
-fn client(settings: &Settings) -> Result<TraceServiceClient<Channel>, StartError> {
+fn client(settings: &TraceSettings) -> Result<TraceServiceClient<Channel>, StartError> {
     let name = settings.authority.as_deref().unwrap_or(&settings.endpoint);
     let unusable = |error: tonic::transport::Error| StartError::Usage(format!("the collector {name:?}: {error}"));
     // The scheme is always http, because the connector handles TLS.

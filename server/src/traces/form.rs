@@ -10,17 +10,17 @@ use opentelemetry_proto::tonic::{
 };
 use perdure_rpc::trace::{Part, Role, Span};
 
-use super::settings::Settings;
+use super::settings::TraceSettings;
 use crate::VERSION;
 
 /// The resource attributes that all spans of this process share.
-pub(super) struct Process {
+pub(super) struct ProcessResource {
     service_name: String,
     attributes: Vec<KeyValue>,
 }
 
-impl Process {
-    pub(super) fn of(settings: &Settings) -> Self {
+impl ProcessResource {
+    pub(super) fn of(settings: &TraceSettings) -> Self {
         let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
         let own = [
             ("host.name", text(host.trim())),

@@ -18,15 +18,15 @@ use tokio::{sync::oneshot, time::timeout};
 use tracing::info;
 
 use crate::StartError;
-use collector::{Inlet, Outlet};
-use settings::Settings;
+use collector::{SpanReceiver, SpanSender};
+use settings::TraceSettings;
 
 /// How long shutdown waits for the last spans to be exported.
 const LAST_SPANS_WAIT: Duration = Duration::from_secs(2);
 
 /// A handle to the process's trace exporter.
 #[derive(Debug)]
-pub struct Traces(Option<Inlet>);
+pub struct Traces(Option<SpanSender>);
 
 /// Starts recording and exporting spans on the current tokio runtime, according to the configuration and the `OTEL_*`
 /// environment variables. Does nothing if neither names a collector. Call once per process.
@@ -35,9 +35,9 @@ pub struct Traces(Option<Inlet>);
 ///
 /// The configured collector is invalid. Invalid environment variables only cause a warning.
 pub fn start(otel: &Otel, variable: &dyn Fn(&str) -> Option<String>) -> Result<Traces, StartError> {
-    let Some(settings) = Settings::read(otel, variable)? else { return Ok(Traces(None)) };
+    let Some(settings) = TraceSettings::read(otel, variable)? else { return Ok(Traces(None)) };
     let (collector, sampling) = (settings.endpoint.clone(), settings.sampling);
-    let (inlet, outlet) = Outlet::new(settings)?;
+    let (inlet, outlet) = SpanReceiver::new(settings)?;
     if !trace::record(sampling, Arc::new(SystemClock::new()), rand::random(), inlet.clone()) {
         return Err(StartError::Failed("tracing is already enabled".to_owned()));
     }

@@ -28,7 +28,7 @@ type Headers = Vec<(MetadataKey<Ascii>, MetadataValue<Ascii>)>;
 type Variable<'v> = &'v dyn Fn(&str) -> Option<String>;
 
 /// Trace export and sampling settings.
-pub(super) struct Settings {
+pub(super) struct TraceSettings {
     /// `host:port` of the collector.
     pub(super) endpoint: String,
     /// Where spans are posted with `http/protobuf`; `None` with gRPC.
@@ -48,7 +48,7 @@ pub(super) struct Settings {
     pub(super) attributes: Vec<(String, String)>,
 }
 
-impl Settings {
+impl TraceSettings {
     /// Returns `None` if tracing is off. As in Temporal, an exporter in the environment overrides the file.
     pub(super) fn read(otel: &Otel, variable: Variable<'_>) -> Result<Option<Self>, StartError> {
         let variable = &|name: &str| variable(name).filter(|value| !value.is_empty());

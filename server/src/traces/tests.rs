@@ -6,10 +6,10 @@ use perdure_rpc::trace::{Part, Role, Sampling, Span, SpanSink};
 
 use super::*;
 
-fn read(otel: &str, variables: &[(&str, &str)]) -> Result<Option<Settings>, String> {
+fn read(otel: &str, variables: &[(&str, &str)]) -> Result<Option<TraceSettings>, String> {
     let (config, _) = StaticConfig::read(&[&format!("otel: {otel}\n")]);
     let variable = |name: &str| variables.iter().find(|(key, _)| *key == name).map(|(_, value)| (*value).to_owned());
-    Settings::read(&config.otel, &variable).map_err(|error| error.to_string())
+    TraceSettings::read(&config.otel, &variable).map_err(|error| error.to_string())
 }
 
 const FILE: &str = "{connections: [{kind: grpc, metadata: {name: c}, spec: {endpoint: 'a:1', insecure: true}}], \
@@ -104,7 +104,7 @@ async fn an_unavailable_collector_loses_spans_and_nothing_else() {
     drop(listener);
     let endpoint = format!("http://{nobody}");
     let variables = [("OTEL_TRACES_EXPORTER", "otlp"), ("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.as_str())];
-    let (inlet, outlet) = Outlet::new(read("{}", &variables).unwrap().unwrap()).unwrap();
+    let (inlet, outlet) = SpanReceiver::new(read("{}", &variables).unwrap().unwrap()).unwrap();
     for id in 1..=collector::SPANS_WAITING_MAX as u64 + 7 {
         inlet.take(Box::new(span(id)));
     }

@@ -20,8 +20,8 @@ use tokio::{
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status};
 
-use super::{collector::Outlet, tests::span};
-use crate::traces::settings::Settings;
+use super::{collector::SpanReceiver, tests::span};
+use crate::traces::settings::TraceSettings;
 
 /// A timeout far above the expected duration.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -116,13 +116,13 @@ impl Certificates {
 }
 
 /// An exporter that is configured by environment variables.
-fn outlet(collector: SocketAddr, variables: &[(&str, String)]) -> (super::collector::Inlet, Outlet) {
+fn outlet(collector: SocketAddr, variables: &[(&str, String)]) -> (super::collector::SpanSender, SpanReceiver) {
     let variable = |name: &str| match name {
         "OTEL_TRACES_EXPORTER" => Some("otlp".to_owned()),
         "OTEL_EXPORTER_OTLP_ENDPOINT" => Some(format!("https://{collector}")),
         name => variables.iter().find(|(known, _)| name.ends_with(known)).map(|(_, value)| value.clone()),
     };
-    Outlet::new(Settings::read(&Default::default(), &variable).unwrap().unwrap()).unwrap()
+    SpanReceiver::new(TraceSettings::read(&Default::default(), &variable).unwrap().unwrap()).unwrap()
 }
 
 #[tokio::test]

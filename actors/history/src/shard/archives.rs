@@ -19,13 +19,13 @@ use super::{
     memory::job::Job,
     message::{Archived, ShardMsg},
 };
-use crate::destinations::Admission;
+use crate::destinations::CallAdmission;
 
 /// Event batches per read.
 const BATCHES: usize = 64;
 
 /// An archival in progress.
-struct Copy {
+struct ArchiveJob {
     archives: Arc<Archives>,
     store: SharedStore,
     shard: ShardId,
@@ -48,11 +48,11 @@ impl Shard {
         let destination =
             (namespace.id.clone(), format!("{} {}", namespace.history_archive.uri, namespace.visibility_archive.uri));
         let ticket = match self.parts.destinations.enter(&destination, ctx.now()) {
-            Admission::Go(ticket) => Some(ticket),
-            Admission::Full | Admission::Blocked(_) => None,
+            CallAdmission::Go(ticket) => Some(ticket),
+            CallAdmission::Full | CallAdmission::Blocked(_) => None,
         };
         let (epoch, key, admitted) = (self.epoch, state.key.clone(), ticket.is_some());
-        let copy = Copy {
+        let copy = ArchiveJob {
             archives: Arc::clone(&self.parts.archives),
             store: self.parts.store.clone(),
             shard: self.parts.id,
@@ -87,7 +87,7 @@ impl Shard {
     }
 }
 
-impl Copy {
+impl ArchiveJob {
     /// Archives the run. Returns true if everything was written.
     async fn make(self) -> bool {
         let Namespace { history_archive, visibility_archive, .. } = &*self.namespace;

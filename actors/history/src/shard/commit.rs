@@ -20,7 +20,7 @@ use super::{
     Shard,
     batcher::{AbortedWrites, Staged, Stored},
     memory::{
-        executions::{Current, Executions},
+        executions::{CurrentRun, Executions},
         run::Run,
     },
     message::ShardMsg,
@@ -64,7 +64,7 @@ impl Shard {
         let tasks = std::mem::take(&mut transition.tasks);
         let run = Run::new(WorkflowState::empty(transition.state.key.clone()), 0);
         let expected = executions.current.run_id();
-        executions.current = Current::Run(Arc::clone(&run.run_id));
+        executions.current = CurrentRun::Run(Arc::clone(&run.run_id));
         let pointer = CurrentRunWrite { expected, run_id: executions.current.run_id() };
         let index = executions.add(run);
         executions.runs[index].take(transition, ctx.now());

@@ -8,14 +8,14 @@ use super::{
     Shard,
     handover::Ownership,
     memory::{
-        executions::{Current, Executions},
+        executions::{CurrentRun, Executions},
         job::{Job, Selector},
         run::Run,
     },
 };
 
 /// A request's context: the executions of its business id, and the run that it addresses.
-pub(super) struct Place<'h> {
+pub(super) struct CallContext<'h> {
     pub(super) key: &'h BusinessKey,
     pub(super) executions: &'h mut Executions,
     /// The run as the request specified it.
@@ -25,7 +25,7 @@ pub(super) struct Place<'h> {
 }
 
 /// The context of a request whose run exists.
-pub(super) struct Target<'h> {
+pub(super) struct RunContext<'h> {
     pub(super) key: &'h BusinessKey,
     pub(super) executions: &'h mut Executions,
     pub(super) index: usize,
@@ -33,15 +33,15 @@ pub(super) struct Target<'h> {
     pub(super) asked: &'h Selector,
 }
 
-impl<'h> Place<'h> {
+impl<'h> CallContext<'h> {
     /// The run, if there is one.
-    pub(super) fn run(self) -> Option<Target<'h>> {
+    pub(super) fn run(self) -> Option<RunContext<'h>> {
         let Self { key, executions, asked, found } = self;
-        found.map(|index| Target { key, executions, index, asked })
+        found.map(|index| RunContext { key, executions, index, asked })
     }
 
     /// Returns the run for a request that needs one. Rejects the request if there is none.
-    pub(super) fn run_for<Q, R: Send + 'static>(self, ask: Ask<Q, R>) -> Option<(Target<'h>, Ask<Q, R>)> {
+    pub(super) fn run_for<Q, R: Send + 'static>(self, ask: Ask<Q, R>) -> Option<(RunContext<'h>, Ask<Q, R>)> {
         if self.found.is_none() {
             ask.refuse(not_found(self.key, self.asked));
             return None;
@@ -120,7 +120,7 @@ impl Shard {
             }
         };
         executions.missing = None;
-        let place = Place { key, executions, asked: &selector, found };
+        let place = CallContext { key, executions, asked: &selector, found };
         match job {
             Job::Call(call) => {
                 let trace = call.caller().trace.clone();
@@ -145,9 +145,9 @@ fn locate(executions: &Executions, selector: &Selector) -> RunLocation {
     let run_id = match selector {
         Selector::Run(run_id) => run_id,
         Selector::Current => match &executions.current {
-            Current::Unknown => return RunLocation::Unknown,
-            Current::Absent => return RunLocation::Nowhere,
-            Current::Run(run_id) => run_id,
+            CurrentRun::Unknown => return RunLocation::Unknown,
+            CurrentRun::Absent => return RunLocation::Nowhere,
+            CurrentRun::Run(run_id) => run_id,
         },
     };
     match executions.position(run_id) {

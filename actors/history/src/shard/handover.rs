@@ -6,7 +6,7 @@
 
 use perdure_execution::{Env, workflow::calls::hand_over};
 use perdure_kernel::{BusinessKey, ServiceResult, Timestamp};
-use perdure_rpc::{Address, Ask, Caller, HistoryCall, Place, routes::shard_place};
+use perdure_rpc::{Address, Ask, Assignment, Caller, HistoryCall, routes::shard_place};
 use perdure_runtime::{Ctx, Permit, Reply};
 
 use super::{
@@ -42,7 +42,10 @@ impl Shard {
     /// Whether the shard belongs to this node.
     pub(super) fn belongs_here(&self) -> bool {
         let place = |view: &_| shard_place(view, self.parts.id);
-        self.parts.peer_client.as_ref().is_none_or(|peer_client| place(&peer_client.views().current()) == Place::Here)
+        self.parts
+            .peer_client
+            .as_ref()
+            .is_none_or(|peer_client| place(&peer_client.views().current()) == Assignment::Here)
     }
 
     /// Whether incoming calls must be forwarded to another node.

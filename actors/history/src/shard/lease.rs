@@ -49,7 +49,7 @@ const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(60);
 ///
 /// Nodes with different membership views may both consider a shard their own. Each reacquires the lease with
 /// exponential backoff, which limits contention until the views converge.
-pub(super) struct Claim {
+pub(super) struct LeaseClaim {
     /// Whether other nodes can acquire the lease too.
     shared: bool,
     /// Whether the shard was restarted on this node.
@@ -77,7 +77,7 @@ enum Predecessor {
     Unknown,
 }
 
-impl Claim {
+impl LeaseClaim {
     pub(super) fn new(shared: bool, restarted: bool) -> Self {
         Self {
             shared,
@@ -329,7 +329,7 @@ mod tests {
     const NOW: Timestamp = Timestamp::from_nanos(1_000_000_000_000_000_000);
 
     /// Loses the lease as soon as it is acquired, and returns the backoff before the next attempt.
-    fn lose(claim: &mut Claim, now: Timestamp) -> Duration {
+    fn lose(claim: &mut LeaseClaim, now: Timestamp) -> Duration {
         assert!(claim.begin(now));
         claim.end(true);
         claim.lose(now);
@@ -338,7 +338,7 @@ mod tests {
 
     #[test]
     fn a_contended_lease_is_reacquired_with_backoff() {
-        let (mut claim, mut now, mut waits) = (Claim::new(true, false), NOW, Vec::new());
+        let (mut claim, mut now, mut waits) = (LeaseClaim::new(true, false), NOW, Vec::new());
         for _ in 0..40 {
             let wait = lose(&mut claim, now);
             assert!(claim.is_lost() && !claim.begin(now + wait - Duration::from_nanos(1)));
@@ -356,7 +356,7 @@ mod tests {
 
     #[test]
     fn a_check_requested_during_acquisition_applies_to_the_new_lease() {
-        let mut claim = Claim::new(true, false);
+        let mut claim = LeaseClaim::new(true, false);
         claim.request_lease_check();
         assert!(!claim.take_lease_check(), "there is none yet");
         assert!(claim.begin(NOW));
@@ -367,7 +367,7 @@ mod tests {
 
     #[test]
     fn a_single_node_never_waits() {
-        let mut claim = Claim::new(false, false);
+        let mut claim = LeaseClaim::new(false, false);
         claim.wait_for_predecessor(NOW);
         assert_eq!(claim.due(), None);
         assert_eq!(lose(&mut claim, NOW), Duration::ZERO);
@@ -376,17 +376,17 @@ mod tests {
 
     #[test]
     fn a_new_owner_waits_for_the_last_one_but_not_for_long() {
-        let mut claim = Claim::new(true, false);
+        let mut claim = LeaseClaim::new(true, false);
         claim.wait_for_predecessor(NOW);
         assert_eq!((claim.due(), claim.begin(NOW)), (Some(NOW + PATIENCE), false));
         claim.hurry();
         assert!(claim.begin(NOW) && claim.was_handed_over());
-        let mut patient = Claim::new(true, false);
+        let mut patient = LeaseClaim::new(true, false);
         patient.wait_for_predecessor(NOW);
         assert!(patient.awaits_predecessor() && patient.begin(NOW + PATIENCE));
         patient.hurry();
         assert!(!patient.awaits_predecessor() && !patient.was_handed_over(), "its lease may have fenced a write");
-        let mut restarted = Claim::new(true, true);
+        let mut restarted = LeaseClaim::new(true, true);
         restarted.wait_for_predecessor(NOW);
         assert!(restarted.begin(NOW), "it had the shard itself");
     }

@@ -13,10 +13,10 @@ use perdure_proto::{api::workflowservice as ws, records};
 use perdure_rpc::{Address, Addressed, Ask};
 
 use super::memory::{
-    executions::Current,
+    executions::CurrentRun,
     job::{ResetAsk, TaskResult},
 };
-use crate::destinations::{Destination, Ticket};
+use crate::destinations::{CallbackDestination, Ticket};
 
 /// A message to a shard.
 pub(crate) enum ShardMsg {
@@ -25,7 +25,7 @@ pub(crate) enum ShardMsg {
     /// A lease acquisition ended. On success it carries the work that was pending under the previous lease.
     LeaseTaken(Result<Box<TakenLease>, StoreError>),
     /// An execution was loaded.
-    Loaded(Box<Loaded>),
+    Loaded(Box<LoadResult>),
     /// The commit in flight ended.
     Committed {
         /// The incarnation of the shard that sent it.
@@ -101,7 +101,7 @@ pub(crate) struct TakenLease {
 }
 
 /// The result of loading an execution.
-pub(crate) struct Loaded {
+pub(crate) struct LoadResult {
     pub(crate) key: BusinessKey,
     /// The incarnation of the shard that asked.
     pub(crate) epoch: u64,
@@ -111,7 +111,7 @@ pub(crate) struct Loaded {
 /// What a load found.
 pub(crate) struct LoadedRun {
     /// The id's current run.
-    pub(super) current: Current,
+    pub(super) current: CurrentRun,
     /// The requested run's id and stored form; `None` if the current run was requested and there is none.
     pub(super) run: Option<(Arc<str>, Option<StoredExecution>)>,
 }
@@ -131,7 +131,7 @@ pub(crate) struct CallbackTried {
     /// The incarnation of the shard that made it.
     pub(super) epoch: u64,
     pub(super) task: i64,
-    pub(super) destination: Destination,
+    pub(super) destination: CallbackDestination,
     pub(super) ticket: Ticket,
     /// `None` if the attempt was abandoned: the history is unreadable, or the shard is stopping.
     pub(super) outcome: Option<Result<(), Undelivered>>,

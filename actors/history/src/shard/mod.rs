@@ -53,9 +53,9 @@ use self::{
     commit::AfterCommit,
     handover::Ownership,
     immediate::{BatchTasks, Deliveries},
-    lease::Claim,
+    lease::LeaseClaim,
     lease_checks::HeldResponses,
-    memory::{Memory, cache::Cache, job::Job, seeded},
+    memory::{Memory, cache::ExecutionCache, job::Job, seeded},
     time_skipping::ClockReport,
     without_writes::only_reads,
 };
@@ -63,7 +63,7 @@ use crate::{
     HistorySettings,
     budget::Budget,
     destinations::Destinations,
-    leases::{Leases, Serving},
+    leases::{LeaseGuard, Leases},
     metrics::WorkflowMetrics,
     outage::Outage,
 };
@@ -109,13 +109,13 @@ pub(crate) struct ShardParts {
 pub(crate) struct Shard {
     parts: ShardParts,
     random: SplitMix,
-    claim: Claim,
+    claim: LeaseClaim,
     /// Set while the lease is held.
-    serving: Option<Serving>,
+    serving: Option<LeaseGuard>,
     /// Jobs that wait for the lease, in order.
     waiting: VecDeque<(Address, Job)>,
     memory: Memory,
-    cache: Cache,
+    cache: ExecutionCache,
     batcher: WriteBatcher<AfterCommit>,
     deliveries: Deliveries,
     batch_tasks: BatchTasks,
@@ -138,11 +138,11 @@ impl Shard {
         let visibility = VisibilityQueue::new(parts.visibility.clone(), parts.settings.visibility_tasks_max);
         Self {
             random: SplitMix::new(parts.seed.wrapping_add(incarnation)),
-            claim: Claim::new(parts.peer_client.is_some(), incarnation > 1),
+            claim: LeaseClaim::new(parts.peer_client.is_some(), incarnation > 1),
             serving: None,
             waiting: VecDeque::new(),
             memory: Memory::with_hasher(seeded(parts.seed)),
-            cache: Cache::new(Arc::clone(&parts.budget), parts.settings.lazy_flush),
+            cache: ExecutionCache::new(Arc::clone(&parts.budget), parts.settings.lazy_flush),
             batcher: WriteBatcher::new(parts.id, visibility),
             deliveries: Deliveries::default(),
             batch_tasks: BatchTasks::default(),

@@ -13,7 +13,7 @@ use perdure_runtime::Ctx;
 use super::{
     Shard,
     batcher::timers::PAGE,
-    dispatch::Place,
+    dispatch::CallContext,
     memory::{job::Job, run::Run},
     message::ShardMsg,
 };
@@ -55,11 +55,17 @@ impl Shard {
     }
 
     /// Wakes a run to process its due deadlines or the result of its archival.
-    pub(super) fn wake(&mut self, at: Place<'_>, entry: (Timestamp, i64), archived: Option<bool>, ctx: &mut Ctx<Self>) {
+    pub(super) fn wake(
+        &mut self,
+        at: CallContext<'_>,
+        entry: (Timestamp, i64),
+        archived: Option<bool>,
+        ctx: &mut Ctx<Self>,
+    ) {
         if at.key.archetype != Archetype::WORKFLOW {
             return self.wake_archetype_run(at, entry, ctx);
         }
-        let Place { key, executions, found, .. } = at;
+        let CallContext { key, executions, found, .. } = at;
         let Some(index) = found.filter(|index| is_expected(&executions.runs[*index], entry)) else {
             // The run was deleted, or this timer was superseded.
             return self.batcher.timers.finish(entry);

@@ -15,7 +15,7 @@ use prost::Message;
 
 use super::{
     Shard,
-    batcher::{immediate::execution_key, visibility::Due},
+    batcher::{immediate::execution_key, visibility::Enqueued},
     immediate::TaskContext,
     listed::listed,
     memory::job::Job,
@@ -43,9 +43,9 @@ impl Shard {
         let execution = self.batcher.immediate.get(id).and_then(|task| task.execution.as_ref());
         let Some(key) = execution.map(execution_key) else { return self.batcher.immediate.finish(id) };
         match self.batcher.visibility.due(id, key, now) {
-            Due::Held => {}
-            Due::Needless => self.batcher.immediate.finish(id),
-            Due::Left => self.batcher.immediate.leave(id),
+            Enqueued::Held => {}
+            Enqueued::Needless => self.batcher.immediate.finish(id),
+            Enqueued::Left => self.batcher.immediate.leave(id),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Shard calls from maintenance jobs: removal, repair and describe.
 
-use perdure_execution::audit::{self, Found, Problem};
+use perdure_execution::audit::{self, Inconsistency, StoredFacts};
 use perdure_kernel::{ExecutionKey, Timestamp};
 use perdure_persistence::{MaintenanceStore, Operation, ShardStore, StoreErrorKind, shard::Direction};
 use perdure_rpc::maintenance::{RemoveRun, RepairRun};
@@ -12,7 +12,7 @@ async fn runs(world: &World) -> Vec<ExecutionKey> {
 }
 
 /// Returns the inconsistencies of all runs in the store of a single-shard world.
-pub(super) async fn problems(world: &World) -> Vec<(String, Problem)> {
+pub(super) async fn problems(world: &World) -> Vec<(String, Inconsistency)> {
     let store = &world.memory;
     let mut all = Vec::new();
     for key in runs(world).await {
@@ -28,7 +28,7 @@ pub(super) async fn problems(world: &World) -> Vec<(String, Problem)> {
                 rows.first().is_some_and(|row| row.id == id)
             }
         };
-        let found = Found {
+        let found = StoredFacts {
             current: store.current_run(SHARD, &key.business).await.unwrap(),
             history: expected
                 .last_event_id
@@ -70,14 +70,14 @@ fn repair_rewrites_derived_data() {
         settle().await;
         let key = runs(&world).await.remove(0);
         world.memory.remove_visibility(std::slice::from_ref(&key)).await.unwrap();
-        assert_eq!(problems(&world).await, [("order".to_owned(), Problem::NotShown)]);
+        assert_eq!(problems(&world).await, [("order".to_owned(), Inconsistency::NotShown)]);
 
         // A failed repair returns an error and changes nothing.
         world.script.fail(Operation::Commit, 0, Fault::Before(StoreErrorKind::Unavailable));
         let repair = || node.history.ask(key.clone().into(), node.caller(), RepairRun, None);
         repair().await.unwrap_err();
         settle().await;
-        assert_eq!(problems(&world).await, [("order".to_owned(), Problem::NotShown)]);
+        assert_eq!(problems(&world).await, [("order".to_owned(), Inconsistency::NotShown)]);
 
         repair().await.unwrap();
         assert_eq!(problems(&world).await, []);

@@ -6,7 +6,7 @@ use perdure_kernel::{ShardId, ShardMap};
 use perdure_membership::{Member, Services, View};
 use perdure_rpc::{
     PeerClient, Peers, Views, ViewsSender,
-    peer::{Identity, Owners},
+    peer::{Identity, LocalHandlers},
     transport::Network,
 };
 
@@ -44,7 +44,7 @@ impl Cluster {
         let node = Node::start_with(&self.world, seed, |system, shards| {
             let identity = Identity { cluster_id: "tests".to_owned(), address: address.into() };
             let peers = Peers::start(system, identity, transport);
-            peers.set_owners(Owners {
+            peers.set_owners(LocalHandlers {
                 history: Some(Arc::clone(shards) as _),
                 matching: None,
                 namespaces,

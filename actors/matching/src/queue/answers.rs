@@ -10,7 +10,7 @@ use perdure_rpc::{Ask, TaskType};
 use perdure_runtime::Reply;
 use perdure_task_queue::{AddRefusal, AskId, PollId, QueryId, QueryRefusal};
 
-use super::{TaskQueue, asks::Waiting};
+use super::{TaskQueue, asks::PendingPoll};
 
 fn overloaded(cause: ResourceExhaustedCause, message: &'static str) -> ServiceError {
     ServiceError::exhausted(cause, ResourceExhaustedScope::Namespace, message)
@@ -34,7 +34,7 @@ impl TaskQueue {
     }
 
     pub(super) fn refuse_poll(&mut self, poll: PollId) {
-        if let Some(Waiting { ask, .. }) = self.polls.remove(&poll) {
+        if let Some(PendingPoll { ask, .. }) = self.polls.remove(&poll) {
             ask.refuse(overloaded(ResourceExhaustedCause::ConcurrentLimit, "too many polls wait on the task queue"));
         }
     }

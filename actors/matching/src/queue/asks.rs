@@ -14,7 +14,7 @@ use perdure_rpc::{
 use perdure_runtime::{Ctx, Reply};
 use perdure_task_queue::{AskId, Input, PollId, PollerNote, QueryId};
 
-use super::{Msg, TaskQueue};
+use super::{QueueMsg, TaskQueue};
 
 /// How long before the client's deadline a poll gets its response.
 const POLL_MARGIN: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ pub(super) enum PollAsk {
 }
 
 /// A pending poll.
-pub(super) struct Waiting {
+pub(super) struct PendingPoll {
     pub(super) ask: PollAsk,
     /// When the poll arrived.
     pub(super) since: Timestamp,
@@ -114,7 +114,7 @@ impl TaskQueue {
             self.limits.worker = rate;
             self.share_rate();
         }
-        self.polls.insert(poll, Waiting { ask, since: now });
+        self.polls.insert(poll, PendingPoll { ask, since: now });
         self.probe_partitions(now, ctx);
         self.feed(Input::PollArrived { poll, deadline }, ctx);
         self.watch_poll(poll, ctx);
@@ -125,7 +125,7 @@ impl TaskQueue {
         let myself = ctx.incarnation();
         let told = move || {
             // A stopped actor has dropped the poll.
-            let _ = myself.tell(Msg::PollGone(poll));
+            let _ = myself.tell(QueueMsg::PollGone(poll));
         };
         match self.polls.get(&poll).map(|waiting| &waiting.ask) {
             Some(PollAsk::Workflow(ask)) => ask.reply.on_closed(told),

@@ -13,13 +13,13 @@ use perdure_task_queue::{ForwardId, Forwarded as Outcome, Input, PollId, QueryId
 use tokio::sync::oneshot;
 
 use super::{
-    Msg, TaskQueue,
+    QueueMsg, TaskQueue,
     asks::PollAsk,
     kinds::{ActivityPoll, AskOf, PollKind, WorkflowPoll},
 };
 
 /// The parent's response to a forwarded poll, with the handle that reports its delivery to the worker.
-pub(crate) struct Forwarded<R> {
+pub(crate) struct ParentResponse<R> {
     answer: ServiceResult<Box<R>>,
     delivery: Delivery,
 }
@@ -29,11 +29,11 @@ pub(crate) struct Forwarded<R> {
 async fn until_called_back<R>(
     answer: WithDelivery<ServiceResult<Box<R>>>,
     called_back: oneshot::Receiver<()>,
-) -> Option<Forwarded<R>> {
+) -> Option<ParentResponse<R>> {
     let gone = |_| Err(ServiceError::unavailable("the parent partition is gone"));
     tokio::select! {
         biased;
-        (answer, delivery) = answer => Some(Forwarded { answer: answer.unwrap_or_else(gone), delivery }),
+        (answer, delivery) = answer => Some(ParentResponse { answer: answer.unwrap_or_else(gone), delivery }),
         _ = called_back => None,
     }
 }
@@ -78,14 +78,14 @@ impl TaskQueue {
     pub(super) fn poll_forwarded<K: PollKind>(
         &mut self,
         poll: PollId,
-        forwarded: Option<Forwarded<K::Response>>,
+        forwarded: Option<ParentResponse<K::Response>>,
         ctx: &mut Ctx<Self>,
     ) where
         MatchingCall: From<AskOf<K>>,
         HistoryCall: From<Ask<Box<K::Start>, Box<K::Response>>>,
     {
         self.forwarded.remove(&poll);
-        let Some(Forwarded { answer, delivery }) = forwarded else { return };
+        let Some(ParentResponse { answer, delivery }) = forwarded else { return };
         let outcome = match answer {
             Err(_) => Outcome::Failed,
             Ok(response) if K::is_empty(&response) => Outcome::Empty,
@@ -110,7 +110,7 @@ impl TaskQueue {
         let caller = Caller { deadline: Some(until), ..caller.clone() };
         let myself = ctx.incarnation();
         let ask = Ask::with_callback(caller, request, move |result| {
-            let _ = myself.tell(Msg::TaskForwarded(forward, result));
+            let _ = myself.tell(QueueMsg::TaskForwarded(forward, result));
         });
         self.shared.matching.send_to_partition(&parent, ask.into());
     }
@@ -139,7 +139,7 @@ impl TaskQueue {
         let forwarded = Ask::with_callback(ask.caller, request, move |result| {
             reply.send(result);
             drop(permit);
-            let _ = myself.tell(Msg::QueryForwarded(query));
+            let _ = myself.tell(QueueMsg::QueryForwarded(query));
         });
         self.shared.matching.send_to_partition(&parent, forwarded.into());
     }

@@ -11,7 +11,7 @@ use perdure_runtime::Ctx;
 use perdure_task_queue::{Input, Position, StoredTask};
 use tokio::time::timeout;
 
-use super::{Msg, TaskQueue};
+use super::{QueueMsg, TaskQueue};
 
 /// Tasks checked per round. If none of them is finished, the tasks behind them are not either.
 const ASKED_AT_A_TIME: usize = 50;
@@ -20,9 +20,9 @@ const ASKED_AT_A_TIME: usize = 50;
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// A task's backlog position, its run, and the request that checks it.
-type Question = (Position, Address, AwaitsWorker);
+type TaskCheck = (Position, Address, AwaitsWorker);
 
-async fn find_done(history: HistoryClient, caller: Caller, questions: Vec<Question>) -> Vec<Position> {
+async fn find_done(history: HistoryClient, caller: Caller, questions: Vec<TaskCheck>) -> Vec<Position> {
     let mut done = Vec::new();
     let mut questions = questions.into_iter().peekable();
     while questions.peek().is_some() {
@@ -50,7 +50,7 @@ impl TaskQueue {
 
     /// Checks the tasks in a level's first page against their runs.
     pub(super) fn ask_about(&mut self, level: usize, tasks: &[StoredTask], ctx: &mut Ctx<Self>) {
-        let questions: Vec<Question> = tasks
+        let questions: Vec<TaskCheck> = tasks
             .iter()
             // The next start takes over a start that has not reached its worker.
             .filter(|stored| stored.task.start_request_id.is_empty())
@@ -65,7 +65,7 @@ impl TaskQueue {
             return;
         };
         let done = find_done(self.shared.history.clone(), caller, questions);
-        ctx.spawn_io(done, move |done| Msg::FoundDone(level, done));
+        ctx.spawn_io(done, move |done| QueueMsg::FoundDone(level, done));
     }
 
     pub(super) fn found_done(&mut self, level: usize, done: Vec<Position>, ctx: &mut Ctx<Self>) {

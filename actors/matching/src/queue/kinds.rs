@@ -14,7 +14,7 @@ use perdure_rpc::{
 };
 use perdure_task_queue::{PollId, StartId};
 
-use super::{Msg, asks::PollAsk, forward::Forwarded};
+use super::{QueueMsg, asks::PollAsk, forward::ParentResponse};
 
 /// A poll's request and reply channel.
 pub(super) type AskOf<K> = Ask<Poll<<K as PollKind>::Request>, Box<<K as PollKind>::Response>>;
@@ -45,10 +45,10 @@ where
     fn start(poll: Arc<Self::Request>, task: QueuedTask, request_id: String, queue: QueueName) -> Self::Start;
 
     /// Wraps history's response in an actor message.
-    fn started(start: StartId, answer: AnswerOf<Self>) -> Msg;
+    fn started(start: StartId, answer: AnswerOf<Self>) -> QueueMsg;
 
     /// Wraps the parent's response in an actor message. `answer` is `None` if the forwarded poll was cancelled.
-    fn forwarded(poll: PollId, answer: Option<Forwarded<Self::Response>>) -> Msg;
+    fn forwarded(poll: PollId, answer: Option<ParentResponse<Self::Response>>) -> QueueMsg;
 }
 
 /// Polls for workflow tasks and queries.
@@ -82,12 +82,12 @@ macro_rules! poll_kind {
                 $start { task, request_id, queue, poll }
             }
 
-            fn started(start: StartId, answer: AnswerOf<Self>) -> Msg {
-                Msg::$started(start, answer)
+            fn started(start: StartId, answer: AnswerOf<Self>) -> QueueMsg {
+                QueueMsg::$started(start, answer)
             }
 
-            fn forwarded(poll: PollId, answer: Option<Forwarded<Self::Response>>) -> Msg {
-                Msg::$forwarded(poll, answer)
+            fn forwarded(poll: PollId, answer: Option<ParentResponse<Self::Response>>) -> QueueMsg {
+                QueueMsg::$forwarded(poll, answer)
             }
         }
     };

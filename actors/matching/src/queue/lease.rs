@@ -19,7 +19,7 @@ use perdure_rpc::{Ask, matching::TakeQueueOver};
 use perdure_runtime::Ctx;
 use perdure_task_queue::Input;
 
-use super::{Msg, TaskQueue, store::ack};
+use super::{QueueMsg, TaskQueue, store::ack};
 
 /// The range id in a roll call, which refers to no lease.
 const NO_LEASE: i64 = 0;
@@ -85,7 +85,7 @@ impl TaskQueue {
     fn verify_lease(&self, ctx: &mut Ctx<Self>) {
         let Some(range_id) = self.limits.range_id.filter(|_| !self.stopping) else { return };
         let (store, key) = (Arc::clone(&self.shared.store), self.key.clone());
-        ctx.spawn_io(ack(store, key, range_id, Vec::new()), move |result| Msg::LeaseVerified(range_id, result));
+        ctx.spawn_io(ack(store, key, range_id, Vec::new()), move |result| QueueMsg::LeaseVerified(range_id, result));
     }
 
     /// Handles the result of a lease check. After any other store error, the next roll call checks again.

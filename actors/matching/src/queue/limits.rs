@@ -23,7 +23,7 @@ use perdure_runtime::Ctx;
 use perdure_task_queue::{Input, QueueConfig, fairness};
 use prost::Message;
 
-use super::{Msg, TaskQueue};
+use super::{QueueMsg, TaskQueue};
 
 /// Maximum waiting requests to change or fetch a queue's configuration.
 const CONFIG_ASKS_MAX: usize = 1_000;
@@ -35,7 +35,7 @@ type ConfigureAsk = Ask<Box<Configure>, Box<TaskQueueConfig>>;
 
 /// The sources of the queue's rate limit.
 #[derive(Default)]
-pub(super) struct Limits {
+pub(super) struct QueueRates {
     /// The rate that the latest poll requested.
     pub(super) worker: Option<f64>,
     /// The queue's configuration.
@@ -52,7 +52,7 @@ pub(super) struct Limits {
     pub(super) refusal: Option<ServiceError>,
 }
 
-impl Limits {
+impl QueueRates {
     /// Whether a configuration write is in flight, so that its caller still needs a response.
     pub(super) fn is_writing(&self) -> bool {
         self.writing.is_some()
@@ -149,7 +149,7 @@ impl TaskQueue {
             };
             let settings = TaskQueueSettings { config: Some(config), version, ..self.limits.settings.clone() };
             let (store, key, record) = (self.shared.store.clone(), self.key.clone(), settings.encode_to_vec().into());
-            ctx.spawn_io(async move { store.put_queue_record(&key, range_id, record).await }, Msg::ConfigStored);
+            ctx.spawn_io(async move { store.put_queue_record(&key, range_id, record).await }, QueueMsg::ConfigStored);
             self.limits.writing = Some((ask, settings));
         }
     }

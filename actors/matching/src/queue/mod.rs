@@ -31,7 +31,9 @@ use perdure_rpc::{
     trace::{Part, Trace},
 };
 use perdure_runtime::{Actor, Ctx, DeliveryOutcome, Drained, Reply};
-use perdure_task_queue::{AskId, ForwardId, Input, Output, PollId, Position, QueryId, QueueMachine, Role, StartId};
+use perdure_task_queue::{
+    AskId, ForwardId, Input, Output, PartitionRole, PollId, Position, QueryId, QueueMachine, StartId,
+};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -40,13 +42,13 @@ use crate::{
     poller_counts::PollerCount,
     settings::{Partitions, QueueSettings},
 };
-use asks::{PollAsk, Waiting};
-use forward::Forwarded;
+use asks::{PendingPoll, PollAsk};
+use forward::ParentResponse;
 use kinds::{ActivityPoll, WorkflowPoll};
-use limits::Limits;
+use limits::QueueRates;
 use shutdown::ShutDown;
-use starts::Started;
-use store::Taken;
+use starts::PendingStart;
+use store::AcquiredQueue;
 
 /// How long settings are cached.
 const SETTINGS_AGE_MAX: Duration = Duration::from_secs(1);
@@ -58,7 +60,7 @@ const QUEUE: &str = "temporalTaskQueue";
 const DESCRIBES_WAITING_MAX: usize = 100;
 
 /// A message to a task queue partition.
-pub(crate) enum Msg {
+pub(crate) enum QueueMsg {
     Call(MatchingCall),
     /// The membership view changed, and this queue stays on this node.
     ClusterChanged,
@@ -66,7 +68,7 @@ pub(crate) enum Msg {
     WorkflowTaskStarted(StartId, ServiceResult<Box<ws::PollWorkflowTaskQueueResponse>>),
     ActivityTaskStarted(StartId, ServiceResult<Box<ws::PollActivityTaskQueueResponse>>),
     QueryTaskStarted(StartId, ServiceResult<Box<ws::PollWorkflowTaskQueueResponse>>),
-    Leased(ServiceResult<Taken>),
+    Leased(ServiceResult<AcquiredQueue>),
     /// The result of checking the lease with this range id.
     LeaseVerified(i64, StoreResult<()>),
     /// The delivery outcome of a task that was sent to a worker.
@@ -81,13 +83,13 @@ pub(crate) enum Msg {
     FoundDone(usize, Vec<Position>),
     Acked(StoreResult<()>),
     /// `None` if the forwarded poll was cancelled.
-    WorkflowPollForwarded(PollId, Option<Forwarded<ws::PollWorkflowTaskQueueResponse>>),
-    ActivityPollForwarded(PollId, Option<Forwarded<ws::PollActivityTaskQueueResponse>>),
+    WorkflowPollForwarded(PollId, Option<ParentResponse<ws::PollWorkflowTaskQueueResponse>>),
+    ActivityPollForwarded(PollId, Option<ParentResponse<ws::PollActivityTaskQueueResponse>>),
     TaskForwarded(ForwardId, ServiceResult<()>),
     QueryForwarded(QueryId),
 }
 
-impl From<MatchingCall> for Msg {
+impl From<MatchingCall> for QueueMsg {
     fn from(call: MatchingCall) -> Self {
         Self::Call(call)
     }
@@ -105,10 +107,10 @@ pub(crate) struct TaskQueue {
     numbers: u64,
     inputs: VecDeque<Input>,
     outputs: Vec<Output>,
-    polls: BTreeMap<PollId, Waiting>,
+    polls: BTreeMap<PollId, PendingPoll>,
     adds: BTreeMap<AskId, Reply<ServiceResult<()>>>,
     queries: BTreeMap<QueryId, Ask<Box<DirectQuery>, ws::QueryWorkflowResponse>>,
-    starts: BTreeMap<StartId, Started>,
+    starts: BTreeMap<StartId, PendingStart>,
     /// Dropping a sender cancels the poll that was forwarded to the parent.
     forwarded: BTreeMap<PollId, oneshot::Sender<()>>,
     /// Levels whose inherited tasks have not been checked yet.
@@ -119,7 +121,7 @@ pub(crate) struct TaskQueue {
     settings: QueueSettings,
     partitions: Partitions,
     settings_at: Timestamp,
-    limits: Limits,
+    limits: QueueRates,
     metrics: Option<QueueMetrics>,
     shut_down: ShutDown,
     /// When the next roll call is due. Only a root has roll calls.
@@ -131,9 +133,9 @@ pub(crate) struct TaskQueue {
 impl TaskQueue {
     pub(crate) fn new(name: QueueName, shared: Arc<Shared>, now: Timestamp) -> Self {
         let role = match (name.kind, name.partition) {
-            (QueueKind::Sticky, _) => Role::Sticky,
-            (QueueKind::Normal, 0) => Role::Root,
-            (QueueKind::Normal, _) => Role::Child,
+            (QueueKind::Sticky, _) => PartitionRole::Sticky,
+            (QueueKind::Normal, 0) => PartitionRole::Root,
+            (QueueKind::Normal, _) => PartitionRole::Child,
         };
         let key = QueueKey {
             namespace_id: name.namespace_id.clone(),
@@ -162,10 +164,10 @@ impl TaskQueue {
             settings,
             partitions: Partitions::default(),
             settings_at: Timestamp::EPOCH,
-            limits: Limits::default(),
+            limits: QueueRates::default(),
             metrics: None,
             shut_down: ShutDown::default(),
-            roll_call_at: (role == Role::Root).then_some(Timestamp::EPOCH),
+            roll_call_at: (role == PartitionRole::Root).then_some(Timestamp::EPOCH),
             stopping: false,
         }
     }
@@ -292,7 +294,7 @@ impl TaskQueue {
 }
 
 impl Actor for TaskQueue {
-    type Msg = Msg;
+    type Msg = QueueMsg;
 
     const KIND: &'static str = "task_queue";
 
@@ -303,30 +305,30 @@ impl Actor for TaskQueue {
         }
     }
 
-    fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
+    fn handle(&mut self, msg: QueueMsg, ctx: &mut Ctx<Self>) {
         match msg {
-            Msg::Call(call) => self.call(call, ctx),
-            Msg::ClusterChanged => self.cluster_changed(ctx),
-            Msg::PollGone(poll) => self.poll_gone(poll, ctx),
-            Msg::WorkflowTaskStarted(start, answer) => self.task_started::<WorkflowPoll>(start, answer, ctx),
-            Msg::ActivityTaskStarted(start, answer) => self.task_started::<ActivityPoll>(start, answer, ctx),
-            Msg::QueryTaskStarted(start, result) => self.query_task_started(start, result, ctx),
-            Msg::Delivered(start, request_id, delivery_outcome) => {
+            QueueMsg::Call(call) => self.call(call, ctx),
+            QueueMsg::ClusterChanged => self.cluster_changed(ctx),
+            QueueMsg::PollGone(poll) => self.poll_gone(poll, ctx),
+            QueueMsg::WorkflowTaskStarted(start, answer) => self.task_started::<WorkflowPoll>(start, answer, ctx),
+            QueueMsg::ActivityTaskStarted(start, answer) => self.task_started::<ActivityPoll>(start, answer, ctx),
+            QueueMsg::QueryTaskStarted(start, result) => self.query_task_started(start, result, ctx),
+            QueueMsg::Delivered(start, request_id, delivery_outcome) => {
                 self.delivered(start, request_id, delivery_outcome, ctx)
             }
-            Msg::QueryUndelivered(query) => self.take_query_back(query, ctx),
-            Msg::Leased(result) => self.leased(result, ctx),
-            Msg::LeaseVerified(range_id, result) => self.lease_verified(range_id, &result, ctx),
-            Msg::Surveyed(result) => self.surveyed(result, ctx),
-            Msg::ConfigStored(result) => self.config_stored(&result, ctx),
-            Msg::Appended(result) => self.appended(result, ctx),
-            Msg::PageRead(result, level, limit) => self.page_read(result, level, limit, ctx),
-            Msg::FoundDone(level, done) => self.found_done(level, done, ctx),
-            Msg::Acked(result) => self.acked(result, ctx),
-            Msg::WorkflowPollForwarded(poll, answer) => self.poll_forwarded::<WorkflowPoll>(poll, answer, ctx),
-            Msg::ActivityPollForwarded(poll, answer) => self.poll_forwarded::<ActivityPoll>(poll, answer, ctx),
-            Msg::TaskForwarded(forward, result) => self.task_forwarded(forward, &result, ctx),
-            Msg::QueryForwarded(query) => self.feed(Input::QueryAnswered { query }, ctx),
+            QueueMsg::QueryUndelivered(query) => self.take_query_back(query, ctx),
+            QueueMsg::Leased(result) => self.leased(result, ctx),
+            QueueMsg::LeaseVerified(range_id, result) => self.lease_verified(range_id, &result, ctx),
+            QueueMsg::Surveyed(result) => self.surveyed(result, ctx),
+            QueueMsg::ConfigStored(result) => self.config_stored(&result, ctx),
+            QueueMsg::Appended(result) => self.appended(result, ctx),
+            QueueMsg::PageRead(result, level, limit) => self.page_read(result, level, limit, ctx),
+            QueueMsg::FoundDone(level, done) => self.found_done(level, done, ctx),
+            QueueMsg::Acked(result) => self.acked(result, ctx),
+            QueueMsg::WorkflowPollForwarded(poll, answer) => self.poll_forwarded::<WorkflowPoll>(poll, answer, ctx),
+            QueueMsg::ActivityPollForwarded(poll, answer) => self.poll_forwarded::<ActivityPoll>(poll, answer, ctx),
+            QueueMsg::TaskForwarded(forward, result) => self.task_forwarded(forward, &result, ctx),
+            QueueMsg::QueryForwarded(query) => self.feed(Input::QueryAnswered { query }, ctx),
         }
     }
 

@@ -13,21 +13,21 @@ use prost::Message;
 use std::time::Duration;
 
 use super::{
-    Msg, TaskQueue,
-    asks::{PollAsk, QUERY_WAIT_DEFAULT, Waiting},
+    QueueMsg, TaskQueue,
+    asks::{PendingPoll, PollAsk, QUERY_WAIT_DEFAULT},
     kinds::{ActivityPoll, AnswerOf, AskOf, PollKind, WorkflowPoll},
 };
 
 /// A match that waits for history's response.
-pub(super) struct Started {
+pub(super) struct PendingStart {
     poll: PollId,
-    waiting: Waiting,
-    task: Option<Given>,
+    waiting: PendingPoll,
+    task: Option<DispatchedTask>,
     query: Option<QueryId>,
 }
 
 /// A task in flight to a poller.
-pub(super) struct Given {
+pub(super) struct DispatchedTask {
     /// The task's run.
     run: Address,
     /// The request id of the task's start.
@@ -36,13 +36,13 @@ pub(super) struct Given {
     waited: Duration,
 }
 
-impl Given {
+impl DispatchedTask {
     /// Returns a handle that reports the task's delivery outcome to the queue.
     fn delivery(self, start: StartId, ctx: &Ctx<TaskQueue>) -> Delivery {
         let (myself, request_id) = (ctx.incarnation(), self.request_id);
         Delivery::telling(move |delivery_outcome| {
             // If the queue is gone, the shard that added the task offers it to the next queue.
-            let _ = myself.tell(Msg::Delivered(start, request_id, delivery_outcome));
+            let _ = myself.tell(QueueMsg::Delivered(start, request_id, delivery_outcome));
         })
     }
 }
@@ -65,7 +65,7 @@ impl TaskQueue {
                 } else {
                     task.start_request_id.clone()
                 };
-                let given = Given { run: to.clone(), request_id: request_id.clone(), source, waited };
+                let given = DispatchedTask { run: to.clone(), request_id: request_id.clone(), source, waited };
                 let (task, queue) = (QueuedTask::clone(&task), self.name.clone());
                 let caller = waiting.ask.caller().clone();
                 match &waiting.ask {
@@ -78,7 +78,7 @@ impl TaskQueue {
                         self.ask_history::<ActivityPoll>(start, to, request, caller, ctx);
                     }
                 }
-                self.starts.insert(start, Started { poll, waiting, task: Some(given), query: None });
+                self.starts.insert(start, PendingStart { poll, waiting, task: Some(given), query: None });
             }
             Work::Query { query } => {
                 let Some(run) = self.queries.get(&query).map(|ask| ask.request.run.clone()) else {
@@ -88,9 +88,9 @@ impl TaskQueue {
                 let myself = ctx.incarnation();
                 let request = QueryTaskStart { sticky: self.name.kind == QueueKind::Sticky };
                 let call = Ask::with_callback(waiting.ask.caller().clone(), request, move |result| {
-                    let _ = myself.tell(Msg::QueryTaskStarted(start, result));
+                    let _ = myself.tell(QueueMsg::QueryTaskStarted(start, result));
                 });
-                self.starts.insert(start, Started { poll, waiting, task: None, query: Some(query) });
+                self.starts.insert(start, PendingStart { poll, waiting, task: None, query: Some(query) });
                 self.shared.history.send(run.into(), call.into());
             }
         }
@@ -129,7 +129,7 @@ impl TaskQueue {
                 return self.not_started(start, started, outcome, ctx);
             }
         };
-        let Started { poll, waiting: Waiting { ask, since }, task, query } = started;
+        let PendingStart { poll, waiting: PendingPoll { ask, since }, task, query } = started;
         match K::ask(ask) {
             Ok(ask) => {
                 let source = task.as_ref().map_or(TaskSource::Memory, |given| given.source);
@@ -141,7 +141,7 @@ impl TaskQueue {
                     .deliver(Ok(response), task.map_or_else(Delivery::untracked, |given| given.delivery(start, ctx)));
             }
             Err(ask) => {
-                let started = Started { poll, waiting: Waiting { ask: *ask, since }, task, query };
+                let started = PendingStart { poll, waiting: PendingPoll { ask: *ask, since }, task, query };
                 self.not_started(start, started, StartOutcome::Dropped, ctx);
             }
         }
@@ -165,7 +165,7 @@ impl TaskQueue {
             (
                 Ok(mut response),
                 Some(query),
-                Started { waiting: Waiting { ask: PollAsk::Workflow(ask), since }, .. },
+                PendingStart { waiting: PendingPoll { ask: PollAsk::Workflow(ask), since }, .. },
             ) => {
                 response.poller_scaling_decision = self.advice(since, TaskSource::Memory, ctx);
                 let token = tokens::QueryTask {
@@ -180,7 +180,7 @@ impl TaskQueue {
                 let myself = ctx.incarnation();
                 let lost = move || {
                     // A stopped actor has already rejected the query.
-                    let _ = myself.tell(Msg::QueryUndelivered(query));
+                    let _ = myself.tell(QueueMsg::QueryUndelivered(query));
                 };
                 ask.reply.deliver(Ok(response), Delivery::new(lost));
                 self.feed(Input::Started { start, outcome: StartOutcome::Delivered }, ctx);
@@ -221,15 +221,15 @@ impl TaskQueue {
     }
 
     /// Handles a failed start. The poll keeps waiting.
-    fn not_started(&mut self, start: StartId, started: Started, outcome: StartOutcome, ctx: &mut Ctx<Self>) {
-        let Started { poll, waiting, .. } = started;
+    fn not_started(&mut self, start: StartId, started: PendingStart, outcome: StartOutcome, ctx: &mut Ctx<Self>) {
+        let PendingStart { poll, waiting, .. } = started;
         self.polls.insert(poll, waiting);
         self.feed(Input::Started { start, outcome }, ctx);
         self.watch_poll(poll, ctx);
     }
 
-    fn count_success(&self, task: Option<&Given>) {
-        let (Some(metrics), Some(Given { source, waited, .. })) = (&self.metrics, task) else { return };
+    fn count_success(&self, task: Option<&DispatchedTask>) {
+        let (Some(metrics), Some(DispatchedTask { source, waited, .. })) = (&self.metrics, task) else { return };
         metrics.poll_success.increment(1);
         match source {
             TaskSource::Memory => {
@@ -241,7 +241,7 @@ impl TaskQueue {
     }
 
     /// Decides what happens to a task whose start history rejected.
-    fn outcome_of(&self, error: &ServiceError, task: Option<&Given>) -> StartOutcome {
+    fn outcome_of(&self, error: &ServiceError, task: Option<&DispatchedTask>) -> StartOutcome {
         match error.kind {
             // The normal errors for a stale task.
             ErrorKind::StaleTask | ErrorKind::NotFound | ErrorKind::NamespaceNotFound { .. } => {
@@ -272,7 +272,8 @@ impl TaskQueue {
             | ErrorKind::Unimplemented
             | ErrorKind::DataLoss
             | ErrorKind::Internal => {
-                let (workflow_id, run_id) = task.map(|Given { run, .. }| (&*run.key.business_id, &*run.run_id)).unzip();
+                let (workflow_id, run_id) =
+                    task.map(|DispatchedTask { run, .. }| (&*run.key.business_id, &*run.run_id)).unzip();
                 tracing::error!(queue = %self.name, workflow_id, run_id, %error, "dropping a task that cannot be started");
                 self.count(|metrics| &metrics.tasks_not_retryable);
                 StartOutcome::Dropped

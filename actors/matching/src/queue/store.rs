@@ -15,12 +15,12 @@ use perdure_task_queue::{BacklogSurvey, Input, LevelSurvey, Position, StoredTask
 use prost::Message;
 use tokio::time::Instant;
 
-use super::{Msg, TaskQueue, survey::survey};
+use super::{QueueMsg, TaskQueue, survey::survey};
 
-type Store = Arc<dyn TaskQueueStore>;
+type SharedQueueStore = Arc<dyn TaskQueueStore>;
 
 /// An acquired lease and the queue's configuration.
-pub(crate) struct Taken {
+pub(crate) struct AcquiredQueue {
     range_id: i64,
     settings: TaskQueueSettings,
 }
@@ -34,7 +34,7 @@ struct Root {
 
 /// Acquires the lease. A child fetches the root's configuration first, because a queue that is configured to stop
 /// dispatching must not serve tasks.
-async fn acquire(store: Store, key: QueueKey, root: Option<Root>) -> ServiceResult<Taken> {
+async fn acquire(store: SharedQueueStore, key: QueueKey, root: Option<Root>) -> ServiceResult<AcquiredQueue> {
     let settings = match root {
         None => None,
         Some(Root { matching, queue, caller }) => {
@@ -55,11 +55,11 @@ async fn acquire(store: Store, key: QueueKey, root: Option<Root>) -> ServiceResu
         Some(settings) => settings,
         None => TaskQueueSettings::decode(lease.record).map_err(|error| failed(&error))?,
     };
-    Ok(Taken { range_id: lease.range_id, settings })
+    Ok(AcquiredQueue { range_id: lease.range_id, settings })
 }
 
 async fn append(
-    store: Store,
+    store: SharedQueueStore,
     key: QueueKey,
     range_id: i64,
     rows: Vec<BacklogTask>,
@@ -73,11 +73,21 @@ async fn append(
     result
 }
 
-async fn read(store: Store, key: QueueKey, after: TaskPosition, limit: usize) -> StoreResult<Vec<BacklogTask>> {
+async fn read(
+    store: SharedQueueStore,
+    key: QueueKey,
+    after: TaskPosition,
+    limit: usize,
+) -> StoreResult<Vec<BacklogTask>> {
     store.read_tasks(&key, after, limit).await
 }
 
-pub(super) async fn ack(store: Store, key: QueueKey, range_id: i64, through: Vec<TaskPosition>) -> StoreResult<()> {
+pub(super) async fn ack(
+    store: SharedQueueStore,
+    key: QueueKey,
+    range_id: i64,
+    through: Vec<TaskPosition>,
+) -> StoreResult<()> {
     store.ack_tasks(&key, range_id, through).await
 }
 
@@ -98,12 +108,12 @@ impl TaskQueue {
             queue: self.name.with_partition(0),
             caller,
         });
-        ctx.spawn_io(acquire(store, key, root), Msg::Leased);
+        ctx.spawn_io(acquire(store, key, root), QueueMsg::Leased);
     }
 
-    pub(super) fn leased(&mut self, result: ServiceResult<Taken>, ctx: &mut Ctx<Self>) {
+    pub(super) fn leased(&mut self, result: ServiceResult<AcquiredQueue>, ctx: &mut Ctx<Self>) {
         match result {
-            Ok(Taken { range_id, settings }) => {
+            Ok(AcquiredQueue { range_id, settings }) => {
                 tracing::debug!(queue = %self.name, of = ?self.name.task_type, range_id, "task queue lease acquired");
                 self.limits.range_id = Some(range_id);
                 self.adopt(settings);
@@ -136,7 +146,7 @@ impl TaskQueue {
             .collect();
         let (store, key) = (Arc::clone(&self.shared.store), self.key.clone());
         let written = self.metrics.as_ref().map(|metrics| metrics.task_write.clone());
-        ctx.spawn_io(append(store, key, range_id, rows, written), Msg::Appended);
+        ctx.spawn_io(append(store, key, range_id, rows, written), QueueMsg::Appended);
     }
 
     pub(super) fn appended(&mut self, result: StoreResult<()>, ctx: &mut Ctx<Self>) {
@@ -151,7 +161,7 @@ impl TaskQueue {
 
     pub(super) fn survey(&self, ctx: &mut Ctx<Self>) {
         let (store, key) = (Arc::clone(&self.shared.store), self.key.clone());
-        ctx.spawn_io(survey(store, key), Msg::Surveyed);
+        ctx.spawn_io(survey(store, key), QueueMsg::Surveyed);
     }
 
     pub(super) fn surveyed(&mut self, result: StoreResult<BacklogSummary>, ctx: &mut Ctx<Self>) {
@@ -177,7 +187,9 @@ impl TaskQueue {
 
     pub(super) fn read(&self, after: Position, limit: usize, ctx: &mut Ctx<Self>) {
         let (store, key) = (Arc::clone(&self.shared.store), self.key.clone());
-        ctx.spawn_io(read(store, key, position_of(after), limit), move |rows| Msg::PageRead(rows, after.level, limit));
+        ctx.spawn_io(read(store, key, position_of(after), limit), move |rows| {
+            QueueMsg::PageRead(rows, after.level, limit)
+        });
     }
 
     pub(super) fn page_read(
@@ -220,7 +232,7 @@ impl TaskQueue {
 
     pub(super) fn ack(&self, range_id: i64, through: &[Position], ctx: &mut Ctx<Self>) {
         let (store, key) = (Arc::clone(&self.shared.store), self.key.clone());
-        ctx.spawn_io(ack(store, key, range_id, through.iter().copied().map(position_of).collect()), Msg::Acked);
+        ctx.spawn_io(ack(store, key, range_id, through.iter().copied().map(position_of).collect()), QueueMsg::Acked);
     }
 
     pub(super) fn acked(&mut self, result: StoreResult<()>, ctx: &mut Ctx<Self>) {

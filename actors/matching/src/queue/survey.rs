@@ -25,7 +25,7 @@ const SPANS: u32 = 100;
 pub(super) async fn survey(store: Arc<dyn TaskQueueStore>, key: QueueKey) -> StoreResult<BacklogSummary> {
     let estimated = async {
         tokio::time::sleep(COUNT_WAIT).await;
-        let levels = (0..).take(LEVELS_MAX).map(|level| Level { store: &*store, key: &key, level }.estimate());
+        let levels = (0..).take(LEVELS_MAX).map(|level| LevelEstimate { store: &*store, key: &key, level }.estimate());
         let levels = try_join_all(levels).await?.into_iter().flatten().collect();
         tracing::info!(queue = %key.name, "counting the backlog takes too long; its size is estimated");
         Ok(BacklogSummary { levels })
@@ -37,13 +37,13 @@ pub(super) async fn survey(store: Arc<dyn TaskQueueStore>, key: QueueKey) -> Sto
     }
 }
 
-struct Level<'a> {
+struct LevelEstimate<'a> {
     store: &'a dyn TaskQueueStore,
     key: &'a QueueKey,
     level: i32,
 }
 
-impl Level<'_> {
+impl LevelEstimate<'_> {
     /// Estimates a level. Returns `None` if it is empty. The result is exact if the level is smaller than one sample.
     async fn estimate(self) -> StoreResult<Option<LevelSummary>> {
         let mut seen = self.read(TaskPosition::start_of(self.level), SAMPLE).await?;

@@ -18,7 +18,7 @@ use perdure_proto::api::workflowservice::{
 use perdure_rpc::{
     NamespaceSnapshots, NamespaceSource, PeerClient, QueueName, TaskType, Views, ViewsSender,
     matching::{AddTask, Configure, Poll},
-    peer::{Identity, Owners, Peers},
+    peer::{Identity, LocalHandlers, Peers},
     transport::Network,
 };
 
@@ -92,7 +92,7 @@ fn start(network: &Network, me: &str, store: &Arc<dyn TaskQueueStore>) -> (Node,
         told = Some(peers.clone());
         Some(PeerClient::new(system, peers, views, Arc::clone(&archetypes), 0))
     });
-    told.unwrap().set_owners(Owners {
+    told.unwrap().set_owners(LocalHandlers {
         history: None,
         matching: Some(Arc::new(node.matching.clone())),
         namespaces: Arc::new(OneNamespace(Arc::clone(&node.namespace))),

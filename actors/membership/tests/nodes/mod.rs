@@ -13,12 +13,12 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use perdure_kernel::{ServiceResult, ShardId, Timestamp};
-use perdure_member::{Membership, Options, Problem, TlsProbe};
+use perdure_member::{ClusterProblem, Membership, Options, TlsProbe};
 use perdure_membership::{Member, Services, View};
 use perdure_persistence::{
     ClusterStore, StoreError, StoreErrorKind, StoreResult, cluster::ClusterRecord, memory::MemoryStore,
 };
-use perdure_rpc::{GossipInlet, GossipWire};
+use perdure_rpc::{GossipEvents, GossipWire};
 use perdure_runtime::{ActorSystem, TokioClock};
 use tokio::time::{Instant, sleep};
 
@@ -56,7 +56,7 @@ pub(crate) enum Cut {
 
 #[derive(Default)]
 struct Network {
-    inlets: Mutex<BTreeMap<Arc<str>, Arc<dyn GossipInlet>>>,
+    inlets: Mutex<BTreeMap<Arc<str>, Arc<dyn GossipEvents>>>,
     cuts: Mutex<BTreeMap<Arc<str>, Cut>>,
     /// Nodes whose TLS settings differ from those of the rest.
     other_tls: Mutex<BTreeSet<Arc<str>>>,
@@ -72,7 +72,7 @@ impl Network {
         self.cuts.lock().unwrap().get(address).copied().unwrap_or(Cut::No)
     }
 
-    fn inlet(&self, address: &str) -> Option<Arc<dyn GossipInlet>> {
+    fn inlet(&self, address: &str) -> Option<Arc<dyn GossipEvents>> {
         self.inlets.lock().unwrap().get(address).cloned()
     }
 }
@@ -298,7 +298,7 @@ impl Cluster {
         self.nodes[&node].membership.views().current()
     }
 
-    pub(crate) fn problems(&self, node: usize) -> Vec<Problem> {
+    pub(crate) fn problems(&self, node: usize) -> Vec<ClusterProblem> {
         self.nodes[&node].membership.problems()
     }
 

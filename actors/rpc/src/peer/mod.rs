@@ -34,10 +34,10 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-pub(crate) use self::peer_connection::{End, SentCall};
+pub(crate) use self::peer_connection::{CallEnd, SentCall};
 use self::peer_connection::{Outbound, PeerConnection};
-pub use self::serve::Owners;
-use crate::{GossipInlet, GossipWire, transport::Transport};
+pub use self::serve::LocalHandlers;
+use crate::{GossipEvents, GossipWire, transport::Transport};
 
 /// Maximum connections to one peer. Calls to the same target use the same connection, which preserves their order.
 const CONNECTIONS_PER_PEER_MAX: usize = 4;
@@ -101,26 +101,26 @@ pub struct Identity {
 
 /// The connection pool for other nodes. Cheap to clone; clones share the connections.
 #[derive(Clone)]
-pub struct Peers(Arc<Inner>);
+pub struct Peers(Arc<PeersInner>);
 
-struct Inner {
+struct PeersInner {
     system: ActorSystem,
     identity: Identity,
     transport: Arc<dyn Transport>,
     peers: RwLock<BTreeMap<Arc<str>, PeerConnections>>,
     /// Receives gossip, once set.
-    inlet: OnceLock<Arc<dyn GossipInlet>>,
+    inlet: OnceLock<Arc<dyn GossipEvents>>,
     /// Handle incoming calls, once set. They refer back to this struct, so the server tasks hold the strong reference.
-    owners: Weak<OnceLock<Owners>>,
+    owners: Weak<OnceLock<LocalHandlers>>,
     /// Admission control for calls from other nodes.
     permits: Permits,
 }
 
-type PeerConnections = [Option<Handle>; CONNECTIONS_PER_PEER_MAX];
+type PeerConnections = [Option<ConnectionHandle>; CONNECTIONS_PER_PEER_MAX];
 
 /// A connection that is open or being established.
 #[derive(Clone)]
-struct Handle {
+struct ConnectionHandle {
     peer_connection: Arc<PeerConnection>,
     packets: mpsc::Sender<Bytes>,
 }
@@ -136,7 +136,7 @@ impl Peers {
     /// Outbound connections are opened lazily.
     pub fn start(system: &ActorSystem, identity: Identity, transport: Arc<dyn Transport>) -> Self {
         let owners = Arc::default();
-        let peers = Self(Arc::new(Inner {
+        let peers = Self(Arc::new(PeersInner {
             system: system.clone(),
             identity,
             transport,
@@ -151,12 +151,12 @@ impl Peers {
 
     /// Routes gossip packets and connection failures to `inlet`. Earlier packets are lost. Only the first call has an
     /// effect.
-    pub fn give_gossip_to(&self, inlet: Arc<dyn GossipInlet>) {
+    pub fn give_gossip_to(&self, inlet: Arc<dyn GossipEvents>) {
         let _ = self.0.inlet.set(inlet);
     }
 
     /// Routes incoming calls to `owners`. Earlier callers were told to retry. Only the first call has an effect.
-    pub fn set_owners(&self, owners: Owners) {
+    pub fn set_owners(&self, owners: LocalHandlers) {
         if let Some(place) = self.0.owners.upgrade() {
             let _ = place.set(owners);
         }
@@ -182,7 +182,7 @@ impl Peers {
     /// Sends a call to the node at `address`. Calls with the same `spread` keep their order.
     pub(crate) fn call(&self, address: &Arc<str>, spread: u64, mut call: Call, mut sent_call: Box<dyn SentCall>) {
         if call.request.len() > PAYLOAD_SIZE_MAX {
-            return sent_call.end(End::refused(too_large(call.request.len())));
+            return sent_call.end(CallEnd::refused(too_large(call.request.len())));
         }
         let peer_connections = self.0.system.thread_count().clamp(1, CONNECTIONS_PER_PEER_MAX) as u64;
         let index = usize::try_from(spread % peer_connections).unwrap_or(0);
@@ -193,11 +193,11 @@ impl Peers {
                 Some(back) => (call, sent_call) = back,
             }
         }
-        sent_call.end(End::Unreached);
+        sent_call.end(CallEnd::Unreached);
     }
 
     /// Returns connection number `index` to a peer, opening it if necessary.
-    fn peer_connection(&self, address: &Arc<str>, index: usize) -> Handle {
+    fn peer_connection(&self, address: &Arc<str>, index: usize) -> ConnectionHandle {
         let there = |peer_connections: &PeerConnections| {
             peer_connections[index].clone().filter(|handle| !handle.peer_connection.is_closed())
         };
@@ -216,17 +216,17 @@ impl Peers {
         handle
     }
 
-    fn connect(&self, address: &Arc<str>, index: usize) -> Handle {
+    fn connect(&self, address: &Arc<str>, index: usize) -> ConnectionHandle {
         let (peer_connection, words) = PeerConnection::new();
         let (packets, waiting) = mpsc::channel(PACKETS_WAITING_MAX);
-        let handle = Handle { peer_connection: Arc::clone(&peer_connection), packets };
+        let handle = ConnectionHandle { peer_connection: Arc::clone(&peer_connection), packets };
         let greeting = Greeting {
             cluster_id: self.0.identity.cluster_id.clone(),
             from: self.0.identity.address.to_string(),
             to: address.to_string(),
         };
         // Fails the pending calls however the task ends, even if it never starts because the system is stopping.
-        let closing = Closing(Arc::clone(&peer_connection));
+        let closing = CloseOnDrop(Arc::clone(&peer_connection));
         let (inner, address) = (Arc::clone(&self.0), Arc::clone(address));
         self.0.system.spawn_task(Placement::Thread(index), format!("connection to {address}"), move || async move {
             let closing = closing;
@@ -257,9 +257,9 @@ impl GossipWire for Peers {
     }
 }
 
-struct Closing(Arc<PeerConnection>);
+struct CloseOnDrop(Arc<PeerConnection>);
 
-impl Drop for Closing {
+impl Drop for CloseOnDrop {
     fn drop(&mut self) {
         self.0.close(None);
     }

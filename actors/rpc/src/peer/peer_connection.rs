@@ -28,7 +28,7 @@ const WAITING_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// A call in flight to another node.
 pub(crate) trait SentCall: Send {
     /// Completes the call.
-    fn end(self: Box<Self>, end: End);
+    fn end(self: Box<Self>, end: CallEnd);
 
     /// Calls `told` when the caller stops waiting for the response, or immediately if it already has.
     fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>);
@@ -36,7 +36,7 @@ pub(crate) trait SentCall: Send {
 
 /// How a [`SentCall`] ends.
 #[derive(Debug)]
-pub(crate) enum End {
+pub(crate) enum CallEnd {
     /// The owner responded. It may require a delivery report.
     Answered(ServiceResult<Bytes>, Delivery),
     /// No effect: the peer is not the owner or cannot accept calls now. Holds the owner that the peer knows, if any.
@@ -47,7 +47,7 @@ pub(crate) enum End {
     Unknown,
 }
 
-impl End {
+impl CallEnd {
     /// A rejection by the local node.
     pub(super) fn refused(error: ServiceError) -> Self {
         Self::Answered(Err(error), Delivery::untracked())
@@ -64,14 +64,14 @@ pub(super) enum ControlMessage {
 
 /// The client side of a connection.
 pub(super) struct PeerConnection {
-    state: Mutex<State>,
+    state: Mutex<ConnectionState>,
     /// Control messages to send, at most two per call. This is a channel because cancellation happens while the caller
     /// holds its own locks.
     words: mpsc::UnboundedSender<ControlMessage>,
 }
 
-struct State {
-    phase: Phase,
+struct ConnectionState {
+    phase: ConnectionPhase,
     /// The peer has left the view: the connection ends with its last call and its last delivery report.
     retired: bool,
     /// Ids of the last call queued and of the last call written.
@@ -87,7 +87,7 @@ struct State {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Phase {
+enum ConnectionPhase {
     Connecting,
     Open,
     Closed,
@@ -97,8 +97,8 @@ impl PeerConnection {
     /// Creates a connection in the connecting phase, and the receiver of its control messages.
     pub(super) fn new() -> (Arc<Self>, mpsc::UnboundedReceiver<ControlMessage>) {
         let (words, said) = mpsc::unbounded_channel();
-        let state = State {
-            phase: Phase::Connecting,
+        let state = ConnectionState {
+            phase: ConnectionPhase::Connecting,
             retired: false,
             last: 0,
             written: 0,
@@ -112,18 +112,18 @@ impl PeerConnection {
     }
 
     pub(super) fn is_closed(&self) -> bool {
-        lock(&self.state).phase == Phase::Closed
+        lock(&self.state).phase == ConnectionPhase::Closed
     }
 
     /// Queues a call. Returns it if the connection is closed.
     pub(super) fn push(&self, mut call: Call, sent_call: Box<dyn SentCall>) -> Option<(Call, Box<dyn SentCall>)> {
         let mut state = lock(&self.state);
-        if state.phase == Phase::Closed {
+        if state.phase == ConnectionPhase::Closed {
             return Some((call, sent_call));
         }
         if state.sent_calls.len() >= CALLS_MAX || state.waiting_bytes + call.request.len() > WAITING_BYTES_MAX {
             drop(state);
-            sent_call.end(End::refused(ServiceError::exhausted(
+            sent_call.end(CallEnd::refused(ServiceError::exhausted(
                 ResourceExhaustedCause::SystemOverloaded,
                 ResourceExhaustedScope::System,
                 "too many calls to another node are in flight; try again later",
@@ -152,8 +152,8 @@ impl PeerConnection {
     /// The peer accepted the handshake, so calls may be written.
     pub(super) fn open(&self) {
         self.change(|state| {
-            if state.phase == Phase::Connecting {
-                state.phase = Phase::Open;
+            if state.phase == ConnectionPhase::Connecting {
+                state.phase = ConnectionPhase::Open;
             }
         });
     }
@@ -195,18 +195,18 @@ impl PeerConnection {
     /// the peer reported accepting.
     pub(super) fn close(&self, taken: Option<u64>) {
         let (sent_calls, written) = self.change(|state| {
-            state.phase = Phase::Closed;
+            state.phase = ConnectionPhase::Closed;
             state.waiting.clear();
             (std::mem::take(&mut state.sent_calls), state.written)
         });
         let taken = taken.unwrap_or(written);
         // Fail them in submission order, so that they are retried in that order.
         for (id, sent_call) in sent_calls {
-            sent_call.end(if id > taken { End::Unreached } else { End::Unknown });
+            sent_call.end(if id > taken { CallEnd::Unreached } else { CallEnd::Unknown });
         }
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    fn change<T>(&self, change: impl FnOnce(&mut ConnectionState) -> T) -> T {
         let mut state = lock(&self.state);
         let result = change(&mut state);
         let writer = state.writer.take();
@@ -220,7 +220,7 @@ impl PeerConnection {
     /// The next call to write; `None` when there will be none.
     fn poll_call(&self, cx: &Context<'_>) -> Poll<Option<Call>> {
         let mut state = lock(&self.state);
-        if state.phase == Phase::Open {
+        if state.phase == ConnectionPhase::Open {
             while let Some(call) = state.waiting.pop_front() {
                 state.waiting_bytes -= call.request.len();
                 // Skip calls that were cancelled while queued.
@@ -230,8 +230,10 @@ impl PeerConnection {
                 }
             }
         }
-        if state.phase == Phase::Closed || (state.retired && state.sent_calls.is_empty() && state.unreported == 0) {
-            state.phase = Phase::Closed;
+        if state.phase == ConnectionPhase::Closed
+            || (state.retired && state.sent_calls.is_empty() && state.unreported == 0)
+        {
+            state.phase = ConnectionPhase::Closed;
             return Poll::Ready(None);
         }
         state.writer = Some(cx.waker().clone());
@@ -247,14 +249,14 @@ impl PeerConnection {
     }
 }
 
-fn end_of(outcome: Option<Outcome>, delivery: Delivery) -> End {
+fn end_of(outcome: Option<Outcome>, delivery: Delivery) -> CallEnd {
     match outcome {
-        Some(Outcome::Done(answer)) => End::Answered(Ok(answer), delivery),
-        Some(Outcome::Refused(refused)) => End::Answered(Err(refusal::from_wire(refused)), delivery),
+        Some(Outcome::Done(answer)) => CallEnd::Answered(Ok(answer), delivery),
+        Some(Outcome::Refused(refused)) => CallEnd::Answered(Err(refusal::from_wire(refused)), delivery),
         Some(Outcome::NotTaken(not_taken)) => {
-            End::NotTaken((!not_taken.owner.is_empty()).then(|| not_taken.owner.into()))
+            CallEnd::NotTaken((!not_taken.owner.is_empty()).then(|| not_taken.owner.into()))
         }
-        None => End::refused(ServiceError::internal("the owner's response requires a later release")),
+        None => CallEnd::refused(ServiceError::internal("the owner's response requires a later release")),
     }
 }
 

@@ -50,7 +50,7 @@ const CONNECTIONS_WAITING_MAX: usize = 64;
 const ARRIVALS_AWAITED_MAX: usize = 100_000;
 
 /// The local handlers of calls from other nodes.
-pub struct Owners {
+pub struct LocalHandlers {
     /// Shards of this node; `None` when it does not run history.
     pub history: Option<Arc<dyn HistoryDirectory>>,
     /// Task queues of this node; `None` when it does not run matching.
@@ -66,7 +66,7 @@ pub struct Owners {
 }
 
 /// Accepts connections, and serves each on one of the system's threads.
-pub(super) fn start(peers: &Peers, owners: &Arc<OnceLock<Owners>>) {
+pub(super) fn start(peers: &Peers, owners: &Arc<OnceLock<LocalHandlers>>) {
     let (system, transport) = (&peers.0.system, Arc::clone(&peers.0.transport));
     let mut threads = Vec::with_capacity(system.thread_count());
     for thread in 0..system.thread_count() {
@@ -146,7 +146,7 @@ impl peer_server::Peer for Peers {
             return Err(Status::failed_precondition(format!("{from} dialled {to} but reached {address}")));
         }
         tracing::debug!(peer = from, "another node has connected");
-        let mut answers: Response<Self::CallStream> = Response::new(Box::pin(Answers {
+        let mut answers: Response<Self::CallStream> = Response::new(Box::pin(ResponseStream {
             stopping: Box::pin(self.0.system.stopping()),
             node: self.clone(),
             calls,
@@ -181,13 +181,13 @@ impl peer_server::Peer for Peers {
     }
 }
 
-type Answering = Pin<Box<dyn Future<Output = (Answer, Delivery)> + Send>>;
+type ResponseFuture = Pin<Box<dyn Future<Output = (Answer, Delivery)> + Send>>;
 
 /// The response stream of one connection. It applies backpressure: calls are read only as fast as responses are sent.
-struct Answers {
+struct ResponseStream {
     node: Peers,
     calls: Streaming<FromCaller>,
-    in_flight: FuturesUnordered<Abortable<Answering>>,
+    in_flight: FuturesUnordered<Abortable<ResponseFuture>>,
     /// Abort handles of the calls in flight, by call id.
     cancels: BTreeMap<u64, AbortHandle>,
     /// Responses that await a delivery report. They count as lost if the connection closes.
@@ -199,14 +199,14 @@ struct Answers {
     left: bool,
 }
 
-impl Answers {
+impl ResponseStream {
     fn hear(&mut self, message: FromCaller) {
         match message.message {
             Some(from_caller::Message::Call(call)) => {
                 let id = call.id;
                 self.taken = id;
                 let node = self.node.clone();
-                let answering: Answering = Box::pin(async move {
+                let answering: ResponseFuture = Box::pin(async move {
                     let (outcome, delivery) = node.answer(call).await;
                     (Answer { id, outcome: Some(outcome), must_arrive: delivery.matters() }, delivery)
                 });
@@ -231,7 +231,7 @@ impl Answers {
     }
 }
 
-impl Stream for Answers {
+impl Stream for ResponseStream {
     type Item = Result<FromOwner, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
@@ -274,14 +274,14 @@ static NO_NAMESPACE: LazyLock<Arc<Namespace>> = LazyLock::new(|| {
 });
 
 /// The result of a call that did not fail.
-enum Done {
+enum CallSuccess {
     Answered(Bytes, Delivery),
     /// The call had no effect. Holds the owner, if known.
     NotTaken(Option<Arc<Member>>),
 }
 
 /// A received call that has not been routed yet.
-struct Asked {
+struct IncomingCall {
     number: u32,
     request: Bytes,
     caller: Caller,
@@ -306,11 +306,11 @@ impl Peers {
 
     async fn answer(&self, call: Call) -> (Outcome, Delivery) {
         let outcome = match self.carry_out(call).await {
-            Ok(Done::Answered(answer, delivery)) if answer.len() <= PAYLOAD_SIZE_MAX => {
+            Ok(CallSuccess::Answered(answer, delivery)) if answer.len() <= PAYLOAD_SIZE_MAX => {
                 return (Outcome::Done(answer), delivery);
             }
-            Ok(Done::Answered(answer, _lost)) => Outcome::Refused(refusal::to_wire(too_large(answer.len()))),
-            Ok(Done::NotTaken(owner)) => {
+            Ok(CallSuccess::Answered(answer, _lost)) => Outcome::Refused(refusal::to_wire(too_large(answer.len()))),
+            Ok(CallSuccess::NotTaken(owner)) => {
                 let owner = owner.map(|owner| owner.address.to_string()).unwrap_or_default();
                 Outcome::NotTaken(NotTaken { owner })
             }
@@ -319,19 +319,19 @@ impl Peers {
         (outcome, Delivery::untracked())
     }
 
-    async fn carry_out(&self, call: Call) -> ServiceResult<Done> {
+    async fn carry_out(&self, call: Call) -> ServiceResult<CallSuccess> {
         let Call { to, number, request, namespace_id, namespace_version, time_left, client_name, trace, .. } = call;
         // A starting node receives calls before it can handle them.
         let owners = self.0.owners.upgrade();
-        let Some(owners) = owners.as_deref().and_then(OnceLock::get) else { return Ok(Done::NotTaken(None)) };
+        let Some(owners) = owners.as_deref().and_then(OnceLock::get) else { return Ok(CallSuccess::NotTaken(None)) };
         let permit = self.0.permits.try_acquire().ok_or_else(too_many_calls)?;
         let namespace = owners.namespace(namespace_id, namespace_version).await?;
         let now = self.0.system.clock().now();
         let deadline = time_left.map(|left| now + Duration::from_nanos(left));
         let caller = Caller { namespace, deadline, client_name: client_name.into(), trace: Trace::from_wire(trace) };
         let codec = Codec { archetypes: Arc::clone(&owners.archetypes), archetype: Archetype::WORKFLOW, now };
-        let mut asked = Asked { number, request, caller, permit, codec };
-        let Owners { history, matching, .. } = owners;
+        let mut asked = IncomingCall { number, request, caller, permit, codec };
+        let LocalHandlers { history, matching, .. } = owners;
         match to {
             Some(To::Execution(execution)) => {
                 let address = address::execution(execution)?;
@@ -361,15 +361,17 @@ impl Peers {
                 let route = owners.changes.as_ref().map_or(Route::Nowhere, |changes| changes.owner(&name));
                 hand_over(route, asked, |call: NamespaceCall| call).await
             }
-            Some(To::Facts(_)) => Ok(Done::Answered((owners.facts)().encode_to_vec().into(), Delivery::untracked())),
+            Some(To::Facts(_)) => {
+                Ok(CallSuccess::Answered((owners.facts)().encode_to_vec().into(), Delivery::untracked()))
+            }
             // The namespace was refreshed above.
-            Some(To::NamespaceChanged(_)) => Ok(Done::Answered(Bytes::new(), Delivery::untracked())),
+            Some(To::NamespaceChanged(_)) => Ok(CallSuccess::Answered(Bytes::new(), Delivery::untracked())),
             None => Err(ServiceError::unimplemented("The call's target requires a later release")),
         }
     }
 }
 
-impl Owners {
+impl LocalHandlers {
     /// This node's snapshot of a namespace, reloaded if it is older than the caller's.
     async fn namespace(&self, id: String, version: i64) -> ServiceResult<Arc<Namespace>> {
         if id.is_empty() {
@@ -384,25 +386,25 @@ impl Owners {
 }
 
 /// Delivers a call to its local owner and waits for the response, or returns the remote owner.
-async fn hand_over<S, M>(route: Route<M>, asked: Asked, wrap: impl FnOnce(S) -> M) -> ServiceResult<Done>
+async fn hand_over<S, M>(route: Route<M>, asked: IncomingCall, wrap: impl FnOnce(S) -> M) -> ServiceResult<CallSuccess>
 where
     S: Calls,
     M: Send + 'static,
 {
     let owner = match route {
         Route::Here(owner) => owner,
-        Route::There(owner) => return Ok(Done::NotTaken(Some(owner))),
-        Route::Nowhere => return Ok(Done::NotTaken(None)),
+        Route::There(owner) => return Ok(CallSuccess::NotTaken(Some(owner))),
+        Route::Nowhere => return Ok(CallSuccess::NotTaken(None)),
     };
-    let Asked { number, request, caller, permit, codec } = asked;
+    let IncomingCall { number, request, caller, permit, codec } = asked;
     let (call, answer) = S::unpack(number, request, caller, Some(permit), codec)?;
     match owner.tell(wrap(call)) {
         Ok(()) => {
             let (answer, delivery) = answer.await;
-            answer.map(|answer| Done::Answered(answer, delivery))
+            answer.map(|answer| CallSuccess::Answered(answer, delivery))
         }
         // The owner is restarting or has just stopped. The calling node retries.
-        Err(_gone) => Ok(Done::NotTaken(None)),
+        Err(_gone) => Ok(CallSuccess::NotTaken(None)),
     }
 }
 

@@ -28,10 +28,10 @@ const BACKLOG_MAX: usize = 128;
 
 /// Nodes by address, and the links between them. Cheap to clone; clones share the network.
 #[derive(Clone, Default)]
-pub struct Network(Arc<Mutex<State>>, Arc<OnceLock<Watcher>>);
+pub struct Network(Arc<Mutex<NetworkState>>, Arc<OnceLock<TrafficObserver>>);
 
 /// Observes traffic: sender, receiver and outcome.
-type Watcher = Box<dyn Fn(&str, &str, Passage) + Send + Sync>;
+type TrafficObserver = Box<dyn Fn(&str, &str, Passage) + Send + Sync>;
 
 /// The outcome of traffic from one node to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub enum Passage {
 }
 
 #[derive(Default)]
-struct State {
+struct NetworkState {
     nodes: BTreeMap<Arc<str>, mpsc::Sender<Accepted>>,
     /// Keyed by sender and receiver. A link without an entry has no faults.
     links: BTreeMap<(Arc<str>, Arc<str>), SharedLink>,
@@ -76,7 +76,7 @@ impl Network {
         let address: Arc<str> = address.into();
         let (connections, incoming) = mpsc::channel(BACKLOG_MAX);
         lock(&self.0).nodes.insert(Arc::clone(&address), connections);
-        Arc::new(Node { network: self.clone(), address, incoming: Mutex::new(Some(incoming)) })
+        Arc::new(NetworkNode { network: self.clone(), address, incoming: Mutex::new(Some(incoming)) })
     }
 
     /// Reports all further traffic to `watcher`: sender, receiver and outcome. Only the first watcher is installed.
@@ -92,7 +92,7 @@ impl Network {
 
     /// Breaks every connection between two nodes. New ones can be made.
     pub fn cut(&self, a: &str, b: &str) {
-        self.pipes(a, b).iter().for_each(|pipe| pipe.end(End::Cut));
+        self.pipes(a, b).iter().for_each(|pipe| pipe.end(PipeEnd::Cut));
     }
 
     /// Starts or stops refusing new connections from `from` to `to`. Existing connections stay open.
@@ -125,7 +125,7 @@ impl Network {
         let of_node = |pipe: &Arc<Pipe>| *pipe.from == *address || *pipe.to == *address;
         let pipes: Vec<_> = state.pipes.iter().filter_map(Weak::upgrade).filter(of_node).collect();
         drop(state);
-        pipes.iter().for_each(|pipe| pipe.end(End::Cut));
+        pipes.iter().for_each(|pipe| pipe.end(PipeEnd::Cut));
     }
 
     fn change(&self, from: &str, to: &str, change: impl FnOnce(&mut Link)) {
@@ -155,14 +155,14 @@ impl Network {
     }
 }
 
-struct Node {
+struct NetworkNode {
     network: Network,
     address: Arc<str>,
     incoming: Mutex<Option<mpsc::Receiver<Accepted>>>,
 }
 
 #[async_trait]
-impl Transport for Node {
+impl Transport for NetworkNode {
     async fn connect(&self, address: &str) -> io::Result<Connection> {
         let to: Arc<str> = address.into();
         let link = *lock(&self.network.link(&self.address, &to));
@@ -208,21 +208,21 @@ struct Pipe {
     link: SharedLink,
     from: Arc<str>,
     to: Arc<str>,
-    state: Mutex<InFlight>,
+    state: Mutex<Chunk>,
 }
 
 #[derive(Default)]
-struct InFlight {
+struct Chunk {
     /// Each chunk with its arrival time.
     chunks: VecDeque<(Instant, Bytes)>,
     bytes: usize,
-    end: Option<End>,
+    end: Option<PipeEnd>,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum End {
+enum PipeEnd {
     /// One side closed it. Bytes in flight still arrive.
     Closed,
     /// It broke.
@@ -230,9 +230,9 @@ enum End {
 }
 
 impl Pipe {
-    fn end(&self, end: End) {
+    fn end(&self, end: PipeEnd) {
         let mut state = lock(&self.state);
-        if state.end != Some(End::Cut) {
+        if state.end != Some(PipeEnd::Cut) {
             state.end = Some(end);
         }
         drop(state);
@@ -257,8 +257,8 @@ struct Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        self.writes.end(End::Closed);
-        self.reads.end(End::Closed);
+        self.writes.end(PipeEnd::Closed);
+        self.reads.end(PipeEnd::Closed);
     }
 }
 
@@ -272,7 +272,7 @@ impl AsyncRead for Socket {
             let pipe = Arc::clone(&self.reads);
             let silent = lock(&pipe.link).silent;
             let mut state = lock(&pipe.state);
-            if state.end == Some(End::Cut) {
+            if state.end == Some(PipeEnd::Cut) {
                 return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
             }
             let arrives = state.chunks.front().map(|(at, _)| *at);
@@ -339,7 +339,7 @@ impl AsyncWrite for Socket {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.writes.end(End::Closed);
+        self.writes.end(PipeEnd::Closed);
         Poll::Ready(Ok(()))
     }
 }

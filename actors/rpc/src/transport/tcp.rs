@@ -68,11 +68,11 @@ impl Transport for Tcp {
 struct Listener {
     listener: tokio::net::TcpListener,
     tls: Option<Arc<ServerSide>>,
-    said: Said,
+    said: LastLogged,
 }
 
 /// When a failed handshake was last logged.
-type Said = Arc<Mutex<Option<Instant>>>;
+type LastLogged = Arc<Mutex<Option<Instant>>>;
 
 #[async_trait]
 impl Incoming for Listener {
@@ -102,7 +102,7 @@ async fn shake(
     tls: Arc<ServerSide>,
     stream: TcpStream,
     address: SocketAddr,
-    said: Said,
+    said: LastLogged,
 ) -> io::Result<perdure_tls::Stream> {
     tls.accept(stream).await.map(|secured| secured.io).map_err(|Refusal { reason, said_something, .. }| {
         let mut said = lock(&said);

@@ -143,7 +143,7 @@ pub trait Calls: Idempotency + Send + 'static {
         caller: Caller,
         permit: Option<Permit>,
         codec: Codec,
-    ) -> ServiceResult<(Self, Outcome)>;
+    ) -> ServiceResult<(Self, EncodedResponse)>;
 
     /// Visits every call's number, name and types.
     #[cfg(test)]
@@ -151,7 +151,7 @@ pub trait Calls: Idempotency + Send + 'static {
 }
 
 /// The future of an encoded response to another node, with the [`Delivery`] that acknowledges it.
-pub type Outcome = Pin<Box<dyn Future<Output = (ServiceResult<Bytes>, Delivery)> + Send>>;
+pub type EncodedResponse = Pin<Box<dyn Future<Output = (ServiceResult<Bytes>, Delivery)> + Send>>;
 
 /// A call encoded for another node.
 pub struct Packed<S> {
@@ -187,12 +187,12 @@ pub trait RemoteCaller<S>: Send {
     fn restore(self: Box<Self>, request: Bytes, caller: Caller, permit: Option<Permit>, codec: &Codec) -> Option<S>;
 }
 
-struct Typed<Q, R> {
+struct TypedCaller<Q, R> {
     reply: Reply<ServiceResult<R>>,
     request: PhantomData<fn(Q)>,
 }
 
-impl<S, Q, R> RemoteCaller<S> for Typed<Q, R>
+impl<S, Q, R> RemoteCaller<S> for TypedCaller<Q, R>
 where
     S: From<Ask<Q, R>>,
     Q: Wire,
@@ -241,7 +241,7 @@ where
             request: encoded.encode_to_vec().into(),
             caller,
             permit,
-            remote_caller: Box::new(Typed::<Q, R> { reply, request: PhantomData }),
+            remote_caller: Box::new(TypedCaller::<Q, R> { reply, request: PhantomData }),
         }),
         Err(error) => {
             reply.send(Err(error));
@@ -256,7 +256,7 @@ pub(crate) fn unpack<S, Q, R>(
     caller: Caller,
     permit: Option<Permit>,
     codec: Codec,
-) -> ServiceResult<(S, Outcome)>
+) -> ServiceResult<(S, EncodedResponse)>
 where
     S: From<Ask<Q, R>>,
     Q: Wire,
@@ -264,7 +264,7 @@ where
 {
     let request = read::<Q>(request, &codec)?;
     let (ask, answer) = Ask::<Q, R>::with_delivery(caller, request, permit);
-    let outcome: Outcome = Box::pin(async move {
+    let outcome: EncodedResponse = Box::pin(async move {
         let (answer, delivery) = answer.await;
         let encoded = answer.and_then(|answer| answer.into_wire(&codec));
         (encoded.map(|encoded| encoded.encode_to_vec().into()), delivery)

@@ -16,10 +16,10 @@ use perdure_proto::{
     peer::NodeFacts,
 };
 use perdure_rpc::{
-    Address, Addressed, Caller, GossipInlet, HistoryClient, HistoryDirectory, MatchingCall, MatchingClient,
-    MatchingDirectory, NamespaceSnapshots, NamespaceSource, PeerClient, Place, QueueName, Route, Views, ViewsSender,
-    WorkersCall,
-    peer::{Identity, Owners, Peers},
+    Address, Addressed, Assignment, Caller, GossipEvents, HistoryClient, HistoryDirectory, MatchingCall,
+    MatchingClient, MatchingDirectory, NamespaceSnapshots, NamespaceSource, PeerClient, QueueName, Route, Views,
+    ViewsSender, WorkersCall,
+    peer::{Identity, LocalHandlers, Peers},
     routes::{queue_place, shard_place, workers_place},
     transport::{Network, Transport},
 };
@@ -106,7 +106,7 @@ impl Node {
             peer_client: peer_client.clone(),
         });
         let namespaces = Arc::new(Namespaces::default());
-        peers.set_owners(Owners {
+        peers.set_owners(LocalHandlers {
             history: Some(Arc::clone(&directory) as _),
             matching: Some(Arc::clone(&directory) as _),
             namespaces: Arc::clone(&namespaces) as _,
@@ -137,7 +137,7 @@ impl Node {
 
     /// Returns true if a view of `members` assigns the task queue to this node.
     pub(crate) fn owns(&self, queue: &QueueName, members: &[&str]) -> bool {
-        queue_place(&view(&self.address, members), queue) == Place::Here
+        queue_place(&view(&self.address, members), queue) == Assignment::Here
     }
 
     /// How often connections to peers have broken.
@@ -214,10 +214,10 @@ struct Directory {
 }
 
 impl Directory {
-    fn route<M: Send + 'static>(place: Place, here: &Recipient<M>) -> Route<M> {
+    fn route<M: Send + 'static>(place: Assignment, here: &Recipient<M>) -> Route<M> {
         match place {
-            Place::Here => Route::Here(here.clone()),
-            elsewhere @ (Place::There(_) | Place::Nowhere) => PeerClient::elsewhere(elsewhere),
+            Assignment::Here => Route::Here(here.clone()),
+            elsewhere @ (Assignment::There(_) | Assignment::Nowhere) => PeerClient::elsewhere(elsewhere),
         }
     }
 }
@@ -258,7 +258,7 @@ pub(crate) struct Gossip {
     pub(crate) broken: Mutex<Vec<Arc<str>>>,
 }
 
-impl GossipInlet for Gossip {
+impl GossipEvents for Gossip {
     fn packet(&self, packet: Bytes) {
         self.packets.lock().unwrap().push(packet);
     }

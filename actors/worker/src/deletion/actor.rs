@@ -6,7 +6,7 @@ use perdure_kernel::{NamespaceId, ServiceResult, Timestamp, backoff};
 use perdure_rpc::namespaces::Deletion;
 use perdure_runtime::{Actor, Ctx, lock};
 
-use super::job::{Job, unreadable};
+use super::job::{DeletionJob, unreadable};
 use crate::service::Shared;
 
 /// Maximum concurrent namespace deletions. Others wait.
@@ -18,14 +18,14 @@ const RETRY_INITIAL: Duration = Duration::from_secs(1);
 /// Maximum backoff.
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
-pub(crate) enum Msg {
+pub(crate) enum DeletionMsg {
     /// Check for new deletions.
     Look,
     /// A deletion finished or failed. `None` means that another node has taken it over.
     Ended { id: NamespaceId, result: ServiceResult<Option<()>> },
 }
 
-struct Entry {
+struct DeletionEntry {
     deletion: Deletion,
     running: bool,
     failures: i32,
@@ -36,7 +36,7 @@ struct Entry {
 /// The deletion actor. Each node has one.
 pub(crate) struct Deletions {
     shared: Arc<Shared>,
-    entries: BTreeMap<NamespaceId, Entry>,
+    entries: BTreeMap<NamespaceId, DeletionEntry>,
 }
 
 impl Deletions {
@@ -56,7 +56,7 @@ impl Deletions {
         });
         for deletion in deletions {
             let id = deletion.id.clone();
-            let entry = Entry { deletion, running: false, failures: 0, at: Timestamp::EPOCH };
+            let entry = DeletionEntry { deletion, running: false, failures: 0, at: Timestamp::EPOCH };
             self.entries.entry(id.clone()).or_insert(entry);
             self.shared.progress(&id);
         }
@@ -76,13 +76,13 @@ impl Deletions {
             running += 1;
             entry.running = true;
             let progress = self.shared.progress(id);
-            let job = Job { shared: Arc::clone(&self.shared), deletion: entry.deletion.clone(), progress };
+            let job = DeletionJob { shared: Arc::clone(&self.shared), deletion: entry.deletion.clone(), progress };
             let (shared, id) = (Arc::clone(&self.shared), id.clone());
             let run = async move {
                 let name = format!("deletion of {}", job.deletion.id);
                 shared.once(&name, job.run()).await.map_err(unreadable)?.transpose()
             };
-            ctx.spawn_io(run, move |result| Msg::Ended { id, result });
+            ctx.spawn_io(run, move |result| DeletionMsg::Ended { id, result });
         }
     }
 
@@ -115,7 +115,7 @@ impl Deletions {
 }
 
 impl Actor for Deletions {
-    type Msg = Msg;
+    type Msg = DeletionMsg;
     const KIND: &'static str = "namespace_deletions";
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
@@ -123,10 +123,10 @@ impl Actor for Deletions {
         self.begin(ctx);
     }
 
-    fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
+    fn handle(&mut self, msg: DeletionMsg, ctx: &mut Ctx<Self>) {
         match msg {
-            Msg::Look => self.look(),
-            Msg::Ended { id, result } => self.ended(id, result, ctx.now()),
+            DeletionMsg::Look => self.look(),
+            DeletionMsg::Ended { id, result } => self.ended(id, result, ctx.now()),
         }
         self.begin(ctx);
     }

@@ -18,7 +18,7 @@ use perdure_rpc::{
 use perdure_runtime::lock;
 use perdure_visibility::Query;
 
-use crate::{pace::Pace, service::Shared, walk::Walk};
+use crate::{pace::RateLimiter, service::Shared, walk::ExecutionCursor};
 
 /// Maximum removal requests in flight.
 const IN_FLIGHT: usize = 64;
@@ -33,13 +33,13 @@ const SETTLE_MAX: Duration = Duration::from_secs(2);
 const ROWS_PAGE: usize = 500;
 
 /// A deletion in progress.
-pub(super) struct Job {
+pub(super) struct DeletionJob {
     pub(super) shared: Arc<Shared>,
     pub(super) deletion: Deletion,
     pub(super) progress: Arc<Mutex<DeletionProgress>>,
 }
 
-impl Job {
+impl DeletionJob {
     /// Runs all steps. If one fails, the whole job is retried later.
     pub(super) async fn run(&self) -> ServiceResult<()> {
         loop {
@@ -68,7 +68,7 @@ impl Job {
     async fn executions(&self) -> ServiceResult<()> {
         self.enter(DeletionStage::Executions);
         let settings = (self.shared.settings)();
-        let mut pace = Pace::new(settings.deletion_rate);
+        let mut pace = RateLimiter::new(settings.deletion_rate);
         for shard in self.shared.history.shard_map().shards() {
             self.executions_of(shard, settings.deletion_page.max(1), &mut pace).await?;
         }
@@ -77,11 +77,11 @@ impl Job {
 
     /// Deletes a shard's executions. Each round lists from the beginning: a run whose removal was requested is either
     /// gone or found again.
-    async fn executions_of(&self, shard: ShardId, page: usize, pace: &mut Pace) -> ServiceResult<()> {
+    async fn executions_of(&self, shard: ShardId, page: usize, pace: &mut RateLimiter) -> ServiceResult<()> {
         let mut asked: BTreeSet<ExecutionKey> = BTreeSet::new();
         let mut settle = SETTLE_MIN;
         loop {
-            let mut walk = Walk::new(shard, Some(&self.deletion.id));
+            let mut walk = ExecutionCursor::new(shard, Some(&self.deletion.id));
             let found = walk.next(&self.shared.store, page).await.map_err(unreadable)?;
             let left: BTreeSet<ExecutionKey> = found.into_iter().collect();
             let gone = asked.difference(&left).count();
@@ -165,7 +165,7 @@ impl Job {
 
     async fn is_empty(&self) -> ServiceResult<bool> {
         for shard in self.shared.history.shard_map().shards() {
-            let mut walk = Walk::new(shard, Some(&self.deletion.id));
+            let mut walk = ExecutionCursor::new(shard, Some(&self.deletion.id));
             if !walk.next(&self.shared.store, 1).await.map_err(unreadable)?.is_empty() {
                 return Ok(false);
             }

@@ -8,4 +8,4 @@
 mod actor;
 mod job;
 
-pub(crate) use actor::{Deletions, Msg};
+pub(crate) use actor::{DeletionMsg, Deletions};

@@ -12,7 +12,7 @@ use perdure_persistence::StoreResult;
 use perdure_proto::api::enums::{ResourceExhaustedCause, ResourceExhaustedScope};
 use perdure_rpc::{
     Caller,
-    jobs::{CheckScope, CheckSummary, Finding, FindingSink, Outcome},
+    jobs::{CheckScope, CheckSummary, Finding, FindingSink, RepairOutcome},
     maintenance::RepairRun,
 };
 use perdure_runtime::{Actor, ActorSystem, Ctx, Reply, lock};
@@ -29,7 +29,7 @@ const JITTER: f64 = 0.2;
 /// The job name that assigns periodic checks to one node.
 const JOB: &str = "scavenger";
 
-pub(crate) enum Msg {
+pub(crate) enum ScavengerMsg {
     /// Check now.
     Check { scope: CheckScope, sink: Box<dyn FindingSink>, answer: Reply<ServiceResult<CheckSummary>> },
     /// A check has ended. A caller may be waiting for it. `None` means that another node runs the check.
@@ -66,14 +66,14 @@ impl Scavenger {
             repairer: Some(Arc::new(ByShard(Arc::clone(shared)))),
             scope,
         };
-        let sink = Box::new(Reporting { system: ctx.system().clone(), sink });
+        let sink = Box::new(ViolationReporter { system: ctx.system().clone(), sink });
         let (shared, asked_for) = (Arc::clone(shared), answer.is_some());
         let run = async move {
             let work = check.run(sink);
             // A requested check skips the lease, so that it does not wait for a periodic one.
             if asked_for { work.await.map(Some) } else { shared.once(JOB, work).await?.transpose() }
         };
-        ctx.spawn_io(run, move |result| Msg::Ended { result, answer });
+        ctx.spawn_io(run, move |result| ScavengerMsg::Ended { result, answer });
     }
 
     fn ended(&mut self, result: StoreResult<Option<CheckSummary>>, answer: Option<Reply<ServiceResult<CheckSummary>>>) {
@@ -110,22 +110,22 @@ impl Scavenger {
 }
 
 impl Actor for Scavenger {
-    type Msg = Msg;
+    type Msg = ScavengerMsg;
     const KIND: &'static str = "scavenger";
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
         self.arm(ctx);
     }
 
-    fn handle(&mut self, msg: Msg, ctx: &mut Ctx<Self>) {
+    fn handle(&mut self, msg: ScavengerMsg, ctx: &mut Ctx<Self>) {
         match msg {
-            Msg::Check { answer, .. } if self.running => answer.send(Err(ServiceError::exhausted(
+            ScavengerMsg::Check { answer, .. } if self.running => answer.send(Err(ServiceError::exhausted(
                 ResourceExhaustedCause::ConcurrentLimit,
                 ResourceExhaustedScope::System,
                 "a check is already running; try again when it has ended",
             ))),
-            Msg::Check { scope, sink, answer } => self.check(scope, sink, Some(answer), ctx),
-            Msg::Ended { result, answer } => self.ended(result, answer),
+            ScavengerMsg::Check { scope, sink, answer } => self.check(scope, sink, Some(answer), ctx),
+            ScavengerMsg::Ended { result, answer } => self.ended(result, answer),
         }
     }
 
@@ -147,15 +147,15 @@ impl Actor for Scavenger {
 }
 
 /// Reports unrepaired findings as invariant violations, for requested and periodic checks alike.
-struct Reporting {
+struct ViolationReporter {
     system: ActorSystem,
     sink: Box<dyn FindingSink>,
 }
 
 #[async_trait]
-impl FindingSink for Reporting {
+impl FindingSink for ViolationReporter {
     async fn found(&mut self, finding: Finding) {
-        if finding.outcome != Outcome::Repaired {
+        if finding.outcome != RepairOutcome::Repaired {
             let about = finding.run.as_ref().map(|run| run.business.business_id.to_string());
             self.system.report_violation(InvariantViolation {
                 invariant: Invariant::StoredStateAgrees,

@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use perdure_execution::archetype::Registry;
 use perdure_kernel::{Clock, ExecutionKey, ServiceResult, ShardMap};
 use perdure_persistence::{SharedStore, StoreResult};
-use perdure_rpc::jobs::{CheckScope, CheckSummary, Finding, FindingSink, Outcome};
+use perdure_rpc::jobs::{CheckScope, CheckSummary, Finding, FindingSink, RepairOutcome};
 
-use crate::pace::Pace;
+use crate::pace::RateLimiter;
 
 /// Runs and rows per read.
 pub(super) const PAGE: usize = 200;
@@ -45,19 +45,19 @@ impl std::fmt::Debug for Check {
 }
 
 /// A check's results so far.
-pub(super) struct Tally {
+pub(super) struct CheckTally {
     pub(super) summary: CheckSummary,
     sink: Box<dyn FindingSink>,
 }
 
-impl Tally {
+impl CheckTally {
     pub(super) fn new(sink: Box<dyn FindingSink>) -> Self {
         Self { summary: CheckSummary::default(), sink }
     }
 
     pub(super) async fn add(&mut self, finding: Finding) {
         self.summary.findings += 1;
-        if finding.outcome == Outcome::Repaired {
+        if finding.outcome == RepairOutcome::Repaired {
             self.summary.repaired += 1;
         }
         metrics::counter!("scavenger_validation_failures", "failure" => finding.problem).increment(1);
@@ -73,8 +73,8 @@ impl Check {
     /// The store fails. Earlier findings have already been sent.
     pub async fn run(&self, sink: Box<dyn FindingSink>) -> StoreResult<CheckSummary> {
         let began = self.clock.now();
-        let mut tally = Tally::new(sink);
-        let mut pace = Pace::new(self.scope.rate.unwrap_or(0));
+        let mut tally = CheckTally::new(sink);
+        let mut pace = RateLimiter::new(self.scope.rate.unwrap_or(0));
         self.runs(&mut tally, &mut pace).await?;
         if self.lists {
             self.rows(&mut tally, &mut pace).await?;

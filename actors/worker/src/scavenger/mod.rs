@@ -10,4 +10,4 @@ mod visibility;
 pub use check::{Check, Repairer};
 pub use visibility::VisibilityCheck;
 
-pub(crate) use actor::{Msg, Scavenger};
+pub(crate) use actor::{Scavenger, ScavengerMsg};

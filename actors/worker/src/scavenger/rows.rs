@@ -2,14 +2,14 @@
 
 use perdure_kernel::ExecutionKey;
 use perdure_persistence::StoreResult;
-use perdure_rpc::jobs::{Finding, Outcome};
+use perdure_rpc::jobs::{Finding, RepairOutcome};
 
-use super::check::{Check, PAGE, Tally};
-use crate::pace::Pace;
+use super::check::{Check, CheckTally, PAGE};
+use crate::pace::RateLimiter;
 
 impl Check {
     /// Checks that every visibility record belongs to a run.
-    pub(super) async fn rows(&self, tally: &mut Tally, pace: &mut Pace) -> StoreResult<()> {
+    pub(super) async fn rows(&self, tally: &mut CheckTally, pace: &mut RateLimiter) -> StoreResult<()> {
         let mut after: Option<ExecutionKey> = None;
         loop {
             let rows = self.store.scan_visibility(after.as_ref(), PAGE).await?;
@@ -31,18 +31,18 @@ impl Check {
         }
     }
 
-    async fn row_without_run(&self, key: ExecutionKey, tally: &mut Tally) -> StoreResult<()> {
+    async fn row_without_run(&self, key: ExecutionKey, tally: &mut CheckTally) -> StoreResult<()> {
         // One commit deletes both the run and its record, so a record that was read before that commit is gone now.
         if self.store.load_visibility(std::slice::from_ref(&key)).await?.pop().flatten().is_none() {
             return Ok(());
         }
         let outcome = if self.scope.repair {
             match self.store.remove_visibility(std::slice::from_ref(&key)).await {
-                Ok(()) => Outcome::Repaired,
-                Err(error) => Outcome::Failed(error.message),
+                Ok(()) => RepairOutcome::Repaired,
+                Err(error) => RepairOutcome::Failed(error.message),
             }
         } else {
-            Outcome::Left
+            RepairOutcome::Left
         };
         let text = "it has a visibility record, but does not exist".to_owned();
         tally.add(Finding { run: Some(key), problem: "row_without_run", text, outcome }).await;
@@ -50,9 +50,9 @@ impl Check {
     }
 
     /// Has the store check for its own orphaned data.
-    pub(super) async fn remains(&self, tally: &mut Tally) -> StoreResult<()> {
+    pub(super) async fn remains(&self, tally: &mut CheckTally) -> StoreResult<()> {
         for remains in self.store.verify(self.scope.repair).await? {
-            let outcome = if remains.removed { Outcome::Repaired } else { Outcome::Left };
+            let outcome = if remains.removed { RepairOutcome::Repaired } else { RepairOutcome::Left };
             tally.add(Finding { run: None, problem: remains.problem, text: remains.text, outcome }).await;
         }
         Ok(())

@@ -1,18 +1,18 @@
 //! Checks each run's stored data against its record.
 
-use perdure_execution::audit::{Found, Problem};
+use perdure_execution::audit::{Inconsistency, StoredFacts};
 use perdure_kernel::{ExecutionKey, ShardId, Timestamp};
 use perdure_persistence::{
     StoreResult,
     shard::{Direction, StoredExecution},
 };
-use perdure_rpc::jobs::{Finding, Outcome};
+use perdure_rpc::jobs::{Finding, RepairOutcome};
 
 use super::{
-    check::{Check, PAGE, Tally},
+    check::{Check, CheckTally, PAGE},
     tasks::TaskSearch,
 };
-use crate::{expected::expected, pace::Pace, walk::Walk};
+use crate::{expected::expected, pace::RateLimiter, walk::ExecutionCursor};
 
 /// Maximum attempts to check a run that keeps changing.
 const LOOKS_MAX: usize = 5;
@@ -27,14 +27,14 @@ enum RunCheck {
     /// The run changed during every attempt.
     Unsettled,
     /// The run is inconsistent.
-    Wrong(Vec<Problem>),
+    Wrong(Vec<Inconsistency>),
 }
 
 impl Check {
-    pub(super) async fn runs(&self, tally: &mut Tally, pace: &mut Pace) -> StoreResult<()> {
+    pub(super) async fn runs(&self, tally: &mut CheckTally, pace: &mut RateLimiter) -> StoreResult<()> {
         let mut tasks = TaskSearch::default();
         for shard in self.shard_map.shards() {
-            let mut walk = Walk::new(shard, self.scope.namespace.as_ref());
+            let mut walk = ExecutionCursor::new(shard, self.scope.namespace.as_ref());
             loop {
                 let keys = walk.next(&self.store, PAGE).await?;
                 if keys.is_empty() {
@@ -55,7 +55,7 @@ impl Check {
         shard: ShardId,
         key: &ExecutionKey,
         tasks: &mut TaskSearch,
-        tally: &mut Tally,
+        tally: &mut CheckTally,
     ) -> StoreResult<()> {
         tally.summary.runs += 1;
         metrics::counter!("scavenger_validation_requests").increment(1);
@@ -68,7 +68,7 @@ impl Check {
             }
             RunCheck::Wrong(problems) => problems,
         };
-        let repairable = problems.iter().any(Problem::is_repairable);
+        let repairable = problems.iter().any(Inconsistency::is_repairable);
         let repaired = match &self.repairer {
             Some(repairer) if self.scope.repair && repairable => Some(self.repair(shard, key, repairer.as_ref()).await),
             Some(_) | None => None,
@@ -76,10 +76,10 @@ impl Check {
         for problem in problems {
             let outcome = match &repaired {
                 Some(result) if problem.is_repairable() => match result {
-                    Ok(()) => Outcome::Repaired,
-                    Err(why) => Outcome::Failed(why.clone()),
+                    Ok(()) => RepairOutcome::Repaired,
+                    Err(why) => RepairOutcome::Failed(why.clone()),
                 },
-                Some(_) | None => Outcome::Left,
+                Some(_) | None => RepairOutcome::Left,
             };
             tally
                 .add(Finding { run: Some(key.clone()), problem: problem.name(), text: problem.to_string(), outcome })
@@ -93,7 +93,7 @@ impl Check {
         repairer.repair(key).await.map_err(|error| error.message.to_string())?;
         match self.look(shard, key, None).await {
             Ok(RunCheck::Well | RunCheck::Unsettled) => Ok(()),
-            Ok(RunCheck::Wrong(problems)) if !problems.iter().any(Problem::is_repairable) => Ok(()),
+            Ok(RunCheck::Wrong(problems)) if !problems.iter().any(Inconsistency::is_repairable) => Ok(()),
             Ok(RunCheck::Wrong(_)) => Err("the problem remains after its shard rewrote it".to_owned()),
             Err(error) => Err(error.message),
         }
@@ -124,7 +124,12 @@ impl Check {
         Ok(RunCheck::Unsettled)
     }
 
-    async fn compare(&self, shard: ShardId, key: &ExecutionKey, stored: StoredExecution) -> StoreResult<Vec<Problem>> {
+    async fn compare(
+        &self,
+        shard: ShardId,
+        key: &ExecutionKey,
+        stored: StoredExecution,
+    ) -> StoreResult<Vec<Inconsistency>> {
         let mut expected = match expected(&self.store, &self.archetypes, key, stored).await? {
             Ok(expected) => expected,
             Err(problem) => return Ok(vec![problem]),
@@ -144,7 +149,7 @@ impl Check {
             None => false,
         };
         let found =
-            Found { current: self.store.current_run(shard, &key.business).await?, history, shown, wake_is_there };
+            StoredFacts { current: self.store.current_run(shard, &key.business).await?, history, shown, wake_is_there };
         Ok(expected.compare(&found, &key.run_id, self.clock.time_of_day()))
     }
 

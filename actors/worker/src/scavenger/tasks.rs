@@ -20,11 +20,11 @@ use perdure_proto::{
     api::enums::TaskQueueType,
     records::{self, immediate_task::Task},
 };
-use perdure_rpc::jobs::{Finding, Outcome};
+use perdure_rpc::jobs::{Finding, RepairOutcome};
 use prost::Message;
 
-use super::check::{Check, PAGE, Tally};
-use crate::pace::Pace;
+use super::check::{Check, CheckTally, PAGE};
+use crate::pace::RateLimiter;
 
 /// Maximum stored tasks that a check keeps in memory, at about 16 bytes each. With more, the search for missing tasks
 /// is skipped.
@@ -43,10 +43,10 @@ pub(super) struct TaskSearch {
     /// The last scan; `None` before the first.
     stored: Option<HashSet<u64>>,
     too_many: bool,
-    suspects: Vec<Suspect>,
+    suspects: Vec<SuspectTask>,
 }
 
-struct Suspect {
+struct SuspectTask {
     shard: ShardId,
     key: ExecutionKey,
     version: i64,
@@ -105,7 +105,7 @@ impl Check {
         });
         let tasks: Vec<u64> = ids.map(|id| search.hash(&key.run_id, id)).collect();
         if search.lacks_any(&tasks) {
-            search.suspects.push(Suspect { shard, key: key.clone(), version: run.version, tasks });
+            search.suspects.push(SuspectTask { shard, key: key.clone(), version: run.version, tasks });
         }
     }
 
@@ -114,8 +114,8 @@ impl Check {
         &self,
         search: &mut TaskSearch,
         is_last: bool,
-        tally: &mut Tally,
-        pace: &mut Pace,
+        tally: &mut CheckTally,
+        pace: &mut RateLimiter,
     ) -> StoreResult<()> {
         if search.suspects.is_empty() || (!is_last && search.suspects.len() < SUSPECTS_MAX) {
             return Ok(());
@@ -124,16 +124,16 @@ impl Check {
         if search.too_many {
             tracing::warn!(limit = TASKS_MAX, "too many tasks are stored; the check does not look for missing ones");
         }
-        for Suspect { shard, key, version, tasks } in std::mem::take(&mut search.suspects) {
+        for SuspectTask { shard, key, version, tasks } in std::mem::take(&mut search.suspects) {
             if search.lacks_any(&tasks)
                 && self.store.load_execution(shard, &key).await?.is_some_and(|run| run.version == version)
             {
                 let outcome = match self.repairer.as_ref().filter(|_| self.scope.repair) {
-                    Some(repairer) => repairer
-                        .repair(&key)
-                        .await
-                        .map_or_else(|error| Outcome::Failed(error.message.to_string()), |()| Outcome::Repaired),
-                    None => Outcome::Left,
+                    Some(repairer) => repairer.repair(&key).await.map_or_else(
+                        |error| RepairOutcome::Failed(error.message.to_string()),
+                        |()| RepairOutcome::Repaired,
+                    ),
+                    None => RepairOutcome::Left,
                 };
                 let text = "it waits for a worker, but its task is in no queue".to_owned();
                 tally.add(Finding { run: Some(key), problem: "task_missing", text, outcome }).await;
@@ -143,7 +143,7 @@ impl Check {
     }
 
     /// Tasks move from shards to backlogs and never back, so shards are read first.
-    async fn scan_tasks(&self, search: &mut TaskSearch, pace: &mut Pace) -> StoreResult<()> {
+    async fn scan_tasks(&self, search: &mut TaskSearch, pace: &mut RateLimiter) -> StoreResult<()> {
         search.stored = Some(HashSet::new());
         for shard in self.shard_map.shards() {
             self.scan_shard(search, shard, pace).await?;
@@ -163,7 +163,7 @@ impl Check {
         }
     }
 
-    async fn scan_shard(&self, search: &mut TaskSearch, shard: ShardId, pace: &mut Pace) -> StoreResult<()> {
+    async fn scan_shard(&self, search: &mut TaskSearch, shard: ShardId, pace: &mut RateLimiter) -> StoreResult<()> {
         let mut from = 0;
         while !search.too_many {
             pace.step().await;
@@ -185,7 +185,7 @@ impl Check {
         Ok(())
     }
 
-    async fn scan_backlog(&self, search: &mut TaskSearch, queue: &QueueKey, pace: &mut Pace) -> StoreResult<()> {
+    async fn scan_backlog(&self, search: &mut TaskSearch, queue: &QueueKey, pace: &mut RateLimiter) -> StoreResult<()> {
         let is_workflow = queue.task_type == i32::from(TaskQueueType::Workflow);
         for level in 0..LEVELS {
             let mut after = TaskPosition::start_of(level);

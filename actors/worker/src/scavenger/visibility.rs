@@ -7,14 +7,14 @@ use std::{mem, sync::Arc, time::Duration};
 
 use perdure_execution::{
     archetype::Registry,
-    audit::{Found, Problem},
+    audit::{Inconsistency, StoredFacts},
 };
 use perdure_kernel::{ExecutionKey, ShardMap, Timestamp};
 use perdure_persistence::{MaintenanceStore, SharedStore, StoreResult};
-use perdure_rpc::jobs::{CheckSummary, Finding, FindingSink, Outcome};
+use perdure_rpc::jobs::{CheckSummary, Finding, FindingSink, RepairOutcome};
 
-use super::check::{PAGE, Tally};
-use crate::{expected::expected, pace::Pace, walk::Walk};
+use super::check::{CheckTally, PAGE};
+use crate::{expected::expected, pace::RateLimiter, walk::ExecutionCursor};
 
 /// How long a run's change may take to reach the visibility store.
 const LATE: Duration = Duration::from_secs(3);
@@ -46,16 +46,16 @@ impl std::fmt::Debug for VisibilityCheck {
 }
 
 /// A run whose visibility record differed, and the run's version at that time.
-type Suspect = (ExecutionKey, Option<i64>);
+type SuspectRecord = (ExecutionKey, Option<i64>);
 
 /// The result of checking a run.
 struct RecordCheck {
     /// The run's record version; `None` if the run does not exist.
     version: Option<i64>,
-    wrong: Option<Wrong>,
+    wrong: Option<Mismatch>,
 }
 
-struct Wrong {
+struct Mismatch {
     problem: &'static str,
     text: String,
 }
@@ -67,11 +67,11 @@ impl VisibilityCheck {
     ///
     /// One of the stores fails. Earlier findings have already been sent.
     pub async fn run(&self, sink: Box<dyn FindingSink>) -> StoreResult<CheckSummary> {
-        let mut tally = Tally::new(sink);
-        let mut pace = Pace::new(self.rate);
+        let mut tally = CheckTally::new(sink);
+        let mut pace = RateLimiter::new(self.rate);
         let mut suspects = Vec::new();
         for shard in self.shard_map.shards() {
-            let mut walk = Walk::new(shard, None);
+            let mut walk = ExecutionCursor::new(shard, None);
             loop {
                 let keys = walk.next(&self.store, PAGE).await?;
                 if keys.is_empty() {
@@ -98,7 +98,7 @@ impl VisibilityCheck {
         self.settle(&mut suspects, &mut tally).await?;
         for remains in self.lists.verify(false).await? {
             tally
-                .add(Finding { run: None, problem: remains.problem, text: remains.text, outcome: Outcome::Left })
+                .add(Finding { run: None, problem: remains.problem, text: remains.text, outcome: RepairOutcome::Left })
                 .await;
         }
         Ok(tally.summary)
@@ -107,9 +107,9 @@ impl VisibilityCheck {
     async fn look_at(
         &self,
         keys: Vec<ExecutionKey>,
-        suspects: &mut Vec<Suspect>,
-        pace: &mut Pace,
-        tally: &mut Tally,
+        suspects: &mut Vec<SuspectRecord>,
+        pace: &mut RateLimiter,
+        tally: &mut CheckTally,
     ) -> StoreResult<()> {
         let rows = self.lists.load_visibility(&keys).await?;
         for (key, row) in keys.into_iter().zip(rows) {
@@ -123,7 +123,7 @@ impl VisibilityCheck {
     }
 
     /// Checks the suspects again until each is consistent or has stopped changing.
-    async fn settle(&self, suspects: &mut Vec<Suspect>, tally: &mut Tally) -> StoreResult<()> {
+    async fn settle(&self, suspects: &mut Vec<SuspectRecord>, tally: &mut CheckTally) -> StoreResult<()> {
         let mut left = mem::take(suspects);
         for _ in 0..LOOKS_MAX {
             if left.is_empty() {
@@ -132,12 +132,12 @@ impl VisibilityCheck {
             tokio::time::sleep(LATE).await;
             for (key, before) in mem::take(&mut left) {
                 let row = self.lists.load_visibility(std::slice::from_ref(&key)).await?.pop().flatten();
-                let RecordCheck { version, wrong: Some(Wrong { problem, text }) } = self.compare(&key, row).await?
+                let RecordCheck { version, wrong: Some(Mismatch { problem, text }) } = self.compare(&key, row).await?
                 else {
                     continue;
                 };
                 if version == before {
-                    tally.add(Finding { run: Some(key), problem, text, outcome: Outcome::Left }).await;
+                    tally.add(Finding { run: Some(key), problem, text, outcome: RepairOutcome::Left }).await;
                 } else {
                     left.push((key, version));
                 }
@@ -154,28 +154,28 @@ impl VisibilityCheck {
         shown: Option<perdure_kernel::VisibilityRecord>,
     ) -> StoreResult<RecordCheck> {
         let Some(run) = self.store.load_execution(self.shard_map.shard_of(&key.business), key).await? else {
-            let wrong = shown.map(|_| Wrong {
+            let wrong = shown.map(|_| Mismatch {
                 problem: "row_without_run",
                 text: "it has a visibility record, but does not exist".to_owned(),
             });
             return Ok(RecordCheck { version: None, wrong });
         };
         let version = Some(run.version);
-        let found = Found { current: None, history: None, shown, wake_is_there: true };
+        let found = StoredFacts { current: None, history: None, shown, wake_is_there: true };
         // An unreadable run is a problem of the main database, not of visibility.
         let problems = expected(&self.store, &self.archetypes, key, run)
             .await?
             .map_or_else(|_| Vec::new(), |expected| expected.compare(&found, &key.run_id, Timestamp::EPOCH));
         let of_lists = problems.into_iter().find(|problem| match problem {
-            Problem::NotShown | Problem::ShownWrongly { .. } | Problem::ShownInVain => true,
-            Problem::Unreadable(_)
-            | Problem::UnknownArchetype(_)
-            | Problem::NotCurrent { .. }
-            | Problem::HistoryBroken { .. }
-            | Problem::HistoryEnd { .. }
-            | Problem::NotWoken => false,
+            Inconsistency::NotShown | Inconsistency::ShownWrongly { .. } | Inconsistency::ShownInVain => true,
+            Inconsistency::Unreadable(_)
+            | Inconsistency::UnknownArchetype(_)
+            | Inconsistency::NotCurrent { .. }
+            | Inconsistency::HistoryBroken { .. }
+            | Inconsistency::HistoryEnd { .. }
+            | Inconsistency::NotWoken => false,
         });
-        let wrong = of_lists.map(|problem| Wrong { problem: problem.name(), text: problem.to_string() });
+        let wrong = of_lists.map(|problem| Mismatch { problem: problem.name(), text: problem.to_string() });
         Ok(RecordCheck { version, wrong })
     }
 }

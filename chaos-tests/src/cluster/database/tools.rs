@@ -4,7 +4,7 @@ use std::{ffi::OsStr, fs, io, path::PathBuf};
 
 use tokio::time::timeout;
 
-use super::{Database, NAME, PATIENCE, PORT, Plan, ToDatabase, USER, run};
+use super::{NAME, PATIENCE, PORT, Plan, TestDatabase, ToDatabase, USER, run};
 
 /// The programs that the faults of a plan run.
 pub(super) fn programs_for(plan: &Plan) -> Vec<&'static str> {
@@ -21,7 +21,7 @@ pub(super) fn programs_for(plan: &Plan) -> Vec<&'static str> {
     programs
 }
 
-impl Database {
+impl TestDatabase {
     /// Makes a replica that has every commit from before this call, and receives none after it.
     pub(in crate::cluster) async fn make_replica(&self) -> Result<(), String> {
         self.tool("pg_basebackup", &["--checkpoint=fast", "--no-sync", "--pgdata"], self.replica()).await

@@ -37,9 +37,9 @@ fn a_plan_is_read() {
         at: seconds(10),
         every: Some(seconds(20)),
         lasts: seconds(2),
-        what: What::Node(ToNode::Kill, Target::One(2)),
+        what: FaultAction::Node(ToNode::Kill, Target::One(2)),
     };
-    let delay = What::Network(ToNetwork::Delay(Duration::from_millis(100)), Target::One(3), From::One(1));
+    let delay = FaultAction::Network(ToNetwork::Delay(Duration::from_millis(100)), Target::One(3), From::One(1));
     let delay = Fault { at: Duration::ZERO, every: None, lasts: seconds(10), what: delay };
     assert_eq!((plan.name.as_str(), plan.nodes, plan.lasts), ("Two faults", 4, seconds(90)));
     assert_eq!((plan.workflows, plan.workers), (100, 4));
@@ -66,9 +66,9 @@ fn a_fault_brings_the_pooler_or_the_host_that_it_needs() {
 #[test]
 fn clocks_are_set_either_way() {
     let by = Duration::from_secs(5);
-    for (text, shift) in [("5s", Shift::Ahead(by)), ("+5s", Shift::Ahead(by)), ("-5", Shift::Behind(by))] {
+    for (text, shift) in [("5s", ClockSkew::Ahead(by)), ("+5s", ClockSkew::Ahead(by)), ("-5", ClockSkew::Behind(by))] {
         let plan = Plan::read(&format!("faults: [{{do: set-clock, by: {text}}}]\n")).unwrap();
-        assert_eq!(plan.faults[0].what, What::Node(ToNode::SetClock(shift), Target::Any));
+        assert_eq!(plan.faults[0].what, FaultAction::Node(ToNode::SetClock(shift), Target::Any));
     }
 }
 

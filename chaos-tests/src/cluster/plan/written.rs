@@ -13,62 +13,63 @@ use serde::{
 use serde_saphyr::Spanned;
 
 use super::{
-    DELAY_MAX, EVERY_MIN, FAULT_LASTS_MAX, FAULTS_MAX, Fault, From, Hosts, Kept, LASTS_MAX, NODES_MAX, Plan, SHIFT_MAX,
-    STARTS_A_SECOND_MAX, STARTS_MAX, Shift, Target, ToDatabase, ToNetwork, ToNode, WORKERS_MAX, What,
+    ClockSkew, DELAY_MAX, DatabaseKind, EVERY_MIN, FAULT_LASTS_MAX, FAULTS_MAX, Fault, FaultAction, From, Hosts,
+    LASTS_MAX, NODES_MAX, Plan, SHIFT_MAX, STARTS_A_SECOND_MAX, STARTS_MAX, Target, ToDatabase, ToNetwork, ToNode,
+    WORKERS_MAX,
 };
 
-/// The keys of [`Written`].
+/// The keys of [`RawPlan`].
 const PLAN_KEYS: [&str; 9] =
     ["name", "nodes", "hosts", "database", "lasts", "workflows", "activities", "workers", "faults"];
 
-/// The keys of [`WrittenFault`].
+/// The keys of [`RawFault`].
 const FAULT_KEYS: [&str; 10] = ["do", "at", "every", "lasts", "on", "from", "by", "percent", "run", "undo"];
 
 /// A plan before validation.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Written {
+pub(super) struct RawPlan {
     name: Option<String>,
-    nodes: Option<Spanned<Word>>,
-    hosts: Option<Spanned<Word>>,
-    database: Option<Spanned<Word>>,
-    lasts: Option<Spanned<Word>>,
-    workflows: Option<Spanned<Word>>,
-    activities: Option<Spanned<Word>>,
-    workers: Option<Spanned<Word>>,
-    faults: Vec<Spanned<WrittenFault>>,
+    nodes: Option<Spanned<ScalarText>>,
+    hosts: Option<Spanned<ScalarText>>,
+    database: Option<Spanned<ScalarText>>,
+    lasts: Option<Spanned<ScalarText>>,
+    workflows: Option<Spanned<ScalarText>>,
+    activities: Option<Spanned<ScalarText>>,
+    workers: Option<Spanned<ScalarText>>,
+    faults: Vec<Spanned<RawFault>>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct WrittenFault {
-    r#do: Option<Word>,
-    at: Option<Word>,
-    every: Option<Word>,
-    lasts: Option<Word>,
-    on: Option<Word>,
-    from: Option<Word>,
-    by: Option<Word>,
-    percent: Option<Word>,
+struct RawFault {
+    r#do: Option<ScalarText>,
+    at: Option<ScalarText>,
+    every: Option<ScalarText>,
+    lasts: Option<ScalarText>,
+    on: Option<ScalarText>,
+    from: Option<ScalarText>,
+    by: Option<ScalarText>,
+    percent: Option<ScalarText>,
     run: Option<String>,
     undo: Option<String>,
 }
 
 /// The keys of a mapping, with the position of each value.
-type Keys = BTreeMap<String, Spanned<IgnoredAny>>;
+type MappingKeys = BTreeMap<String, Spanned<IgnoredAny>>;
 
 /// The keys of each fault.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct FaultKeys {
-    faults: Vec<Keys>,
+    faults: Vec<MappingKeys>,
 }
 
 /// The errors found so far, each with its line, or 0 if it has none.
 #[derive(Default)]
-struct Problems(Vec<(u64, String)>);
+struct PlanErrors(Vec<(u64, String)>);
 
-impl Problems {
+impl PlanErrors {
     fn add(&mut self, line: u64, problem: impl Into<String>) {
         self.0.push((line, problem.into()));
     }
@@ -81,7 +82,7 @@ impl Problems {
     /// The parsed value of a key, or `default` if the key is absent. `None` if the value is invalid.
     fn value<T>(
         &mut self,
-        word: Option<&Spanned<Word>>,
+        word: Option<&Spanned<ScalarText>>,
         default: T,
         parse: impl FnOnce(&str) -> Result<T, String>,
     ) -> Option<T> {
@@ -91,7 +92,7 @@ impl Problems {
         }
     }
 
-    fn unknown_keys(&mut self, keys: &Keys, known: &[&str]) {
+    fn unknown_keys(&mut self, keys: &MappingKeys, known: &[&str]) {
         for (key, value) in keys.iter().filter(|(key, _)| !known.contains(&key.as_str())) {
             self.add(value.referenced.line(), format!("unknown key {key:?}; expected one of {}", known.join(", ")));
         }
@@ -107,7 +108,7 @@ impl Problems {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Kind {
+enum FaultKind {
     Kill,
     Hold,
     Restart,
@@ -131,33 +132,33 @@ enum Kind {
 }
 
 /// The fields that apply only to some kinds of fault, with those kinds.
-const FIELDS: [(&str, &[Kind]); 6] = [
+const FIELDS: [(&str, &[FaultKind]); 6] = [
     (
         "on",
         &[
-            Kind::Kill,
-            Kind::Hold,
-            Kind::Restart,
-            Kind::ExpireCertificate,
-            Kind::SetClock,
-            Kind::Part,
-            Kind::Mute,
-            Kind::Delay,
-            Kind::Lose,
+            FaultKind::Kill,
+            FaultKind::Hold,
+            FaultKind::Restart,
+            FaultKind::ExpireCertificate,
+            FaultKind::SetClock,
+            FaultKind::Part,
+            FaultKind::Mute,
+            FaultKind::Delay,
+            FaultKind::Lose,
         ],
     ),
-    ("from", &[Kind::Part, Kind::Mute, Kind::Delay, Kind::Lose]),
-    ("by", &[Kind::Delay, Kind::SetClock]),
-    ("percent", &[Kind::Lose]),
-    ("run", &[Kind::Command]),
-    ("undo", &[Kind::Command]),
+    ("from", &[FaultKind::Part, FaultKind::Mute, FaultKind::Delay, FaultKind::Lose]),
+    ("by", &[FaultKind::Delay, FaultKind::SetClock]),
+    ("percent", &[FaultKind::Lose]),
+    ("run", &[FaultKind::Command]),
+    ("undo", &[FaultKind::Command]),
 ];
 
-impl Written {
+impl RawPlan {
     /// Parses and validates a plan, or returns all its errors.
     pub(super) fn read(text: &str) -> Result<Plan, Vec<String>> {
         let written: Self = yaml(text)?;
-        let mut problems = Problems::default();
+        let mut problems = PlanErrors::default();
         problems.unknown_keys(&yaml(text)?, &PLAN_KEYS);
         for keys in &yaml::<FaultKeys>(text)?.faults {
             problems.unknown_keys(keys, &FAULT_KEYS);
@@ -167,16 +168,17 @@ impl Written {
     }
 
     /// An invalid value is replaced by the most permissive one, so that it causes no follow-up errors.
-    fn checked(self, problems: &mut Problems) -> Plan {
-        let line = |word: &Option<Spanned<Word>>| word.as_ref().map_or(0, |word| word.referenced.line());
+    fn checked(self, problems: &mut PlanErrors) -> Plan {
+        let line = |word: &Option<Spanned<ScalarText>>| word.as_ref().map_or(0, |word| word.referenced.line());
         let nodes = problems.value(self.nodes.as_ref(), 3, |text| within(text, "nodes", 1, NODES_MAX));
         let workers = problems.value(self.workers.as_ref(), 4, |text| within(text, "workers", 1, WORKERS_MAX));
         let lasts =
             problems.value(self.lasts.as_ref(), Duration::from_secs(60), |text| positive(text, "lasts", LASTS_MAX));
         let lasts = lasts.unwrap_or(LASTS_MAX);
         let hosts = problems.value(self.hosts.as_ref(), None, |text| variant(text, "hosts").map(Some)).flatten();
-        let database = problems.value(self.database.as_ref(), Kept::default(), |text| variant(text, "database"));
-        let mut count = |word: &Option<Spanned<Word>>, name: &str, default: u32| {
+        let database =
+            problems.value(self.database.as_ref(), DatabaseKind::default(), |text| variant(text, "database"));
+        let mut count = |word: &Option<Spanned<ScalarText>>, name: &str, default: u32| {
             let parse = |text: &str| text.parse().map_err(|_| format!("{name}: takes 0 to {STARTS_MAX}"));
             problems.value(word.as_ref(), default, parse)
         };
@@ -196,7 +198,7 @@ impl Written {
         if let Some(first_beyond) = self.faults.get(FAULTS_MAX) {
             problems.add(first_beyond.referenced.line(), format!("a plan can have at most {FAULTS_MAX} faults"));
         }
-        let fault = |written: &Spanned<WrittenFault>| {
+        let fault = |written: &Spanned<RawFault>| {
             written.value.checked(nodes.unwrap_or(NODES_MAX), lasts, written.referenced.line(), problems)
         };
         let plan = Plan {
@@ -210,7 +212,7 @@ impl Written {
             activities: activities.unwrap_or_default(),
             workers: workers.unwrap_or(WORKERS_MAX),
         };
-        if plan.database == Kept::File {
+        if plan.database == DatabaseKind::File {
             if nodes.is_some_and(|nodes| nodes != 1) {
                 problems.add(line(&self.nodes), "database: file supports one node only; set nodes: 1");
             }
@@ -227,11 +229,11 @@ impl Written {
     }
 }
 
-impl WrittenFault {
+impl RawFault {
     /// The fault, unless its kind or the parameters of that kind are invalid. All errors are recorded for `line`.
-    fn checked(&self, nodes: u8, plan_lasts: Duration, line: u64, problems: &mut Problems) -> Option<Fault> {
-        let mut optional = |word: &Option<Word>, name: &str| {
-            word.as_ref().and_then(|Word(text)| problems.take(line, duration(text, name)))
+    fn checked(&self, nodes: u8, plan_lasts: Duration, line: u64, problems: &mut PlanErrors) -> Option<Fault> {
+        let mut optional = |word: &Option<ScalarText>, name: &str| {
+            word.as_ref().and_then(|ScalarText(text)| problems.take(line, duration(text, name)))
         };
         let (at, every) = (optional(&self.at, "at").unwrap_or_default(), optional(&self.every, "every"));
         let lasts = optional(&self.lasts, "lasts");
@@ -245,7 +247,7 @@ impl WrittenFault {
             problems.add(line, format!("every: takes {EVERY_MIN:?} at least"));
         }
         let kind = self.r#do.as_ref().ok_or_else(|| "do: is missing: the kind of fault, such as kill".to_owned());
-        let kind = problems.take(line, kind.and_then(|Word(text)| variant(text, "do")))?;
+        let kind = problems.take(line, kind.and_then(|ScalarText(text)| variant(text, "do")))?;
         for field in self.foreign_fields(kind) {
             problems.add(line, format!("{field}: does not apply to this kind of fault"));
         }
@@ -255,52 +257,53 @@ impl WrittenFault {
     }
 
     /// What the fault does, and for how many seconds by default.
-    fn what(&self, kind: Kind, on: Option<Target>, nodes: u8) -> Result<(What, u64), String> {
+    fn what(&self, kind: FaultKind, on: Option<Target>, nodes: u8) -> Result<(FaultAction, u64), String> {
         let target = |default| on.unwrap_or(default);
-        let network = |how, on| Ok::<_, String>(What::Network(how, on, self.other_end(how, on, nodes)?));
+        let network = |how, on| Ok::<_, String>(FaultAction::Network(how, on, self.other_end(how, on, nodes)?));
         Ok(match kind {
-            Kind::Kill => (What::Node(ToNode::Kill, target(Target::Any)), 2),
-            Kind::Hold => (What::Node(ToNode::Hold, target(Target::Any)), 5),
-            Kind::Restart => (What::Node(ToNode::Restart, target(Target::Each)), 0),
-            Kind::ExpireCertificate => (What::Node(ToNode::Expire, target(Target::Any)), 20),
-            Kind::Part => (network(ToNetwork::Part, target(Target::Any))?, 10),
-            Kind::Mute => (network(ToNetwork::Mute, target(Target::Any))?, 10),
-            Kind::Delay => {
-                let Word(by) = self.by.as_ref().ok_or("by: is missing: the added latency, such as 100ms")?;
+            FaultKind::Kill => (FaultAction::Node(ToNode::Kill, target(Target::Any)), 2),
+            FaultKind::Hold => (FaultAction::Node(ToNode::Hold, target(Target::Any)), 5),
+            FaultKind::Restart => (FaultAction::Node(ToNode::Restart, target(Target::Each)), 0),
+            FaultKind::ExpireCertificate => (FaultAction::Node(ToNode::Expire, target(Target::Any)), 20),
+            FaultKind::Part => (network(ToNetwork::Part, target(Target::Any))?, 10),
+            FaultKind::Mute => (network(ToNetwork::Mute, target(Target::Any))?, 10),
+            FaultKind::Delay => {
+                let ScalarText(by) = self.by.as_ref().ok_or("by: is missing: the added latency, such as 100ms")?;
                 (network(ToNetwork::Delay(positive(by, "by", DELAY_MAX)?), target(Target::All))?, 10)
             }
-            Kind::Lose => {
-                let Word(percent) = self.percent.as_ref().ok_or("percent: is missing: the packet loss, such as 5")?;
+            FaultKind::Lose => {
+                let ScalarText(percent) =
+                    self.percent.as_ref().ok_or("percent: is missing: the packet loss, such as 5")?;
                 let percent = within(percent, "percent", 1, 99)
                     .map_err(|problem| problem + "; to drop every packet, use do: part")?;
                 (network(ToNetwork::Lose(percent), target(Target::All))?, 10)
             }
-            Kind::RestartDatabase => (What::Database(ToDatabase::Restart), 2),
-            Kind::KillDatabase => (What::Database(ToDatabase::Kill), 2),
-            Kind::HoldDatabase => (What::Database(ToDatabase::Hold), 5),
-            Kind::FillDisk => (What::Database(ToDatabase::Full), 5),
-            Kind::LossyFailover => (What::Database(ToDatabase::LossyFailover), 5),
-            Kind::RestoreDrill => (What::Database(ToDatabase::RestoreDrill), 30),
-            Kind::KillPooler => (What::Database(ToDatabase::KillPooler), 2),
-            Kind::HoldPooler => (What::Database(ToDatabase::HoldPooler), 5),
-            Kind::Command => {
+            FaultKind::RestartDatabase => (FaultAction::Database(ToDatabase::Restart), 2),
+            FaultKind::KillDatabase => (FaultAction::Database(ToDatabase::Kill), 2),
+            FaultKind::HoldDatabase => (FaultAction::Database(ToDatabase::Hold), 5),
+            FaultKind::FillDisk => (FaultAction::Database(ToDatabase::Full), 5),
+            FaultKind::LossyFailover => (FaultAction::Database(ToDatabase::LossyFailover), 5),
+            FaultKind::RestoreDrill => (FaultAction::Database(ToDatabase::RestoreDrill), 30),
+            FaultKind::KillPooler => (FaultAction::Database(ToDatabase::KillPooler), 2),
+            FaultKind::HoldPooler => (FaultAction::Database(ToDatabase::HoldPooler), 5),
+            FaultKind::Command => {
                 let run = self.run.clone().filter(|run| !run.trim().is_empty());
                 let run = run.ok_or("run: is missing: a shell command, such as kubectl delete pod perdure-0")?;
-                (What::Command(run, self.undo.clone()), 0)
+                (FaultAction::Command(run, self.undo.clone()), 0)
             }
-            Kind::SetClock => {
-                let Word(by) = self.by.as_ref().ok_or("by: is missing: the clock skew, such as 5s or -5s")?;
+            FaultKind::SetClock => {
+                let ScalarText(by) = self.by.as_ref().ok_or("by: is missing: the clock skew, such as 5s or -5s")?;
                 let shift = match by.strip_prefix('-') {
-                    Some(by) => Shift::Behind(positive(by, "by", SHIFT_MAX)?),
-                    None => Shift::Ahead(positive(by.trim_start_matches('+'), "by", SHIFT_MAX)?),
+                    Some(by) => ClockSkew::Behind(positive(by, "by", SHIFT_MAX)?),
+                    None => ClockSkew::Ahead(positive(by.trim_start_matches('+'), "by", SHIFT_MAX)?),
                 };
-                (What::Node(ToNode::SetClock(shift), target(Target::Any)), 10)
+                (FaultAction::Node(ToNode::SetClock(shift), target(Target::Any)), 10)
             }
         })
     }
 
     /// The fields that are set but do not apply to `kind`.
-    fn foreign_fields(&self, kind: Kind) -> Vec<&'static str> {
+    fn foreign_fields(&self, kind: FaultKind) -> Vec<&'static str> {
         let given = [
             self.on.is_some(),
             self.from.is_some(),
@@ -317,7 +320,7 @@ impl WrittenFault {
         let from = match &self.from {
             None if nodes < 2 => return Err("a network fault needs at least two nodes".to_owned()),
             None => From::Others,
-            Some(Word(word)) if word == "database" => match how {
+            Some(ScalarText(word)) if word == "database" => match how {
                 ToNetwork::Part => From::Database,
                 ToNetwork::Mute | ToNetwork::Delay(_) | ToNetwork::Lose(_) => {
                     return Err("from: database requires do: part".to_owned());
@@ -363,7 +366,7 @@ fn positive(text: &str, name: &str, max: Duration) -> Result<Duration, String> {
     Ok(value)
 }
 
-fn target(Word(word): &Word, nodes: u8) -> Result<Target, String> {
+fn target(ScalarText(word): &ScalarText, nodes: u8) -> Result<Target, String> {
     match word.as_str() {
         "any" => Ok(Target::Any),
         "each" => Ok(Target::Each),
@@ -385,40 +388,40 @@ fn within<T: FromStr + PartialOrd + fmt::Display>(text: &str, name: &str, min: T
 
 /// A scalar, as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Word(String);
+struct ScalarText(String);
 
-impl<'de> Deserialize<'de> for Word {
+impl<'de> Deserialize<'de> for ScalarText {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(WordVisitor)
+        deserializer.deserialize_any(ScalarVisitor)
     }
 }
 
-struct WordVisitor;
+struct ScalarVisitor;
 
-impl Visitor<'_> for WordVisitor {
-    type Value = Word;
+impl Visitor<'_> for ScalarVisitor {
+    type Value = ScalarText;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a word or a number")
     }
 
-    fn visit_str<E: Error>(self, text: &str) -> Result<Word, E> {
-        Ok(Word(text.to_owned()))
+    fn visit_str<E: Error>(self, text: &str) -> Result<ScalarText, E> {
+        Ok(ScalarText(text.to_owned()))
     }
 
-    fn visit_bool<E: Error>(self, value: bool) -> Result<Word, E> {
-        Ok(Word(value.to_string()))
+    fn visit_bool<E: Error>(self, value: bool) -> Result<ScalarText, E> {
+        Ok(ScalarText(value.to_string()))
     }
 
-    fn visit_i64<E: Error>(self, number: i64) -> Result<Word, E> {
-        Ok(Word(number.to_string()))
+    fn visit_i64<E: Error>(self, number: i64) -> Result<ScalarText, E> {
+        Ok(ScalarText(number.to_string()))
     }
 
-    fn visit_u64<E: Error>(self, number: u64) -> Result<Word, E> {
-        Ok(Word(number.to_string()))
+    fn visit_u64<E: Error>(self, number: u64) -> Result<ScalarText, E> {
+        Ok(ScalarText(number.to_string()))
     }
 
-    fn visit_f64<E: Error>(self, number: f64) -> Result<Word, E> {
-        Ok(Word(number.to_string()))
+    fn visit_f64<E: Error>(self, number: f64) -> Result<ScalarText, E> {
+        Ok(ScalarText(number.to_string()))
     }
 }

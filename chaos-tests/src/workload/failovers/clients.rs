@@ -17,12 +17,12 @@ use perdure_proto::api::{
 use tokio::time::sleep;
 use tonic::{Code, Status};
 
-use super::Phase;
+use super::FailoverPhase;
 use crate::workload::{
     RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, WAIT, rpc},
     commands::{TASK_TIMEOUT, TYPE, input},
-    ledger::{self, End},
+    ledger::{self, ChainEnd},
     messages,
     script::Script,
     standalone::{self, ActivityClient},
@@ -36,13 +36,13 @@ const PAUSE_MS: u64 = 2000;
 
 /// The state of an execution, in the order in which it passes through them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum State {
+enum ExecutionState {
     Absent,
     Running,
     Closed,
 }
 
-impl State {
+impl ExecutionState {
     fn of(is_running: Option<bool>) -> Self {
         is_running.map_or(Self::Absent, |is_running| if is_running { Self::Running } else { Self::Closed })
     }
@@ -54,17 +54,17 @@ trait Execution {
     type End: PartialEq;
 
     /// Its state according to the visibility store, which is read from the database and written with each commit.
-    async fn stored(&self) -> Result<State, Status>;
+    async fn stored(&self) -> Result<ExecutionState, Status>;
 
     /// Its state according to the owner of its shard, which may answer from memory. `node` is called first.
-    async fn described(&self, node: usize) -> Result<State, Status>;
+    async fn described(&self, node: usize) -> Result<ExecutionState, Status>;
 
     /// Sends the signals that it waits for, and waits for it to close.
     async fn finish(&self) -> Result<Self::End, Status>;
 }
 
 /// The result of following an execution.
-enum Outcome<T> {
+enum FollowResult<T> {
     Ended(T),
     /// A failover lost its start, which was allowed.
     Lost,
@@ -73,7 +73,7 @@ enum Outcome<T> {
 }
 
 /// Follows an execution until it has ended while no failover was in progress.
-async fn follow<E: Execution>(workload: &Workload, id: &str, execution: &E, may_be_lost: bool) -> Outcome<E::End> {
+async fn follow<E: Execution>(workload: &Workload, id: &str, execution: &E, may_be_lost: bool) -> FollowResult<E::End> {
     let failovers = &workload.0.failovers;
     let mut first_end = None;
     loop {
@@ -86,34 +86,34 @@ async fn follow<E: Execution>(workload: &Workload, id: &str, execution: &E, may_
         match finished {
             Some(Ok(end)) if failovers.is_steady_since(asked) => {
                 failovers.count(|losses| losses.ends += u32::from(first_end.is_some_and(|first| first != end)));
-                return Outcome::Ended(end);
+                return FollowResult::Ended(end);
             }
             Some(Err(status)) if failovers.is_steady_since(asked) => {
                 workload.refused(id, "wait for its end", &status);
-                return Outcome::Failed;
+                return FollowResult::Failed;
             }
             unconfirmed => first_end = first_end.or(unconfirmed.and_then(Result::ok)),
         }
-        failovers.until(|now| now.phase == Phase::Steady).await;
+        failovers.until(|now| now.phase == FailoverPhase::Steady).await;
         let asked = failovers.now();
         match compare(workload, execution).await {
             _ if !failovers.is_steady_since(asked) => {}
-            Ok(State::Running | State::Closed) => {}
-            Ok(State::Absent) if may_be_lost => {
+            Ok(ExecutionState::Running | ExecutionState::Closed) => {}
+            Ok(ExecutionState::Absent) if may_be_lost => {
                 failovers.count(|losses| losses.starts += 1);
-                return Outcome::Lost;
+                return FollowResult::Lost;
             }
-            Ok(State::Absent) => {
+            Ok(ExecutionState::Absent) => {
                 workload.broken(
                     Invariant::NothingAcknowledgedIsLost,
                     id,
                     "it is gone, though the replica had its start",
                 );
-                return Outcome::Failed;
+                return FollowResult::Failed;
             }
             Err(found) => {
                 workload.broken(Invariant::StoredStateAgrees, id, found);
-                return Outcome::Failed;
+                return FollowResult::Failed;
             }
         }
     }
@@ -121,7 +121,7 @@ async fn follow<E: Execution>(workload: &Workload, id: &str, execution: &E, may_
 
 /// The stored state of an execution, or how a node's answer differs from it. The execution may advance meanwhile, so
 /// the database is read before and after the nodes.
-async fn compare(workload: &Workload, execution: &impl Execution) -> Result<State, String> {
+async fn compare(workload: &Workload, execution: &impl Execution) -> Result<ExecutionState, String> {
     let unreadable = |status: Status| format!("it cannot be read: {:?} {}", status.code(), status.message());
     let before = execution.stored().await.map_err(unreadable)?;
     let mut answers = Vec::new();
@@ -144,7 +144,7 @@ fn if_found<T>(result: Result<T, Status>) -> Result<Option<T>, Status> {
     }
 }
 
-struct Workflow {
+struct FollowedWorkflow {
     workload: Workload,
     /// The node that is called first.
     first: usize,
@@ -170,17 +170,17 @@ pub(in crate::workload) async fn workflow(workload: Workload, number: u32, mut r
     let may_be_lost = workload.0.failovers.may_lose(sent);
     let Some(started) = workload.answered(&id, "start", answer, &[]) else { return };
     let pauses = std::array::from_fn(|_| Cell::new(Duration::from_millis(random.below(PAUSE_MS))));
-    let workflow = Workflow { workload, first, id, run_id: started.run_id, pauses };
+    let workflow = FollowedWorkflow { workload, first, id, run_id: started.run_id, pauses };
     workflow.record(|record| record.run_id = Some(workflow.run_id.clone()));
     match follow(&workflow.workload, &workflow.id, &workflow, may_be_lost).await {
-        Outcome::Ended(end) => workflow.record(|record| record.end = Some(end)),
-        Outcome::Lost => drop(workflow.workload.0.ledger.borrow_mut().workflows.remove(&workflow.id)),
-        Outcome::Failed => {}
+        FollowResult::Ended(end) => workflow.record(|record| record.end = Some(end)),
+        FollowResult::Lost => drop(workflow.workload.0.ledger.borrow_mut().workflows.remove(&workflow.id)),
+        FollowResult::Failed => {}
     }
 }
 
-impl Workflow {
-    fn record<T>(&self, change: impl FnOnce(&mut ledger::Workflow) -> T) -> T {
+impl FollowedWorkflow {
+    fn record<T>(&self, change: impl FnOnce(&mut ledger::StartedWorkflow) -> T) -> T {
         change(self.workload.0.ledger.borrow_mut().workflows.entry(self.id.clone()).or_default())
     }
 
@@ -209,29 +209,29 @@ impl Workflow {
     }
 }
 
-impl Execution for Workflow {
-    type End = End;
+impl Execution for FollowedWorkflow {
+    type End = ChainEnd;
 
-    async fn stored(&self) -> Result<State, Status> {
+    async fn stored(&self) -> Result<ExecutionState, Status> {
         let (namespace, query) = (self.workload.0.namespace.clone(), format!("RunId = '{}'", self.run_id));
         let request = ListWorkflowExecutionsRequest { namespace, query, ..Default::default() };
         let answer =
             self.workload.retry((self.first, RETRY_LIMIT, SHORT_CALL), &request, rpc!(list_workflow_executions));
         let runs = answer.await.result?.executions;
-        Ok(State::of(runs.first().map(|run| run.status() == WorkflowExecutionStatus::Running)))
+        Ok(ExecutionState::of(runs.first().map(|run| run.status() == WorkflowExecutionStatus::Running)))
     }
 
-    async fn described(&self, node: usize) -> Result<State, Status> {
+    async fn described(&self, node: usize) -> Result<ExecutionState, Status> {
         let request = DescribeWorkflowExecutionRequest {
             namespace: self.workload.0.namespace.clone(),
             execution: Some(messages::execution(&self.id, &self.run_id)),
         };
         let answer = self.workload.retry((node, RETRY_LIMIT, SHORT_CALL), &request, rpc!(describe_workflow_execution));
         let run = if_found(answer.await.result)?.and_then(|described| described.workflow_execution_info);
-        Ok(State::of(run.map(|run| run.status() == WorkflowExecutionStatus::Running)))
+        Ok(ExecutionState::of(run.map(|run| run.status() == WorkflowExecutionStatus::Running)))
     }
 
-    async fn finish(&self) -> Result<End, Status> {
+    async fn finish(&self) -> Result<ChainEnd, Status> {
         for (index, pause) in self.pauses.iter().enumerate() {
             self.signal(format!("{}/signal-{index}", self.id), pause.take()).await?;
         }
@@ -252,7 +252,7 @@ impl Execution for Workflow {
                 Some(Attributes::WorkflowExecutionContinuedAsNewEventAttributes(next)) => {
                     run_id.clone_from(&next.new_execution_run_id);
                 }
-                _ => return Ok(End { run_id, event_id: last.event_id, event: last.event_type() }),
+                _ => return Ok(ChainEnd { run_id, event_id: last.event_id, event: last.event_type() }),
             }
         }
     }
@@ -263,30 +263,30 @@ pub(in crate::workload) async fn activity(workload: Workload, number: u32) {
     let sent = workload.0.failovers.now();
     let Some(client) = standalone::start_plain(workload.clone(), number).await else { return };
     match follow(&workload, &client.activity_id, &client, workload.0.failovers.may_lose(sent)).await {
-        Outcome::Ended(outcome) => {
+        FollowResult::Ended(outcome) => {
             if let Err(failure) = &outcome {
                 workload.refused(&client.activity_id, "wait", &Status::internal(failure.clone()));
             }
             client.change(|activity| activity.outcome = Some(outcome));
         }
-        Outcome::Lost => drop(workload.0.ledger.borrow_mut().activities.remove(&client.activity_id)),
-        Outcome::Failed => {}
+        FollowResult::Lost => drop(workload.0.ledger.borrow_mut().activities.remove(&client.activity_id)),
+        FollowResult::Failed => {}
     }
 }
 
 impl Execution for ActivityClient {
     type End = Result<String, String>;
 
-    async fn stored(&self) -> Result<State, Status> {
+    async fn stored(&self) -> Result<ExecutionState, Status> {
         let (namespace, query) = (self.workload.0.namespace.clone(), format!("RunId = '{}'", self.run_id));
         let request = ListActivityExecutionsRequest { namespace, query, ..Default::default() };
         let answer =
             self.workload.retry((self.first, RETRY_LIMIT, SHORT_CALL), &request, rpc!(list_activity_executions));
         let runs = answer.await.result?.executions;
-        Ok(State::of(runs.first().map(|run| run.status() == ActivityExecutionStatus::Running)))
+        Ok(ExecutionState::of(runs.first().map(|run| run.status() == ActivityExecutionStatus::Running)))
     }
 
-    async fn described(&self, node: usize) -> Result<State, Status> {
+    async fn described(&self, node: usize) -> Result<ExecutionState, Status> {
         let request = DescribeActivityExecutionRequest {
             namespace: self.workload.0.namespace.clone(),
             activity_id: self.activity_id.clone(),
@@ -295,7 +295,7 @@ impl Execution for ActivityClient {
         };
         let answer = self.workload.retry((node, RETRY_LIMIT, SHORT_CALL), &request, rpc!(describe_activity_execution));
         let run = if_found(answer.await.result)?.and_then(|described| described.info);
-        Ok(State::of(run.map(|run| run.status() == ActivityExecutionStatus::Running)))
+        Ok(ExecutionState::of(run.map(|run| run.status() == ActivityExecutionStatus::Running)))
     }
 
     async fn finish(&self) -> Result<Self::End, Status> {

@@ -11,11 +11,11 @@ use perdure_proto::{
 };
 use prost::Message;
 
-use super::{Answer, Reply, TaskStart, not_found, state::ActivityState, step::Step};
+use super::{ActivityVerdict, Reply, TaskStart, not_found, state::ActivityState, step::ActivityDraft};
 use crate::{Env, archetype::Verdict};
 
 /// Records the start. It must be durable before the worker has the task.
-pub(super) fn start_task(run: &ActivityState, start: &TaskStart, env: &mut Env<'_>) -> ServiceResult<Answer> {
+pub(super) fn start_task(run: &ActivityState, start: &TaskStart, env: &mut Env<'_>) -> ServiceResult<ActivityVerdict> {
     let attempt = &run.attempt;
     if run.worker_has_it() && attempt.request_id == start.request_id {
         return Ok(Verdict::Reply(Reply::Task(Box::new(task(run, env)))));
@@ -23,7 +23,7 @@ pub(super) fn start_task(run: &ActivityState, start: &TaskStart, env: &mut Env<'
     if !run.awaits(start.task.attempt, start.task.stamp) {
         return Err(ServiceError::new(ErrorKind::StaleTask, "the activity's attempt has ended"));
     }
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     let now = step.now().as_nanos();
     let attempt = step.attempt();
     attempt.started_time = now;
@@ -97,9 +97,9 @@ pub(super) fn heartbeat(
     token: &tokens::ActivityTask,
     details: Option<&Payloads>,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ActivityVerdict> {
     check_token(run, token, false)?;
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     step.beat(details);
     let answer = RecordActivityTaskHeartbeatResponse {
         cancel_requested: run.status() == ActivityStatus::CancelRequested,
@@ -109,7 +109,7 @@ pub(super) fn heartbeat(
     Ok(step.finish(Reply::Alive(answer)))
 }
 
-impl Step<'_, '_> {
+impl ActivityDraft<'_, '_> {
     /// Records a heartbeat.
     pub(super) fn beat(&mut self, details: Option<&Payloads>) {
         let now = self.now().as_nanos();

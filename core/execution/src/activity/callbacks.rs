@@ -15,13 +15,13 @@ use perdure_proto::{
     records::{ActivityStatus, CompletionCallback},
 };
 
-use super::{state::ActivityState, step::Step};
+use super::{state::ActivityState, step::ActivityDraft};
 use crate::{
     Env,
     archetype::Transition,
     completion::{Completion, Outcome, Source},
     delivery,
-    workflow::{CallbackId, callbacks::Delivery},
+    workflow::{CallbackId, callbacks::CallbackResult},
 };
 
 fn id_of(callback: &CompletionCallback) -> CallbackId {
@@ -47,12 +47,12 @@ impl ActivityState {
         &self,
         id: &CallbackId,
         attempts: i32,
-        result: Delivery,
+        result: CallbackResult,
         env: &mut Env<'_>,
     ) -> Option<Transition<Self>> {
         let index = self.in_flight(id, attempts)?;
         let progress = delivery::after_attempt(attempts, result, env.now, env);
-        let mut step = Step::new(self, env);
+        let mut step = ActivityDraft::new(self, env);
         step.links().callbacks[index].progress = Some(progress);
         Some(step.transition())
     }
@@ -113,7 +113,7 @@ impl ActivityState {
     }
 }
 
-impl Step<'_, '_> {
+impl ActivityDraft<'_, '_> {
     /// Attaches the callbacks of a request.
     pub(super) fn attach_callbacks(&mut self, request_id: &str, callbacks: &[Callback]) -> ServiceResult<()> {
         if self.state.is_closed() {

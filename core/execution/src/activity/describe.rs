@@ -17,7 +17,7 @@ use perdure_proto::{
 };
 use prost::Message;
 
-use super::{Answer, Reply, state::ActivityState};
+use super::{ActivityVerdict, Reply, state::ActivityState};
 use crate::{Env, archetype::Verdict};
 
 /// Describes the activity. With a long-poll token, waits until the activity has changed since the token was issued.
@@ -26,7 +26,7 @@ pub(super) fn describe(
     request: &DescribeActivityExecutionRequest,
     watch: Option<&tokens::ActivityWatch>,
     env: &Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ActivityVerdict> {
     if let Some(watch) = watch {
         let same = watch.namespace_id == env.namespace.id.as_str()
             && watch.activity_id == run.activity_id()
@@ -59,7 +59,7 @@ pub(super) fn describe(
 }
 
 /// Waits for the outcome.
-pub(super) fn poll(run: &ActivityState, env: &Env<'_>) -> Answer {
+pub(super) fn poll(run: &ActivityState, env: &Env<'_>) -> ActivityVerdict {
     let Some(outcome) = &run.outcome else {
         let until = env.now + env.limits().activity_long_poll;
         return Verdict::Wait { until, otherwise: Reply::Polled(Box::default()) };

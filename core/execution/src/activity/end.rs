@@ -13,10 +13,10 @@ use perdure_proto::{
 };
 
 use super::{
-    Answer, Reply,
+    ActivityVerdict, Reply,
     outcome::invalid_transition,
     state::{ActivityState, status_name},
-    step::Step,
+    step::ActivityDraft,
 };
 use crate::{Env, archetype::Verdict, request_id::is_repeated, workflow::calls::terminate::json};
 
@@ -25,7 +25,7 @@ pub(super) fn request_cancel(
     run: &ActivityState,
     request: &RequestCancelActivityExecutionRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ActivityVerdict> {
     let known = &run.record.cancel_request_id;
     if is_repeated(&request.request_id, known) {
         return Ok(Verdict::Reply(Reply::Done));
@@ -37,7 +37,7 @@ pub(super) fn request_cancel(
     if run.status() == ActivityStatus::CancelRequested {
         return refuse(format!("cancellation already requested with request ID {known}"));
     }
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     let record = &mut step.state.record;
     record.set_status(ActivityStatus::CancelRequested);
     record.cancel_request_id.clone_from(&request.request_id);
@@ -57,7 +57,7 @@ pub(super) fn terminate(
     run: &ActivityState,
     request: &TerminateActivityExecutionRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ActivityVerdict> {
     if run.status() == ActivityStatus::Terminated {
         let known = &run.record.terminate_request_id;
         if *known == request.request_id {
@@ -69,7 +69,7 @@ pub(super) fn terminate(
     if run.is_closed() {
         return Err(invalid_transition(run));
     }
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     step.state.record.terminate_request_id.clone_from(&request.request_id);
     let info = TerminatedFailureInfo { identity: request.identity.clone() };
     let failure = Failure {

@@ -14,7 +14,7 @@ use prost::Message;
 use super::{Input, Reply, TaskStart};
 use crate::{
     archetype::Forms,
-    workflow::calls::activity_outcome::{Outcome, Reporter},
+    workflow::calls::activity_outcome::{AttemptOutcome, Reporter},
 };
 
 pub(super) const FORMS: Forms<Input, Reply> = Forms { write_input, read_input, write_reply, read_reply, repeats };
@@ -38,12 +38,12 @@ fn write_input(input: Input) -> Bytes {
         }
         Input::Report(token, outcome, Reporter { identity, worker_version }) => {
             let outcome = Some(match outcome {
-                Outcome::Completed { result } => OutcomeForm::Completed(form::Completed { result }),
-                Outcome::Failed { failure, last_heartbeat_details } => OutcomeForm::Failed(form::Failed {
+                AttemptOutcome::Completed { result } => OutcomeForm::Completed(form::Completed { result }),
+                AttemptOutcome::Failed { failure, last_heartbeat_details } => OutcomeForm::Failed(form::Failed {
                     failure: failure.map(|failure| *failure),
                     last_heartbeat_details,
                 }),
-                Outcome::Canceled { details } => OutcomeForm::Canceled(form::Canceled { details }),
+                AttemptOutcome::Canceled { details } => OutcomeForm::Canceled(form::Canceled { details }),
             });
             InputForm::Report(form::Report { token: Some(token), outcome, identity, worker_version })
         }
@@ -73,11 +73,11 @@ fn read_input(bytes: Bytes) -> ServiceResult<Input> {
         })),
         InputForm::Report(report) => {
             let outcome = match report.outcome.ok_or_else(unknown)? {
-                OutcomeForm::Completed(form::Completed { result }) => Outcome::Completed { result },
+                OutcomeForm::Completed(form::Completed { result }) => AttemptOutcome::Completed { result },
                 OutcomeForm::Failed(form::Failed { failure, last_heartbeat_details }) => {
-                    Outcome::Failed { failure: failure.map(Box::new), last_heartbeat_details }
+                    AttemptOutcome::Failed { failure: failure.map(Box::new), last_heartbeat_details }
                 }
-                OutcomeForm::Canceled(form::Canceled { details }) => Outcome::Canceled { details },
+                OutcomeForm::Canceled(form::Canceled { details }) => AttemptOutcome::Canceled { details },
             };
             let reporter = Reporter { identity: report.identity, worker_version: report.worker_version };
             Input::Report(report.token.unwrap_or_default(), outcome, reporter)

@@ -41,7 +41,7 @@ use crate::{
     items::Damaged,
     workflow::{
         NewTask,
-        calls::activity_outcome::{Outcome, Reporter},
+        calls::activity_outcome::{AttemptOutcome, Reporter},
     },
 };
 
@@ -71,7 +71,7 @@ pub enum Input {
     /// A poller took the task of an attempt.
     StartTask(Box<TaskStart>),
     /// Reports the attempt's outcome, by task token or by id.
-    Report(tokens::ActivityTask, Outcome, Reporter),
+    Report(tokens::ActivityTask, AttemptOutcome, Reporter),
     /// A heartbeat, with details to resume from.
     Heartbeat(tokens::ActivityTask, Option<Payloads>),
 }
@@ -151,7 +151,7 @@ fn mistaken() -> ServiceError {
 #[derive(Clone, Copy, Debug)]
 pub struct Activities;
 
-type Answer = Verdict<ActivityState, Reply>;
+type ActivityVerdict = Verdict<ActivityState, Reply>;
 
 impl Machine for Activities {
     type State = ActivityState;
@@ -164,7 +164,7 @@ impl Machine for Activities {
         run: Option<&ActivityState>,
         input: &Input,
         env: &mut Env<'_>,
-    ) -> ServiceResult<Answer> {
+    ) -> ServiceResult<ActivityVerdict> {
         if let Input::Start(request) = input {
             return start::decide(key, run, request, env);
         }

@@ -9,10 +9,10 @@ use perdure_proto::{
 };
 
 use super::{
-    Answer, Reply,
+    ActivityVerdict, Reply,
     end::in_terminal_state,
     state::{ActivityState, status_name},
-    step::Step,
+    step::ActivityDraft,
 };
 use crate::{Env, archetype::Verdict, request_id::is_repeated};
 
@@ -26,11 +26,11 @@ pub(super) fn pause(
     run: &ActivityState,
     request: &PauseActivityExecutionRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ActivityVerdict> {
     if is_repeated(&request.request_id, &run.record.pause_request_id) {
         return Ok(Verdict::Reply(Reply::Done));
     }
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     match run.status() {
         ActivityStatus::Scheduled => {
             step.state.record.set_status(ActivityStatus::Paused);
@@ -61,14 +61,14 @@ pub(super) fn unpause(
     run: &ActivityState,
     request: &UnpauseActivityExecutionRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ActivityVerdict> {
     if is_repeated(&request.request_id, &run.record.unpause_request_id) {
         return Ok(Verdict::Reply(Reply::Done));
     }
     if run.is_closed() {
         return refuse(in_terminal_state(run));
     }
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     match run.status() {
         ActivityStatus::Paused => {
             let now = step.jittered(request.jitter.as_ref());
@@ -108,11 +108,11 @@ pub(super) fn reset(
     run: &ActivityState,
     request: &ResetActivityExecutionRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ActivityVerdict> {
     if is_repeated(&request.request_id, &run.record.reset_request_id) {
         return Ok(Verdict::Reply(Reply::Done));
     }
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     match run.status() {
         ActivityStatus::CancelRequested => return refuse("cannot reset an activity with a pending cancellation"),
         ActivityStatus::ResetRequested => return refuse("cannot reset an activity with a pending reset"),
@@ -137,7 +137,7 @@ pub(super) fn reset(
     Ok(step.finish(Reply::Done))
 }
 
-impl Step<'_, '_> {
+impl ActivityDraft<'_, '_> {
     fn reset_now(&mut self, request: &ResetActivityExecutionRequest) {
         if request.restore_original_options {
             self.restore_options();

@@ -3,9 +3,9 @@
 use perdure_kernel::{Timestamp, time::span};
 use perdure_proto::api::activity::ActivityOptions;
 
-use super::step::Step;
+use super::step::ActivityDraft;
 
-impl Step<'_, '_> {
+impl ActivityDraft<'_, '_> {
     /// Restores the original options. The start delay is restored only if no attempt has ever started.
     pub(super) fn restore_options(&mut self) {
         let mut options = self.state.start.options.clone().unwrap_or_default();

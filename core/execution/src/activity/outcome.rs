@@ -13,14 +13,14 @@ use perdure_proto::{
 };
 
 use super::{
-    Answer, Reply,
+    ActivityVerdict, Reply,
     attempt::check_token,
     state::{ActivityState, status_name},
-    step::Step,
+    step::ActivityDraft,
 };
 use crate::{
     Env,
-    workflow::calls::activity_outcome::{Outcome, Reporter},
+    workflow::calls::activity_outcome::{AttemptOutcome, Reporter},
 };
 
 /// The failure message used when the worker sent no failure, so that an outcome is never empty.
@@ -30,24 +30,24 @@ const NO_DETAILS: &str = "activity task failed without failure details";
 pub(super) fn report(
     run: &ActivityState,
     token: &tokens::ActivityTask,
-    outcome: &Outcome,
+    outcome: &AttemptOutcome,
     reporter: &Reporter,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
-    let completes = matches!(outcome, Outcome::Completed { .. });
+) -> ServiceResult<ActivityVerdict> {
+    let completes = matches!(outcome, AttemptOutcome::Completed { .. });
     check_token(run, token, completes)?;
     match outcome {
-        Outcome::Completed { .. } if run.is_closed() => Err(invalid_transition(run)),
-        Outcome::Completed { result } => Ok(complete(run, result.as_ref(), reporter, env)),
-        Outcome::Failed { failure, last_heartbeat_details } => {
+        AttemptOutcome::Completed { .. } if run.is_closed() => Err(invalid_transition(run)),
+        AttemptOutcome::Completed { result } => Ok(complete(run, result.as_ref(), reporter, env)),
+        AttemptOutcome::Failed { failure, last_heartbeat_details } => {
             Ok(fail(run, failure.as_deref(), last_heartbeat_details.as_ref(), reporter, env))
         }
-        Outcome::Canceled { details } => {
+        AttemptOutcome::Canceled { details } => {
             if run.status() != ActivityStatus::CancelRequested {
                 let text = "unable to mark activity as canceled without activity being request canceled first";
                 return Err(ServiceError::invalid_argument(text));
             }
-            let mut step = Step::new(run, env);
+            let mut step = ActivityDraft::new(run, env);
             step.cancel(details.clone());
             Ok(step.finish(Reply::Done))
         }
@@ -60,8 +60,8 @@ pub(super) fn invalid_transition(run: &ActivityState) -> ServiceError {
     ServiceError::new(ErrorKind::FailedPrecondition, text)
 }
 
-fn complete(run: &ActivityState, result: Option<&Payloads>, reporter: &Reporter, env: &mut Env<'_>) -> Answer {
-    let mut step = Step::new(run, env);
+fn complete(run: &ActivityState, result: Option<&Payloads>, reporter: &Reporter, env: &mut Env<'_>) -> ActivityVerdict {
+    let mut step = ActivityDraft::new(run, env);
     let now = step.now().as_nanos();
     if !run.worker_has_it() {
         // A caller that completes the activity by id is recorded as having started it.
@@ -84,8 +84,8 @@ fn fail(
     progress: Option<&Payloads>,
     reporter: &Reporter,
     env: &mut Env<'_>,
-) -> Answer {
-    let mut step = Step::new(run, env);
+) -> ActivityVerdict {
+    let mut step = ActivityDraft::new(run, env);
     if progress.is_some() {
         step.beat(progress);
     }
@@ -106,7 +106,7 @@ fn fail(
     step.finish(Reply::Done)
 }
 
-impl Step<'_, '_> {
+impl ActivityDraft<'_, '_> {
     /// Closes the activity as cancelled.
     pub(super) fn cancel(&mut self, details: Option<Payloads>) {
         let identity = self.state.record.cancel_identity.clone();

@@ -17,7 +17,7 @@ use perdure_proto::{
     records::{self, ActivityStatus},
 };
 
-use super::{Answer, Reply, state::ActivityState, step::Step};
+use super::{ActivityVerdict, Reply, state::ActivityState, step::ActivityDraft};
 use crate::{
     Env,
     archetype::{NewRun, Verdict},
@@ -58,7 +58,7 @@ pub(super) fn decide(
     run: Option<&ActivityState>,
     request: &StartActivityExecutionRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ActivityVerdict> {
     let Some(run) = run else { return begin(key, request, env) };
     if is_repeated(&request.request_id, &run.start.request_id) {
         return existing(run, request, env);
@@ -86,7 +86,11 @@ pub(super) fn decide(
 }
 
 /// Returns the existing activity, and attaches the request's links and callbacks if it asks for that.
-fn existing(run: &ActivityState, request: &StartActivityExecutionRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
+fn existing(
+    run: &ActivityState,
+    request: &StartActivityExecutionRequest,
+    env: &mut Env<'_>,
+) -> ServiceResult<ActivityVerdict> {
     let reply = started(&run.key, false, env);
     let (options, request_id) = (request.on_conflict_options.unwrap_or_default(), &request.request_id);
     let callbacks = options.attach_completion_callbacks
@@ -96,7 +100,7 @@ fn existing(run: &ActivityState, request: &StartActivityExecutionRequest, env: &
     if !callbacks && !links {
         return Ok(Verdict::Reply(reply));
     }
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     if callbacks {
         step.attach_callbacks(request_id, &request.completion_callbacks)?;
     }
@@ -122,12 +126,16 @@ fn check_link_limit(count: usize, request: &StartActivityExecutionRequest, env: 
 }
 
 /// Creates a new run.
-fn begin(key: &BusinessKey, request: &StartActivityExecutionRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
+fn begin(
+    key: &BusinessKey,
+    request: &StartActivityExecutionRequest,
+    env: &mut Env<'_>,
+) -> ServiceResult<ActivityVerdict> {
     check_link_limit(0, request, env)?;
     let run_id = env.run_id();
     let state = new_state(ExecutionKey { business: key.clone(), run_id: run_id.as_str().into() }, request, env);
     let reply = started(&state.key, true, env);
-    let mut step = Step::new(&state, env);
+    let mut step = ActivityDraft::new(&state, env);
     step.touch_all();
     step.attach_callbacks(&request.request_id, &request.completion_callbacks)?;
     let attempt = step.attempt();

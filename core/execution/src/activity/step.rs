@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// The working copy. Changes apply immediately, so later parts of a decision see earlier ones.
-pub(super) struct Step<'a, 'e> {
+pub(super) struct ActivityDraft<'a, 'e> {
     pub(super) env: &'a mut Env<'e>,
     pub(super) state: ActivityState,
     items: BTreeSet<Item>,
@@ -36,7 +36,7 @@ pub(super) struct Step<'a, 'e> {
     pub(super) row_changed: bool,
 }
 
-impl<'a, 'e> Step<'a, 'e> {
+impl<'a, 'e> ActivityDraft<'a, 'e> {
     pub(super) fn new(state: &ActivityState, env: &'a mut Env<'e>) -> Self {
         let shown_before = state.public_status();
         Self { env, state: state.clone(), items: BTreeSet::new(), tasks: Vec::new(), shown_before, row_changed: false }

@@ -10,7 +10,7 @@ use perdure_proto::{
     records::ActivityStatus,
 };
 
-use super::{state::ActivityState, step::Step};
+use super::{state::ActivityState, step::ActivityDraft};
 use crate::{
     Env,
     archetype::Verdict,
@@ -69,7 +69,7 @@ impl ActivityState {
 pub(super) fn wake(run: &ActivityState, env: &mut Env<'_>) -> Verdict<ActivityState, ()> {
     let now = env.now;
     let Some((_, deadline)) = run.next_deadline().filter(|(at, _)| *at <= now) else { return Verdict::Reply(()) };
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     match deadline {
         Deadline::ActivityRetry(_) => {
             step.dispatch();
@@ -90,7 +90,7 @@ pub(super) fn wake(run: &ActivityState, env: &mut Env<'_>) -> Verdict<ActivitySt
     step.finish(())
 }
 
-impl Step<'_, '_> {
+impl ActivityDraft<'_, '_> {
     /// Handles one of the four timeouts: retries or closes the activity.
     fn time_out(&mut self, which: ActivityTimeout) {
         let kind = which.timeout_type();

@@ -18,10 +18,10 @@ use perdure_proto::{
 };
 
 use super::{
-    Answer, Reply,
+    ActivityVerdict, Reply,
     operate::{refuse, retry_due},
     state::{ActivityState, status_name},
-    step::Step,
+    step::ActivityDraft,
 };
 use crate::{
     Env,
@@ -42,7 +42,7 @@ pub(super) fn update(
     run: &ActivityState,
     request: &UpdateActivityExecutionOptionsRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ActivityVerdict> {
     if is_repeated(&request.request_id, &run.record.update_request_id) {
         return Ok(Verdict::Reply(effective(run)));
     }
@@ -63,7 +63,7 @@ pub(super) fn update(
         }
     }
     let mask = request.update_mask.as_ref().map(Paths::of).unwrap_or_default();
-    let mut step = Step::new(run, env);
+    let mut step = ActivityDraft::new(run, env);
     if request.restore_original {
         step.restore_options();
     } else {
@@ -154,7 +154,7 @@ fn fill_timeouts(run: &ActivityState, options: &mut ActivityOptions, limits: &Li
     Ok(())
 }
 
-impl Step<'_, '_> {
+impl ActivityDraft<'_, '_> {
     /// Recomputes a pending retry's backoff from the effective policy, unless the worker set the delay.
     fn renew_interval(&mut self) {
         let state = &self.state;

@@ -13,11 +13,11 @@ const FIRST_OF_USERS: u16 = 1000;
 /// The archetypes that a node serves in addition to workflows. Every node of a cluster must register the same ones.
 #[derive(Clone)]
 pub struct Registry {
-    machines: BTreeMap<Archetype, Entry>,
+    machines: BTreeMap<Archetype, RegisteredArchetype>,
 }
 
 #[derive(Clone)]
-struct Entry {
+struct RegisteredArchetype {
     name: String,
     machine: Arc<dyn AnyMachine>,
 }
@@ -94,7 +94,7 @@ impl Registry {
     }
 
     fn add<M: Machine>(&mut self, archetype: Archetype, name: &str, machine: M) {
-        let entry = Entry { name: name.to_owned(), machine: Arc::new(Erased(machine)) };
+        let entry = RegisteredArchetype { name: name.to_owned(), machine: Arc::new(Erased(machine)) };
         self.machines.insert(archetype, entry);
     }
 

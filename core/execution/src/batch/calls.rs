@@ -26,7 +26,7 @@ const IDENTITY_DEFAULT: &str = "batch-operation";
 
 /// A request to one target.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Call {
+pub enum TargetRequest {
     /// Terminate a workflow.
     Terminate(Box<ws::TerminateWorkflowExecutionRequest>),
     /// Ask a workflow to cancel.
@@ -36,7 +36,7 @@ pub enum Call {
     /// Delete a workflow.
     Delete(Box<ws::DeleteWorkflowExecutionRequest>),
     /// Reset a workflow.
-    Reset(Box<Reset>),
+    Reset(Box<UnresolvedReset>),
     /// Change a workflow's options.
     UpdateOptions(Box<ws::UpdateWorkflowExecutionOptionsRequest>),
     /// Unpause activities.
@@ -51,7 +51,7 @@ pub enum Call {
 
 /// A reset whose event id must be resolved first.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Reset {
+pub struct UnresolvedReset {
     /// The request, without the event id.
     pub request: ws::ResetWorkflowExecutionRequest,
     /// How to find the event.
@@ -97,8 +97,8 @@ impl ResetPoint {
 
 impl BatchState {
     /// The request for a target; `None` only if the record is corrupt.
-    pub fn call(&self, target: &BatchTarget, namespace: &str) -> Option<Call> {
-        let asked = Asked {
+    pub fn call(&self, target: &BatchTarget, namespace: &str) -> Option<TargetRequest> {
+        let asked = CommonFields {
             namespace: namespace.to_owned(),
             identity: match self.identity() {
                 "" => IDENTITY_DEFAULT.to_owned(),
@@ -114,7 +114,7 @@ impl BatchState {
 }
 
 /// The fields shared by all requests to a target.
-struct Asked<'a> {
+struct CommonFields<'a> {
     namespace: String,
     identity: String,
     reason: String,
@@ -122,8 +122,8 @@ struct Asked<'a> {
     target: &'a BatchTarget,
 }
 
-impl Asked<'_> {
-    fn call(self, operation: Operation) -> Option<Call> {
+impl CommonFields<'_> {
+    fn call(self, operation: Operation) -> Option<TargetRequest> {
         let execution = Some(WorkflowExecution {
             workflow_id: self.target.business_id.clone(),
             run_id: self.target.run_id.clone(),
@@ -131,7 +131,7 @@ impl Asked<'_> {
         let Self { namespace, identity, reason, request_id, target } = self;
         Some(match operation {
             Operation::TerminationOperation(operation) => {
-                Call::Terminate(Box::new(ws::TerminateWorkflowExecutionRequest {
+                TargetRequest::Terminate(Box::new(ws::TerminateWorkflowExecutionRequest {
                     namespace,
                     workflow_execution: execution,
                     reason,
@@ -140,27 +140,32 @@ impl Asked<'_> {
                     ..Default::default()
                 }))
             }
-            Operation::CancellationOperation(_) => Call::Cancel(Box::new(ws::RequestCancelWorkflowExecutionRequest {
-                namespace,
-                workflow_execution: execution,
-                identity,
-                request_id,
-                reason,
-                ..Default::default()
-            })),
-            Operation::SignalOperation(operation) => Call::Signal(Box::new(ws::SignalWorkflowExecutionRequest {
-                namespace,
-                workflow_execution: execution,
-                signal_name: operation.signal,
-                input: operation.input,
-                identity,
-                request_id,
-                header: operation.header,
-                ..Default::default()
-            })),
-            Operation::DeletionOperation(_) => {
-                Call::Delete(Box::new(ws::DeleteWorkflowExecutionRequest { namespace, workflow_execution: execution }))
+            Operation::CancellationOperation(_) => {
+                TargetRequest::Cancel(Box::new(ws::RequestCancelWorkflowExecutionRequest {
+                    namespace,
+                    workflow_execution: execution,
+                    identity,
+                    request_id,
+                    reason,
+                    ..Default::default()
+                }))
             }
+            Operation::SignalOperation(operation) => {
+                TargetRequest::Signal(Box::new(ws::SignalWorkflowExecutionRequest {
+                    namespace,
+                    workflow_execution: execution,
+                    signal_name: operation.signal,
+                    input: operation.input,
+                    identity,
+                    request_id,
+                    header: operation.header,
+                    ..Default::default()
+                }))
+            }
+            Operation::DeletionOperation(_) => TargetRequest::Delete(Box::new(ws::DeleteWorkflowExecutionRequest {
+                namespace,
+                workflow_execution: execution,
+            })),
             Operation::ResetOperation(operation) => {
                 let request = ws::ResetWorkflowExecutionRequest {
                     namespace,
@@ -170,10 +175,10 @@ impl Asked<'_> {
                     identity,
                     ..Default::default()
                 };
-                Call::Reset(Box::new(reset(operation, request)?))
+                TargetRequest::Reset(Box::new(reset(operation, request)?))
             }
             Operation::UpdateWorkflowOptionsOperation(operation) => {
-                Call::UpdateOptions(Box::new(ws::UpdateWorkflowExecutionOptionsRequest {
+                TargetRequest::UpdateOptions(Box::new(ws::UpdateWorkflowExecutionOptionsRequest {
                     namespace,
                     workflow_execution: execution,
                     workflow_execution_options: operation.workflow_execution_options,
@@ -183,7 +188,7 @@ impl Asked<'_> {
             }
             Operation::UnpauseActivitiesOperation(operation) => {
                 use batch_operation_unpause_activities::Activity;
-                Call::UnpauseActivities(Box::new(ws::UnpauseActivityRequest {
+                TargetRequest::UnpauseActivities(Box::new(ws::UnpauseActivityRequest {
                     namespace,
                     execution,
                     identity,
@@ -198,7 +203,7 @@ impl Asked<'_> {
             }
             Operation::ResetActivitiesOperation(operation) => {
                 use batch_operation_reset_activities::Activity;
-                Call::ResetActivities(Box::new(ws::ResetActivityRequest {
+                TargetRequest::ResetActivities(Box::new(ws::ResetActivityRequest {
                     namespace,
                     execution,
                     identity,
@@ -214,7 +219,7 @@ impl Asked<'_> {
             }
             Operation::UpdateActivityOptionsOperation(operation) => {
                 use batch_operation_update_activity_options::Activity;
-                Call::UpdateActivityOptions(Box::new(ws::UpdateActivityOptionsRequest {
+                TargetRequest::UpdateActivityOptions(Box::new(ws::UpdateActivityOptionsRequest {
                     namespace,
                     execution,
                     identity,
@@ -228,7 +233,7 @@ impl Asked<'_> {
                 }))
             }
             Operation::TerminateActivitiesOperation(operation) => {
-                Call::Activity(Box::new(activity::Input::Terminate(ws::TerminateActivityExecutionRequest {
+                TargetRequest::Activity(Box::new(activity::Input::Terminate(ws::TerminateActivityExecutionRequest {
                     namespace,
                     activity_id: target.business_id.clone(),
                     run_id: target.run_id.clone(),
@@ -237,17 +242,17 @@ impl Asked<'_> {
                     reason: either(operation.reason, reason),
                 })))
             }
-            Operation::CancelActivitiesOperation(operation) => {
-                Call::Activity(Box::new(activity::Input::RequestCancel(ws::RequestCancelActivityExecutionRequest {
+            Operation::CancelActivitiesOperation(operation) => TargetRequest::Activity(Box::new(
+                activity::Input::RequestCancel(ws::RequestCancelActivityExecutionRequest {
                     namespace,
                     activity_id: target.business_id.clone(),
                     run_id: target.run_id.clone(),
                     identity,
                     request_id,
                     reason: either(operation.reason, reason),
-                })))
-            }
-            Operation::DeleteActivitiesOperation(_) => Call::Activity(Box::new(activity::Input::Delete)),
+                }),
+            )),
+            Operation::DeleteActivitiesOperation(_) => TargetRequest::Activity(Box::new(activity::Input::Delete)),
         })
     }
 }
@@ -257,7 +262,7 @@ fn either(own: String, reason: String) -> String {
     if own.is_empty() { reason } else { own }
 }
 
-fn reset(operation: BatchOperationReset, mut request: ws::ResetWorkflowExecutionRequest) -> Option<Reset> {
+fn reset(operation: BatchOperationReset, mut request: ws::ResetWorkflowExecutionRequest) -> Option<UnresolvedReset> {
     let point = ResetPoint::of(&operation)?;
     #[expect(deprecated, reason = "clients still send it")]
     match operation.options {
@@ -268,5 +273,5 @@ fn reset(operation: BatchOperationReset, mut request: ws::ResetWorkflowExecution
         None => request.reset_reapply_type = operation.reset_reapply_type,
     }
     request.post_reset_operations = operation.post_reset_operations;
-    Some(Reset { request, point })
+    Some(UnresolvedReset { request, point })
 }

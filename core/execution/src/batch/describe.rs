@@ -7,16 +7,16 @@ use perdure_proto::api::{
     workflowservice::DescribeBatchOperationResponse,
 };
 
-use super::{Answer, Kind, Reply, state::BatchState};
+use super::{BatchVerdict, OperationKind, Reply, state::BatchState};
 use crate::archetype::Verdict;
 
 /// Describes the batch. Unlike Temporal, this also reports the counts of a stopped or failed batch.
-pub(super) fn describe(run: &BatchState) -> Answer {
+pub(super) fn describe(run: &BatchState) -> BatchVerdict {
     let record = &run.record;
     let done = record.succeeded + record.failed;
     let kind = run.kind();
     let mut described = DescribeBatchOperationResponse {
-        operation_type: kind.map(Kind::shown).unwrap_or_default().into(),
+        operation_type: kind.map(OperationKind::shown).unwrap_or_default().into(),
         job_id: run.job_id().to_owned(),
         start_time: Timestamp::from_nanos(record.started_at).to_proto_opt(),
         close_time: Timestamp::from_nanos(record.closed_at).to_proto_opt(),
@@ -62,7 +62,7 @@ fn reason(run: &BatchState) -> String {
 }
 
 fn executions(run: &BatchState) -> Vec<Execution> {
-    let of_activities = run.kind().is_some_and(Kind::is_of_activities);
+    let of_activities = run.kind().is_some_and(OperationKind::is_of_activities);
     let of = if of_activities { ExecutionType::Activity } else { ExecutionType::Workflow };
     #[expect(deprecated, reason = "clients still send it")]
     let workflows = run.request.executions.iter().map(|execution| Execution {

@@ -4,7 +4,7 @@ use perdure_proto::api::{enums::BatchOperationType, workflowservice::start_batch
 
 /// What a batch does with each target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum OperationKind {
     /// Terminates a workflow.
     Terminate,
     /// Asks a workflow to cancel.
@@ -31,7 +31,7 @@ pub enum Kind {
     DeleteActivities,
 }
 
-impl Kind {
+impl OperationKind {
     const ALL: [Self; 12] = [
         Self::Terminate,
         Self::Cancel,

@@ -26,8 +26,8 @@ use perdure_proto::{
 };
 
 pub use self::{
-    calls::{Call, Reset, ResetPoint},
-    kind::Kind,
+    calls::{ResetPoint, TargetRequest, UnresolvedReset},
+    kind::OperationKind,
     next_step::BatchStep,
     report::LIST_TRIES_MAX,
     state::BatchState,
@@ -65,7 +65,7 @@ pub enum Reply {
 #[derive(Clone, Copy, Debug)]
 pub struct Batches;
 
-type Answer = Verdict<BatchState, Reply>;
+type BatchVerdict = Verdict<BatchState, Reply>;
 
 impl Machine for Batches {
     type State = BatchState;
@@ -78,7 +78,7 @@ impl Machine for Batches {
         run: Option<&BatchState>,
         input: &Input,
         env: &mut Env<'_>,
-    ) -> ServiceResult<Answer> {
+    ) -> ServiceResult<BatchVerdict> {
         let there = || run.ok_or_else(|| not_found(&key.business_id));
         match input {
             Input::Start(start) => start::start(key, run, start, env),
@@ -88,7 +88,7 @@ impl Machine for Batches {
                 if !run.is_open() {
                     return Err(ServiceError::not_found("workflow execution already completed"));
                 }
-                let mut step = step::Step::new(run);
+                let mut step = step::BatchDraft::new(run);
                 step.close(WorkflowExecutionStatus::Terminated, env);
                 Ok(step.finish(Reply::Done))
             }
@@ -107,7 +107,7 @@ impl Machine for Batches {
         if !run.is_open() {
             return Verdict::Remove(());
         }
-        let mut step = step::Step::new(run);
+        let mut step = step::BatchDraft::new(run);
         step.go_on(env.now, env.now);
         step.finish(())
     }

@@ -8,7 +8,7 @@ use perdure_proto::{
     peer::{BatchListed, BatchReport, BatchTrouble, BatchWorked, batch_report::Outcome},
 };
 
-use super::{Answer, Reply, state::BatchState, step::Step};
+use super::{BatchVerdict, Reply, state::BatchState, step::BatchDraft};
 use crate::{Env, archetype::Verdict};
 
 /// Maximum consecutive attempts to read a page of targets. With backoff they take about four minutes; then the batch
@@ -25,10 +25,10 @@ const LIST_RETRY_MAX: Duration = Duration::from_secs(60);
 const TROUBLE_MAX: usize = 1000;
 
 /// Applies a step's result. A report from an earlier step is a duplicate and is ignored.
-pub(super) fn take(run: &BatchState, report: &BatchReport, env: &mut Env<'_>) -> Answer {
+pub(super) fn take(run: &BatchState, report: &BatchReport, env: &mut Env<'_>) -> BatchVerdict {
     let is_awaited = run.is_open() && report.errand == run.record.errand && run.record.resume_at == 0;
     let Some(outcome) = report.outcome.as_ref().filter(|_| is_awaited) else { return Verdict::Reply(Reply::Done) };
-    let mut step = Step::new(run);
+    let mut step = BatchDraft::new(run);
     match outcome {
         Outcome::Listed(listed) => step.listed(listed, env),
         Outcome::Worked(worked) => step.worked(worked, env),
@@ -37,7 +37,7 @@ pub(super) fn take(run: &BatchState, report: &BatchReport, env: &mut Env<'_>) ->
     step.finish(Reply::Done)
 }
 
-impl Step {
+impl BatchDraft {
     fn listed(&mut self, listed: &BatchListed, env: &mut Env<'_>) {
         let record = &mut self.state.record;
         record.failures = 0;

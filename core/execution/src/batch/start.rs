@@ -9,7 +9,7 @@ use perdure_proto::{
     records::{self, BatchTarget},
 };
 
-use super::{Answer, Reply, state::BatchState, step::Step};
+use super::{BatchVerdict, Reply, state::BatchState, step::BatchDraft};
 use crate::{
     Env,
     archetype::{NewRun, Verdict},
@@ -21,7 +21,7 @@ pub(super) fn start(
     run: Option<&BatchState>,
     start: &StartBatch,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<BatchVerdict> {
     if let Some(run) = run {
         if run.record.start_request_id == start.request_id {
             return Ok(Verdict::Reply(Reply::Done));
@@ -39,7 +39,7 @@ pub(super) fn start(
         ..Default::default()
     };
     record.set_status(WorkflowExecutionStatus::Running);
-    let mut step = Step::first(BatchState {
+    let mut step = BatchDraft::first(BatchState {
         key: ExecutionKey { business: key.clone(), run_id: run_id.as_str().into() },
         record,
         request: Arc::new(request),

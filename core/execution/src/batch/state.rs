@@ -13,7 +13,7 @@ use perdure_proto::{
 };
 use prost::Message;
 
-use super::Kind;
+use super::OperationKind;
 use crate::{archetype::ItemName, items::Damaged};
 
 /// A batch. Cheap to clone: large fields are shared.
@@ -55,8 +55,8 @@ impl BatchState {
     }
 
     /// The kind of operation; `None` only if the record is corrupt.
-    pub fn kind(&self) -> Option<Kind> {
-        self.request.operation.as_ref().map(Kind::of)
+    pub fn kind(&self) -> Option<OperationKind> {
+        self.request.operation.as_ref().map(OperationKind::of)
     }
 
     /// Targets per second. The request may set any rate.

@@ -17,14 +17,14 @@ use crate::{
 const LONG_WAIT: Duration = Duration::from_secs(2);
 
 /// The working copy, with the items to write and the tasks to enqueue.
-pub(super) struct Step {
+pub(super) struct BatchDraft {
     pub(super) state: BatchState,
     items: BTreeSet<ItemName>,
     tasks: Vec<NewTask>,
     shown: bool,
 }
 
-impl Step {
+impl BatchDraft {
     /// Begins a transition of an existing batch.
     pub(super) fn new(state: &BatchState) -> Self {
         Self { state: state.clone(), items: BTreeSet::new(), tasks: Vec::new(), shown: false }

@@ -11,7 +11,7 @@ use perdure_proto::api::{
     common::{Memo, Payload, SearchAttributes},
 };
 
-use super::{Kind, describe::state_of, state::BatchState};
+use super::{OperationKind, describe::state_of, state::BatchState};
 use crate::workflow::calls::terminate::json;
 
 /// The namespace division of batches.
@@ -31,7 +31,7 @@ pub(super) fn visibility_record(run: &BatchState) -> VisibilityRecord {
     let record = &run.record;
     let (start_time, close_time) = (Timestamp::from_nanos(record.started_at), Timestamp::from_nanos(record.closed_at));
     let mut fields = vec![
-        (OPERATION, json(run.kind().map_or("", Kind::name))),
+        (OPERATION, json(run.kind().map_or("", OperationKind::name))),
         (REASON, json(&run.request.reason)),
         (QUERY, json(&run.request.visibility_query)),
     ];
@@ -75,6 +75,6 @@ pub fn info(record: &VisibilityRecord) -> BatchOperationInfo {
         ..Default::default()
     };
     info.set_state(state_of(record.status));
-    info.set_operation_type(Kind::from_name(name).map(Kind::shown).unwrap_or_default());
+    info.set_operation_type(OperationKind::from_name(name).map(OperationKind::shown).unwrap_or_default());
     info
 }

@@ -19,9 +19,9 @@ use perdure_proto::{
 };
 
 use super::{
-    Answer, Reply,
+    Reply, ScheduleVerdict,
     state::{Item, ScheduleState},
-    step::{NewStart, Step},
+    step::{NewStart, ScheduleDraft},
 };
 use crate::{
     Env,
@@ -42,7 +42,7 @@ pub(super) fn create(
     run: Option<&ScheduleState>,
     request: &CreateScheduleRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Answer> {
+) -> ServiceResult<ScheduleVerdict> {
     if let Some(run) = run {
         if run.record.create_request_id == request.request_id {
             return Ok(Verdict::Reply(created(FIRST_CHANGE)));
@@ -66,7 +66,7 @@ pub(super) fn create(
     };
     state.memo = Arc::new(request.memo.clone().unwrap_or_default());
     state.search_attributes = Arc::new(own_attributes(request.search_attributes.as_ref(), env));
-    let mut step = Step::first(state, env);
+    let mut step = ScheduleDraft::first(state, env);
     step.define(request.schedule.clone().unwrap_or_default());
     if let Some(patch) = &request.initial_patch {
         step.patch(patch);
@@ -87,14 +87,18 @@ pub(super) fn token(changes: i64) -> Bytes {
 }
 
 /// Replaces all client-settable fields.
-pub(super) fn update(run: &ScheduleState, request: &UpdateScheduleRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
+pub(super) fn update(
+    run: &ScheduleState,
+    request: &UpdateScheduleRequest,
+    env: &mut Env<'_>,
+) -> ServiceResult<ScheduleVerdict> {
     if is_repeated(&request.request_id, &run.record.update_request_id) {
         return Ok(Verdict::Reply(Reply::Done));
     }
     if !request.conflict_token.is_empty() && request.conflict_token != token(run.record.changes) {
         return Err(ServiceError::failed_precondition("mismatched conflict token"));
     }
-    let mut step = Step::new(run, env);
+    let mut step = ScheduleDraft::new(run, env);
     // Actions that were due before the update are taken under the old definition.
     let is_up_to_date = step.take_due();
     step.define(request.schedule.clone().unwrap_or_default());
@@ -115,11 +119,15 @@ pub(super) fn update(run: &ScheduleState, request: &UpdateScheduleRequest, env: 
 }
 
 /// Pauses, unpauses, triggers or backfills, in any combination.
-pub(super) fn patch(run: &ScheduleState, request: &PatchScheduleRequest, env: &mut Env<'_>) -> ServiceResult<Answer> {
+pub(super) fn patch(
+    run: &ScheduleState,
+    request: &PatchScheduleRequest,
+    env: &mut Env<'_>,
+) -> ServiceResult<ScheduleVerdict> {
     if is_repeated(&request.request_id, &run.record.patch_request_id) {
         return Ok(Verdict::Reply(Reply::Done));
     }
-    let mut step = Step::new(run, env);
+    let mut step = ScheduleDraft::new(run, env);
     step.take_due();
     if let Some(patch) = &request.patch {
         step.patch(patch);
@@ -137,7 +145,7 @@ fn own_attributes(given: Option<&SearchAttributes>, env: &Env<'_>) -> SearchAttr
     attributes
 }
 
-impl Step<'_, '_> {
+impl ScheduleDraft<'_, '_> {
     fn changed(&mut self) {
         self.state.record.changes += 1;
         self.state.record.updated_at = self.now().as_nanos();

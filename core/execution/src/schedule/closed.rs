@@ -12,9 +12,9 @@ use perdure_proto::{
 use prost::Message;
 
 use super::{
-    Answer, Reply,
+    Reply, ScheduleVerdict,
     state::{Item, ScheduleState},
-    step::Step,
+    step::ScheduleDraft,
 };
 use crate::{Env, archetype::Verdict};
 
@@ -37,9 +37,13 @@ pub fn closing(watch: &records::ScheduleWatch, first_run_id: &str, close: &Histo
 }
 
 /// Records the close. A duplicate notification is ignored.
-pub(super) fn closed(run: &ScheduleState, close: &ScheduledRunClosed, env: &mut Env<'_>) -> ServiceResult<Answer> {
+pub(super) fn closed(
+    run: &ScheduleState,
+    close: &ScheduledRunClosed,
+    env: &mut Env<'_>,
+) -> ServiceResult<ScheduleVerdict> {
     let Some(action) = run.actions.get(&close.action_id).cloned() else { return Ok(Verdict::Reply(Reply::Done)) };
-    let mut step = Step::new(run, env);
+    let mut step = ScheduleDraft::new(run, env);
     if action.phase() == ScheduledActionPhase::Starting {
         // The workflow closed before the response to its start arrived.
         step.started(&action, &close.run_id);
@@ -57,7 +61,7 @@ pub(super) fn closed(run: &ScheduleState, close: &ScheduledRunClosed, env: &mut 
     Ok(step.finish(Reply::Done))
 }
 
-impl Step<'_, '_> {
+impl ScheduleDraft<'_, '_> {
     /// Stores what is passed to the next run: the latest result, and the latest failure until a result follows it.
     fn keep_outcome(&mut self, close: &ScheduledRunClosed) {
         let has_values = |result: &&Payloads| !result.payloads.is_empty();

@@ -13,7 +13,7 @@ use perdure_proto::{
 };
 
 use super::{
-    Answer, RECENT_MAX, Reply,
+    RECENT_MAX, Reply, ScheduleVerdict,
     change::token,
     state::{ScheduleState, at},
 };
@@ -23,7 +23,7 @@ use crate::archetype::Verdict;
 const FUTURE_MAX: usize = 10;
 
 /// Describes the schedule.
-pub(super) fn describe(run: &ScheduleState, now: Timestamp) -> Answer {
+pub(super) fn describe(run: &ScheduleState, now: Timestamp) -> ScheduleVerdict {
     let schedule = Schedule { state: Some(run.switches().clone()), ..(*run.definition).clone() };
     Verdict::Reply(Reply::Described(Box::new(DescribeScheduleResponse {
         schedule: Some(schedule),
@@ -96,7 +96,10 @@ impl ScheduleState {
 }
 
 /// The matching times in a range that includes its end.
-pub(super) fn matching_times(run: &ScheduleState, request: &ListScheduleMatchingTimesRequest) -> ServiceResult<Answer> {
+pub(super) fn matching_times(
+    run: &ScheduleState,
+    request: &ListScheduleMatchingTimesRequest,
+) -> ServiceResult<ScheduleVerdict> {
     let edge = |time: Option<&perdure_proto::Timestamp>| time.map(Timestamp::from_proto).unwrap_or_default();
     let spec = run.spec.as_ref().as_ref().map_err(|problem| ServiceError::failed_precondition(problem.clone()))?;
     let times = spec

@@ -8,7 +8,7 @@ use perdure_proto::{api::enums::ScheduleOverlapPolicy, records};
 use super::{
     spec::Due,
     state::{ScheduleState, at},
-    step::{NewStart, Step},
+    step::{NewStart, ScheduleDraft},
 };
 
 /// Maximum times processed in one step; the next step follows immediately. This is below the buffer's capacity, so
@@ -80,7 +80,7 @@ impl ScheduleState {
     }
 }
 
-impl Step<'_, '_> {
+impl ScheduleDraft<'_, '_> {
     /// Buffers the starts that are due by the spec. Returns whether it caught up.
     pub(super) fn take_due(&mut self) -> bool {
         let now = self.now();

@@ -25,7 +25,7 @@ use perdure_proto::{api::workflowservice as ws, records};
 
 pub use self::{
     closed::closing,
-    requests::{Outcome, ScheduleRequest, refusal},
+    requests::{RequestOutcome, ScheduleRequest, refusal},
     state::ScheduleState,
     visibility::{LIST_INFO, PAUSED, renew},
 };
@@ -74,7 +74,7 @@ pub enum Reply {
 #[derive(Clone, Copy, Debug)]
 pub struct Schedules;
 
-type Answer = Verdict<ScheduleState, Reply>;
+type ScheduleVerdict = Verdict<ScheduleState, Reply>;
 
 impl Machine for Schedules {
     type State = ScheduleState;
@@ -87,7 +87,7 @@ impl Machine for Schedules {
         run: Option<&ScheduleState>,
         input: &Input,
         env: &mut Env<'_>,
-    ) -> ServiceResult<Answer> {
+    ) -> ServiceResult<ScheduleVerdict> {
         if let Input::Create(request) = input {
             return change::create(key, run, request, env);
         }
@@ -114,7 +114,7 @@ impl Machine for Schedules {
         }
         match run.wake_at() {
             // Every step processes the due times.
-            Some(at) if at <= now => step::Step::new(run, env).finish(()),
+            Some(at) if at <= now => step::ScheduleDraft::new(run, env).finish(()),
             Some(_) | None => Verdict::Reply(()),
         }
     }

@@ -7,11 +7,11 @@ use perdure_proto::{
     records::{ScheduleTaskKind, ScheduledAction, ScheduledActionPhase},
 };
 
-use super::{state::at, step::Step};
+use super::{state::at, step::ScheduleDraft};
 
 /// The decision about the buffered starts.
 #[derive(Default)]
-struct Choice {
+struct OverlapDecision {
     /// Actions that start regardless of others.
     overlapping: Vec<i64>,
     /// The action that starts next. Later ones wait for it to close.
@@ -25,12 +25,12 @@ struct Choice {
     told: Option<ScheduleTaskKind>,
 }
 
-impl Step<'_, '_> {
+impl ScheduleDraft<'_, '_> {
     /// Starts the buffered actions that the overlap policies allow.
     pub(super) fn start_what_may(&mut self) {
         self.drop_disallowed();
         let is_running = self.state.running().is_some();
-        let mut choice = Choice::default();
+        let mut choice = OverlapDecision::default();
         let waiting: Vec<_> = self.state.waiting().cloned().collect();
         for action in waiting {
             choice.add(action.id, self.state.overlap_policy(&action), is_running);
@@ -118,7 +118,7 @@ impl Step<'_, '_> {
     }
 }
 
-impl Choice {
+impl OverlapDecision {
     /// Applies `policy` to the next buffered action.
     fn add(&mut self, id: i64, policy: Policy, is_running: bool) {
         let is_free = !is_running && self.next.is_none();

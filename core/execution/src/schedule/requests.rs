@@ -24,7 +24,7 @@ use prost::Message;
 use super::{
     RECENT_MAX,
     state::{Item, ScheduleState, at},
-    step::Step,
+    step::ScheduleDraft,
 };
 use crate::{Env, archetype::Transition, workflow::calls::terminate::json};
 
@@ -45,7 +45,7 @@ pub enum ScheduleRequest {
 
 /// The outcome of a [`ScheduleRequest`].
 #[derive(Clone, Debug, PartialEq)]
-pub enum Outcome {
+pub enum RequestOutcome {
     /// The workflow was started with this run id.
     Started(String),
     /// The start was rejected permanently, for this reason.
@@ -109,19 +109,21 @@ impl ScheduleState {
     }
 
     /// Applies a request's outcome; `None` if the outcome is stale.
-    pub fn on_outcome(&self, action_id: i64, outcome: Outcome, env: &mut Env<'_>) -> Option<Transition<Self>> {
+    pub fn on_outcome(&self, action_id: i64, outcome: RequestOutcome, env: &mut Env<'_>) -> Option<Transition<Self>> {
         let action = self.actions.get(&action_id)?.clone();
         let starting = action.phase() == ScheduledActionPhase::Starting;
-        let mut step = Step::new(self, env);
+        let mut step = ScheduleDraft::new(self, env);
         match outcome {
-            Outcome::Started(run_id) if starting => step.started(&action, &run_id),
-            Outcome::Refused(reason) if starting => step.refused(&action, reason),
-            Outcome::Late if starting => {
+            RequestOutcome::Started(run_id) if starting => step.started(&action, &run_id),
+            RequestOutcome::Refused(reason) if starting => step.refused(&action, reason),
+            RequestOutcome::Late if starting => {
                 step.give_back(&action);
                 step.state.record.missed += 1;
             }
-            Outcome::Gone if !starting => step.forget(action_id),
-            Outcome::Started(_) | Outcome::Refused(_) | Outcome::Late | Outcome::Gone => return None,
+            RequestOutcome::Gone if !starting => step.forget(action_id),
+            RequestOutcome::Started(_) | RequestOutcome::Refused(_) | RequestOutcome::Late | RequestOutcome::Gone => {
+                return None;
+            }
         }
         Some(step.transition())
     }
@@ -212,7 +214,7 @@ impl ScheduleState {
     }
 }
 
-impl Step<'_, '_> {
+impl ScheduleDraft<'_, '_> {
     /// Records that an action's workflow has started.
     pub(super) fn started(&mut self, action: &records::ScheduledAction, run_id: &str) {
         let now = self.now();
@@ -291,12 +293,12 @@ pub(super) fn typed(mut payload: Payload, name: &'static str) -> Payload {
 }
 
 /// Maps the result of a start to its outcome; `None` for a retryable error.
-pub fn refusal(result: ServiceResult<String>) -> Option<Outcome> {
+pub fn refusal(result: ServiceResult<String>) -> Option<RequestOutcome> {
     match result {
-        Ok(run_id) => Some(Outcome::Started(run_id)),
+        Ok(run_id) => Some(RequestOutcome::Started(run_id)),
         Err(ServiceError { kind, message }) => match kind.retry() {
             perdure_kernel::error::Retry::Yes => None,
-            perdure_kernel::error::Retry::No => Some(Outcome::Refused(message.into_owned())),
+            perdure_kernel::error::Retry::No => Some(RequestOutcome::Refused(message.into_owned())),
         },
     }
 }

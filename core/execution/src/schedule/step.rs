@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// The working copy. Changes apply immediately, so later parts of a decision see earlier ones.
-pub(super) struct Step<'a, 'e> {
+pub(super) struct ScheduleDraft<'a, 'e> {
     pub(super) env: &'a mut Env<'e>,
     pub(super) state: ScheduleState,
     /// `None` for a new schedule.
@@ -30,7 +30,7 @@ pub(super) struct Step<'a, 'e> {
     tasks: Vec<NewTask>,
 }
 
-impl<'a, 'e> Step<'a, 'e> {
+impl<'a, 'e> ScheduleDraft<'a, 'e> {
     /// Begins a transition of an existing schedule.
     pub(super) fn new(state: &ScheduleState, env: &'a mut Env<'e>) -> Self {
         Self { before: Some(state.clone()), ..Self::first(state.clone(), env) }

@@ -20,8 +20,9 @@ use perdure_proto::{
 use prost::Message;
 
 use super::{
-    beginning, change::Change, deadline, draft::TASK_ID_BASE, external_payloads::External, fields::merge_payloads,
-    reset_points, server_attributes, size, state::WorkflowState, time_skipping::first_event_behind,
+    beginning, change::Change, deadline, draft::TASK_ID_BASE, external_payloads::ExternalPayloadStats,
+    fields::merge_payloads, reset_points, server_attributes, size, state::WorkflowState,
+    time_skipping::first_event_behind,
 };
 
 impl WorkflowState {
@@ -74,7 +75,7 @@ impl WorkflowState {
     fn apply_event(&mut self, event: &HistoryEvent) {
         self.record.next_event_id = event.event_id + 1;
         self.record.history_size += i64::try_from(event.encoded_len()).unwrap_or(0);
-        let external = External::of(event);
+        let external = ExternalPayloadStats::of(event);
         self.record.external_payloads += external.count;
         self.record.external_payload_bytes += external.bytes;
         let at = event.event_time.as_ref().map(Timestamp::from_proto).unwrap_or_default();

@@ -31,7 +31,7 @@ pub struct CallbackId {
 
 /// The result of a delivery attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Delivery {
+pub enum CallbackResult {
     /// The receiver accepted it.
     Succeeded,
     /// A retryable failure, with its error message.
@@ -176,7 +176,7 @@ impl Draft<'_, '_> {
     }
 
     /// Records the result of a delivery attempt.
-    pub(crate) fn callback_tried(&mut self, id: &CallbackId, delivery: Delivery) {
+    pub(crate) fn callback_tried(&mut self, id: &CallbackId, delivery: CallbackResult) {
         let Some(before) = self.state.volatile.callbacks.get(id) else { return };
         let progress = delivery::after_attempt(before.attempt, delivery, self.now(), self.env);
         self.change(Change::Callback { id: id.clone(), progress: Arc::new(progress) });

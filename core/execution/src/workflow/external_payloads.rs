@@ -9,12 +9,12 @@ use perdure_proto::api::{
 
 /// Count and total size of external payloads, excluding search attributes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct External {
+pub(super) struct ExternalPayloadStats {
     pub(super) count: i64,
     pub(super) bytes: i64,
 }
 
-impl External {
+impl ExternalPayloadStats {
     /// Counts an event's external payloads.
     pub(super) fn of(event: &HistoryEvent) -> Self {
         let mut external = Self::default();
@@ -159,7 +159,8 @@ mod tests {
     }
 
     fn counted(attributes: Attributes) -> (i64, i64) {
-        let external = External::of(&HistoryEvent { attributes: Some(attributes), ..HistoryEvent::default() });
+        let external =
+            ExternalPayloadStats::of(&HistoryEvent { attributes: Some(attributes), ..HistoryEvent::default() });
         (external.count, external.bytes)
     }
 

@@ -26,7 +26,7 @@ const MANY_CHILDREN_IDENTITY: &str = "temporal-sys-parent-close-policy-workflow"
 
 /// A pending operation, identified by its initiated event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pending {
+pub(crate) enum PendingOperation {
     /// A child.
     Child(i64),
     /// A signal to another workflow.
@@ -36,21 +36,27 @@ pub(crate) enum Pending {
 }
 
 /// The pending operation that an event refers to.
-pub(crate) fn pending(attributes: &Attributes) -> Option<Pending> {
+pub(crate) fn pending(attributes: &Attributes) -> Option<PendingOperation> {
     use Attributes as A;
     Some(match attributes {
-        A::ChildWorkflowExecutionStartedEventAttributes(event) => Pending::Child(event.initiated_event_id),
-        A::StartChildWorkflowExecutionFailedEventAttributes(event) => Pending::Child(event.initiated_event_id),
-        A::ChildWorkflowExecutionCompletedEventAttributes(event) => Pending::Child(event.initiated_event_id),
-        A::ChildWorkflowExecutionFailedEventAttributes(event) => Pending::Child(event.initiated_event_id),
-        A::ChildWorkflowExecutionCanceledEventAttributes(event) => Pending::Child(event.initiated_event_id),
-        A::ChildWorkflowExecutionTimedOutEventAttributes(event) => Pending::Child(event.initiated_event_id),
-        A::ChildWorkflowExecutionTerminatedEventAttributes(event) => Pending::Child(event.initiated_event_id),
-        A::ExternalWorkflowExecutionSignaledEventAttributes(event) => Pending::Signal(event.initiated_event_id),
-        A::SignalExternalWorkflowExecutionFailedEventAttributes(event) => Pending::Signal(event.initiated_event_id),
-        A::ExternalWorkflowExecutionCancelRequestedEventAttributes(event) => Pending::Cancel(event.initiated_event_id),
+        A::ChildWorkflowExecutionStartedEventAttributes(event) => PendingOperation::Child(event.initiated_event_id),
+        A::StartChildWorkflowExecutionFailedEventAttributes(event) => PendingOperation::Child(event.initiated_event_id),
+        A::ChildWorkflowExecutionCompletedEventAttributes(event) => PendingOperation::Child(event.initiated_event_id),
+        A::ChildWorkflowExecutionFailedEventAttributes(event) => PendingOperation::Child(event.initiated_event_id),
+        A::ChildWorkflowExecutionCanceledEventAttributes(event) => PendingOperation::Child(event.initiated_event_id),
+        A::ChildWorkflowExecutionTimedOutEventAttributes(event) => PendingOperation::Child(event.initiated_event_id),
+        A::ChildWorkflowExecutionTerminatedEventAttributes(event) => PendingOperation::Child(event.initiated_event_id),
+        A::ExternalWorkflowExecutionSignaledEventAttributes(event) => {
+            PendingOperation::Signal(event.initiated_event_id)
+        }
+        A::SignalExternalWorkflowExecutionFailedEventAttributes(event) => {
+            PendingOperation::Signal(event.initiated_event_id)
+        }
+        A::ExternalWorkflowExecutionCancelRequestedEventAttributes(event) => {
+            PendingOperation::Cancel(event.initiated_event_id)
+        }
         A::RequestCancelExternalWorkflowExecutionFailedEventAttributes(event) => {
-            Pending::Cancel(event.initiated_event_id)
+            PendingOperation::Cancel(event.initiated_event_id)
         }
         _ => return None,
     })
@@ -131,9 +137,9 @@ impl WorkflowState {
     /// Removes the pending operation that an event ends. Idempotent.
     pub(super) fn family_ended(&mut self, attributes: &Attributes) {
         match pending(attributes) {
-            Some(Pending::Child(id)) => drop(self.children.remove(&id)),
-            Some(Pending::Signal(id)) => drop(self.external_signals.remove(&id)),
-            Some(Pending::Cancel(id)) => drop(self.external_cancels.remove(&id)),
+            Some(PendingOperation::Child(id)) => drop(self.children.remove(&id)),
+            Some(PendingOperation::Signal(id)) => drop(self.external_signals.remove(&id)),
+            Some(PendingOperation::Cancel(id)) => drop(self.external_cancels.remove(&id)),
             None => {}
         }
     }

@@ -16,7 +16,7 @@ use super::{
     activity_control::with_matching,
     draft::{Draft, EventExtras},
     state::WorkflowState,
-    task::{Delivery, TaskFailure},
+    task::{TaskFailure, TaskScheduling},
 };
 
 /// The search attribute that lists a run's paused parts.
@@ -103,7 +103,7 @@ impl Draft<'_, '_> {
                 self.dispatch_activity(id);
             }
         }
-        self.schedule_task(Delivery::Dispatch);
+        self.schedule_task(TaskScheduling::Dispatch);
     }
 
     /// The attempts that have not started.

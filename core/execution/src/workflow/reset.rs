@@ -26,10 +26,10 @@ use super::{
     change::{Change, NewTask},
     close::SERVER_IDENTITY,
     draft::{Draft, EventExtras},
-    family::{Pending, pending},
+    family::{PendingOperation, pending},
     start::Signal,
     state::WorkflowState,
-    task::{ResetRuns, TaskFailure, TaskStart},
+    task::{ResetRuns, TaskFailure, WorkflowTaskStart},
 };
 
 /// The request id of the synthetic started event for a workflow task that had not started at the reset point.
@@ -146,7 +146,7 @@ pub(super) fn pending_task(events: &[Arc<HistoryEvent>]) -> Option<(&HistoryEven
 
 /// Volatile state that can be recovered from events.
 #[derive(Default)]
-struct Traces<'a> {
+struct RecoveredState<'a> {
     /// Cancel requests of activities: the event's id by the activity's scheduled event.
     cancels: BTreeMap<i64, i64>,
     /// Starts of activities: event id and worker by the activity's scheduled event.
@@ -154,7 +154,7 @@ struct Traces<'a> {
     signals: Vec<&'a str>,
 }
 
-impl<'a> Traces<'a> {
+impl<'a> RecoveredState<'a> {
     fn of(events: &'a [Arc<HistoryEvent>]) -> Self {
         let mut traces = Self::default();
         for event in events {
@@ -184,7 +184,7 @@ impl Draft<'_, '_> {
         }
         self.history_size_before = self.state.record.history_size;
         self.keep_time();
-        let traces = Traces::of(events);
+        let traces = RecoveredState::of(events);
         for request_id in traces.signals {
             self.change(Change::SignalRequest(request_id.to_owned()));
         }
@@ -207,7 +207,7 @@ impl Draft<'_, '_> {
     /// Restarts the work that was pending at the reset point. Must run last, because reapplied events may close that
     /// work or change how it is dispatched.
     pub(super) fn begin_again(&mut self, events: &[Arc<HistoryEvent>]) {
-        let cancels = Traces::of(events).cancels;
+        let cancels = RecoveredState::of(events).cancels;
         let open: Vec<i64> = self.state.activities.keys().copied().collect();
         for id in open {
             let cancel = cancels.get(&id).copied();
@@ -241,7 +241,7 @@ impl Draft<'_, '_> {
             ..Default::default()
         });
         if started.is_none() {
-            self.start_task(TaskStart {
+            self.start_task(WorkflowTaskStart {
                 identity: SERVER_IDENTITY.to_owned(),
                 request_id: NO_REQUEST_ID.to_owned(),
                 worker_version: None,
@@ -303,7 +303,7 @@ impl Draft<'_, '_> {
 
     /// Reapplies an event of a child that was initiated before the reset point.
     fn reapply_child(&mut self, told: &Attributes) {
-        let Some(Pending::Child(id)) = pending(told) else { return };
+        let Some(PendingOperation::Child(id)) = pending(told) else { return };
         let Some(child) = self.state.children.get(&id) else { return };
         let started = child.started_event_id;
         let mut told = told.clone();

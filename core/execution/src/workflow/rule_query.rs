@@ -8,34 +8,34 @@ const QUERY_SIZE_MAX: usize = 64 * 1024;
 
 /// The part of [`Expr`] that rules support.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Query {
-    All(Vec<Query>),
-    Any(Vec<Query>),
-    Compare { field: String, operator: Operator, value: Value },
-    Between { field: String, from: Value, to: Value, not: bool },
+pub(super) enum RuleQuery {
+    All(Vec<RuleQuery>),
+    Any(Vec<RuleQuery>),
+    Compare { field: String, operator: Operator, value: RuleValue },
+    Between { field: String, from: RuleValue, to: RuleValue, not: bool },
 }
 
 /// What a field is compared with.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Value {
+pub(super) enum RuleValue {
     Text(String),
     Number(i64),
 }
 
 /// The query is invalid, or uses something that rules do not support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Malformed;
+pub(super) struct InvalidQuery;
 
-impl Query {
+impl RuleQuery {
     /// Parses a query.
-    pub(super) fn parse(text: &str) -> Result<Self, Malformed> {
+    pub(super) fn parse(text: &str) -> Result<Self, InvalidQuery> {
         if text.len() > QUERY_SIZE_MAX {
-            return Err(Malformed);
+            return Err(InvalidQuery);
         }
-        Self::from_expr(where_clause::parse(text).map_err(|_| Malformed)?)
+        Self::from_expr(where_clause::parse(text).map_err(|_| InvalidQuery)?)
     }
 
-    fn from_expr(expr: Expr) -> Result<Self, Malformed> {
+    fn from_expr(expr: Expr) -> Result<Self, InvalidQuery> {
         let each = |parts: Vec<Expr>| parts.into_iter().map(Self::from_expr).collect::<Result<Vec<_>, _>>();
         match expr {
             Expr::All(parts) => each(parts).map(Self::All),
@@ -46,16 +46,18 @@ impl Query {
             Expr::Between { left: Operand::Column(field), negated, from, to } => {
                 Ok(Self::Between { field, from: value(from)?, to: value(to)?, not: negated })
             }
-            Expr::Compare { .. } | Expr::Between { .. } | Expr::IsNull { .. } | Expr::Unsupported => Err(Malformed),
+            Expr::Compare { .. } | Expr::Between { .. } | Expr::IsNull { .. } | Expr::Unsupported => Err(InvalidQuery),
         }
     }
 }
 
-fn value(operand: Operand) -> Result<Value, Malformed> {
+fn value(operand: Operand) -> Result<RuleValue, InvalidQuery> {
     match operand {
-        Operand::Text(text) => Ok(Value::Text(text)),
-        Operand::Number(digits) if !digits.starts_with('-') => digits.parse().map(Value::Number).map_err(|_| Malformed),
-        Operand::Number(_) | Operand::Column(_) | Operand::Other => Err(Malformed),
+        Operand::Text(text) => Ok(RuleValue::Text(text)),
+        Operand::Number(digits) if !digits.starts_with('-') => {
+            digits.parse().map(RuleValue::Number).map_err(|_| InvalidQuery)
+        }
+        Operand::Number(_) | Operand::Column(_) | Operand::Other => Err(InvalidQuery),
     }
 }
 
@@ -65,13 +67,13 @@ mod tests {
 
     #[test]
     fn parses_valid_queries() {
-        let compare = |field: &str, operator, value| Query::Compare { field: field.to_owned(), operator, value };
-        let text = |text: &str| Value::Text(text.to_owned());
+        let compare = |field: &str, operator, value| RuleQuery::Compare { field: field.to_owned(), operator, value };
+        let text = |text: &str| RuleValue::Text(text.to_owned());
         let a = compare("A", Operator::Equal, text("it's"));
-        let b = compare("B", Operator::GreaterOrEqual, Value::Number(10));
+        let b = compare("B", Operator::GreaterOrEqual, RuleValue::Number(10));
         let c = compare("C", Operator::NotStartsWith, text("x"));
-        let both = |left: &Query, right: &Query| Query::All(vec![left.clone(), right.clone()]);
-        let either = |left: &Query, right: &Query| Query::Any(vec![left.clone(), right.clone()]);
+        let both = |left: &RuleQuery, right: &RuleQuery| RuleQuery::All(vec![left.clone(), right.clone()]);
+        let either = |left: &RuleQuery, right: &RuleQuery| RuleQuery::Any(vec![left.clone(), right.clone()]);
         for (query, expected) in [
             ("A = 'it''s'", a.clone()),
             (r#" (`A`="it\'s") "#, a.clone()),
@@ -80,10 +82,10 @@ mod tests {
             ("(A = 'it''s' OR B >= 10) AND C not STARTS_WITH 'x'", both(&either(&a, &b), &c)),
             (
                 "T NOT BETWEEN 1 AND 'b'",
-                Query::Between { field: "T".to_owned(), from: Value::Number(1), to: text("b"), not: true },
+                RuleQuery::Between { field: "T".to_owned(), from: RuleValue::Number(1), to: text("b"), not: true },
             ),
         ] {
-            assert_eq!(Query::parse(query), Ok(expected), "{query}");
+            assert_eq!(RuleQuery::parse(query), Ok(expected), "{query}");
         }
     }
 
@@ -91,8 +93,8 @@ mod tests {
     fn a_long_chain_is_not_deep() {
         for word in [" and ", " or "] {
             let parts = QUERY_SIZE_MAX / (word.len() + "A=1".len());
-            let query = Query::parse(&vec!["A=1"; parts].join(word));
-            assert!(matches!(query, Ok(Query::All(all) | Query::Any(all)) if all.len() == parts));
+            let query = RuleQuery::parse(&vec!["A=1"; parts].join(word));
+            assert!(matches!(query, Ok(RuleQuery::All(all) | RuleQuery::Any(all)) if all.len() == parts));
         }
     }
 
@@ -127,7 +129,7 @@ mod tests {
             &deep,
             &"A".repeat(QUERY_SIZE_MAX + 1),
         ] {
-            assert_eq!(Query::parse(query), Err(Malformed), "{query}");
+            assert_eq!(RuleQuery::parse(query), Err(InvalidQuery), "{query}");
         }
     }
 }

@@ -17,12 +17,12 @@ use perdure_proto::{
 use super::{
     draft::Draft,
     effective_options::effective,
-    rule_query::{Malformed, Operator, Query, Value},
+    rule_query::{InvalidQuery, Operator, RuleQuery, RuleValue},
     state::WorkflowState,
 };
 
 /// Whether a predicate matches, or an error if it is invalid.
-type Matched = Result<bool, Malformed>;
+type Matched = Result<bool, InvalidQuery>;
 
 impl Draft<'_, '_> {
     /// Pauses an unpaused activity if a rule matches it. Returns whether one did.
@@ -56,29 +56,29 @@ fn pauses(rule: &WorkflowRule, state: &WorkflowState, id: i64, now: Timestamp) -
 
 fn matches(spec: &WorkflowRuleSpec, state: &WorkflowState, id: i64) -> Matched {
     let Some(Trigger::ActivityStart(trigger)) = &spec.trigger else { return Ok(false) };
-    let of_workflow =
-        spec.visibility_query.trim().is_empty() || evaluate(&Query::parse(&spec.visibility_query)?, &Workflow(state))?;
+    let of_workflow = spec.visibility_query.trim().is_empty()
+        || evaluate(&RuleQuery::parse(&spec.visibility_query)?, &WorkflowFields(state))?;
     let (Some(scheduled), Some(attempt)) = (state.activities.get(&id), state.attempt(id)) else { return Ok(false) };
-    Ok(of_workflow && evaluate(&Query::parse(&trigger.predicate)?, &Activity { scheduled, attempt })?)
+    Ok(of_workflow && evaluate(&RuleQuery::parse(&trigger.predicate)?, &Activity { scheduled, attempt })?)
 }
 
 /// A value whose fields a query can compare.
-trait Subject {
-    fn compare(&self, field: &str, operator: Operator, value: &Value) -> Matched;
-    fn between(&self, field: &str, from: &Value, to: &Value) -> Matched;
+trait RuleSubject {
+    fn compare(&self, field: &str, operator: Operator, value: &RuleValue) -> Matched;
+    fn between(&self, field: &str, from: &RuleValue, to: &RuleValue) -> Matched;
 }
 
-fn evaluate(query: &Query, subject: &impl Subject) -> Matched {
+fn evaluate(query: &RuleQuery, subject: &impl RuleSubject) -> Matched {
     match query {
-        Query::All(parts) => any(parts, subject, false).map(|fails| !fails),
-        Query::Any(parts) => any(parts, subject, true),
-        Query::Compare { field, operator, value } => subject.compare(field, *operator, value),
-        Query::Between { field, from, to, not } => Ok(subject.between(field, from, to)? != *not),
+        RuleQuery::All(parts) => any(parts, subject, false).map(|fails| !fails),
+        RuleQuery::Any(parts) => any(parts, subject, true),
+        RuleQuery::Compare { field, operator, value } => subject.compare(field, *operator, value),
+        RuleQuery::Between { field, from, to, not } => Ok(subject.between(field, from, to)? != *not),
     }
 }
 
 /// Whether any part evaluates to `wanted`. Short-circuits.
-fn any(parts: &[Query], subject: &impl Subject, wanted: bool) -> Matched {
+fn any(parts: &[RuleQuery], subject: &impl RuleSubject, wanted: bool) -> Matched {
     for part in parts {
         if evaluate(part, subject)? == wanted {
             return Ok(true);
@@ -88,19 +88,19 @@ fn any(parts: &[Query], subject: &impl Subject, wanted: bool) -> Matched {
 }
 
 /// A run's fields.
-struct Workflow<'a>(&'a WorkflowState);
+struct WorkflowFields<'a>(&'a WorkflowState);
 
-impl Subject for Workflow<'_> {
-    fn compare(&self, field: &str, operator: Operator, value: &Value) -> Matched {
+impl RuleSubject for WorkflowFields<'_> {
+    fn compare(&self, field: &str, operator: Operator, value: &RuleValue) -> Matched {
         let run = self.0;
         match field {
             "WorkflowId" => text(run.workflow_id(), operator, value),
             // The operands are swapped, as in Temporal: this tests whether the value starts with the type.
             "WorkflowType" => match value {
-                Value::Text(wanted) if !run.workflow_type().is_empty() => {
-                    text(wanted, operator, &Value::Text(run.workflow_type().to_owned()))
+                RuleValue::Text(wanted) if !run.workflow_type().is_empty() => {
+                    text(wanted, operator, &RuleValue::Text(run.workflow_type().to_owned()))
                 }
-                Value::Text(_) | Value::Number(_) => Err(Malformed),
+                RuleValue::Text(_) | RuleValue::Number(_) => Err(InvalidQuery),
             },
             "ExecutionStatus" => match operator {
                 Operator::Equal | Operator::NotEqual => text(&format!("{:?}", run.status()), operator, value),
@@ -109,16 +109,16 @@ impl Subject for Workflow<'_> {
                 | Operator::Greater
                 | Operator::GreaterOrEqual
                 | Operator::StartsWith
-                | Operator::NotStartsWith => Err(Malformed),
+                | Operator::NotStartsWith => Err(InvalidQuery),
             },
             "StartTime" => order(Timestamp::from_nanos(run.record.start_time), operator, time(value)?),
-            _ => Err(Malformed),
+            _ => Err(InvalidQuery),
         }
     }
 
-    fn between(&self, field: &str, from: &Value, to: &Value) -> Matched {
+    fn between(&self, field: &str, from: &RuleValue, to: &RuleValue) -> Matched {
         let start = Timestamp::from_nanos(self.0.record.start_time);
-        if field == "StartTime" { Ok(time(from)? <= start && start <= time(to)?) } else { Err(Malformed) }
+        if field == "StartTime" { Ok(time(from)? <= start && start <= time(to)?) } else { Err(InvalidQuery) }
     }
 }
 
@@ -128,8 +128,8 @@ struct Activity<'a> {
     attempt: &'a records::ActivityAttempt,
 }
 
-impl Subject for Activity<'_> {
-    fn compare(&self, field: &str, operator: Operator, value: &Value) -> Matched {
+impl RuleSubject for Activity<'_> {
+    fn compare(&self, field: &str, operator: Operator, value: &RuleValue) -> Matched {
         let attributes = self.scheduled.attributes.as_ref();
         let attempt = self.attempt;
         match field {
@@ -145,14 +145,14 @@ impl Subject for Activity<'_> {
             "BackoffInterval" => order(self.backoff(), operator, number(value)?),
             "TaskQueue" => text(effective(self.scheduled, attempt).task_queue, operator, value),
             "StartedTime" => order(Timestamp::from_nanos(attempt.started_time), operator, time(value)?),
-            _ => Err(Malformed),
+            _ => Err(InvalidQuery),
         }
     }
 
-    fn between(&self, field: &str, from: &Value, to: &Value) -> Matched {
+    fn between(&self, field: &str, from: &RuleValue, to: &RuleValue) -> Matched {
         let started = Timestamp::from_nanos(self.attempt.started_time);
         if field != "StartedTime" {
-            return Err(Malformed);
+            return Err(InvalidQuery);
         }
         let (from, to) = (time(from)?, time(to)?);
         Ok(!started.is_unset() && from <= started && started <= to)
@@ -178,17 +178,17 @@ impl Activity<'_> {
     }
 }
 
-fn text(field: &str, operator: Operator, value: &Value) -> Matched {
+fn text(field: &str, operator: Operator, value: &RuleValue) -> Matched {
     let value = match value {
-        Value::Text(value) if !value.is_empty() => value,
-        Value::Text(_) | Value::Number(_) => return Err(Malformed),
+        RuleValue::Text(value) if !value.is_empty() => value,
+        RuleValue::Text(_) | RuleValue::Number(_) => return Err(InvalidQuery),
     };
     match operator {
         Operator::Equal => Ok(field == value),
         Operator::NotEqual => Ok(field != value),
         Operator::StartsWith => Ok(field.starts_with(value.as_str())),
         Operator::NotStartsWith => Ok(!field.starts_with(value.as_str())),
-        Operator::Less | Operator::LessOrEqual | Operator::Greater | Operator::GreaterOrEqual => Err(Malformed),
+        Operator::Less | Operator::LessOrEqual | Operator::Greater | Operator::GreaterOrEqual => Err(InvalidQuery),
     }
 }
 
@@ -201,21 +201,21 @@ fn order<T: Ord>(field: T, operator: Operator, value: T) -> Matched {
         Operator::LessOrEqual => Ok(ordering != Ordering::Greater),
         Operator::Greater => Ok(ordering == Ordering::Greater),
         Operator::GreaterOrEqual => Ok(ordering != Ordering::Less),
-        Operator::StartsWith | Operator::NotStartsWith => Err(Malformed),
+        Operator::StartsWith | Operator::NotStartsWith => Err(InvalidQuery),
     }
 }
 
-fn number(value: &Value) -> Result<i64, Malformed> {
+fn number(value: &RuleValue) -> Result<i64, InvalidQuery> {
     match value {
-        Value::Number(number) => Ok(*number),
-        Value::Text(_) => Err(Malformed),
+        RuleValue::Number(number) => Ok(*number),
+        RuleValue::Text(_) => Err(InvalidQuery),
     }
 }
 
 /// A time: nanoseconds since 1970, or RFC 3339.
-fn time(value: &Value) -> Result<Timestamp, Malformed> {
+fn time(value: &RuleValue) -> Result<Timestamp, InvalidQuery> {
     match value {
-        Value::Number(nanos) => Ok(Timestamp::from_nanos(*nanos)),
-        Value::Text(text) => Timestamp::from_rfc3339(text).ok_or(Malformed),
+        RuleValue::Number(nanos) => Ok(Timestamp::from_nanos(*nanos)),
+        RuleValue::Text(text) => Timestamp::from_rfc3339(text).ok_or(InvalidQuery),
     }
 }

@@ -16,7 +16,7 @@ use super::{
 };
 
 /// The target of a skip.
-struct Stop {
+struct SkipTarget {
     at: Timestamp,
     /// Whether the run's fast-forward ends there.
     ends_fast_forward: bool,
@@ -25,7 +25,7 @@ struct Stop {
 impl WorkflowState {
     /// The time to skip to, if the run is idle at `now`. `None` if a deadline is already due, because that is handled
     /// first.
-    fn next_stop(&self, now: Timestamp) -> Option<Stop> {
+    fn next_stop(&self, now: Timestamp) -> Option<SkipTarget> {
         if !self.skips_time() || !self.is_idle() {
             return None;
         }
@@ -36,7 +36,7 @@ impl WorkflowState {
         let expires = at(self.record.run_expires_at).filter(|_| self.record.first_task_scheduled);
         let end = self.fast_forward_end();
         let next = [waits, first_task, expires, end].into_iter().flatten().min()?;
-        (next > now).then_some(Stop { at: next, ends_fast_forward: end == Some(next) })
+        (next > now).then_some(SkipTarget { at: next, ends_fast_forward: end == Some(next) })
     }
 
     /// Whether no work is in progress, in the run or on its behalf.

@@ -16,7 +16,7 @@ use super::{
     change::NewTask,
     draft::Draft,
     state::WorkflowState,
-    task::{Delivery, as_nanos, dispatch, nanos},
+    task::{TaskScheduling, as_nanos, dispatch, nanos},
 };
 
 /// The schedule-to-start timeout on the normal queue. Nothing else recovers a task that did not reach matching.
@@ -59,7 +59,7 @@ impl WorkflowState {
 
 impl Draft<'_, '_> {
     /// Schedules a speculative workflow task. The caller must check that no task is pending.
-    pub(crate) fn schedule_speculative_task(&mut self, delivery: Delivery) {
+    pub(crate) fn schedule_speculative_task(&mut self, delivery: TaskScheduling) {
         let default = span(self.state.start.workflow_task_timeout.as_ref());
         let cap = self.env.limits().workflow_task_retry_interval_max;
         let timeout = backoff::workflow_task_timeout(default, 1, cap, self.env.random);
@@ -79,7 +79,7 @@ impl Draft<'_, '_> {
             speculative: true,
             ..Default::default()
         };
-        if delivery == Delivery::Dispatch {
+        if delivery == TaskScheduling::Dispatch {
             self.tasks.push(NewTask::Workflow(dispatch(&self.state, &task)));
         }
         // The first task's backoff stays in place, so that the run still starts on time if this task is discarded.
@@ -103,6 +103,6 @@ impl Draft<'_, '_> {
     pub(crate) fn renew_speculative_task(&mut self) {
         self.state.volatile.run.task = None;
         self.clear_sticky();
-        self.schedule_speculative_task(Delivery::Dispatch);
+        self.schedule_speculative_task(TaskScheduling::Dispatch);
     }
 }

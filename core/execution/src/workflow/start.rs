@@ -26,7 +26,7 @@ use super::{
     draft::{Draft, EventExtras},
     fields::{given_attributes, given_memo},
     state::WorkflowState,
-    task::{Delivery, TaskStart, as_nanos},
+    task::{TaskScheduling, WorkflowTaskStart, as_nanos},
     time_skipping::{begins_ahead, first_event_behind},
 };
 use crate::Env;
@@ -168,14 +168,14 @@ impl NewRun {
         } else if backoff.is_zero() {
             match self.eager_identity {
                 Some(identity) => {
-                    draft.schedule_task(Delivery::Inline);
-                    draft.start_task(TaskStart {
+                    draft.schedule_task(TaskScheduling::Inline);
+                    draft.start_task(WorkflowTaskStart {
                         identity,
                         request_id: draft.state.volatile.run.create_request_id.clone(),
                         worker_version: None,
                     });
                 }
-                None => draft.schedule_task(Delivery::Dispatch),
+                None => draft.schedule_task(TaskScheduling::Dispatch),
             }
         } else {
             draft.state.volatile.run.first_task_at = draft.state.record.execution_time;

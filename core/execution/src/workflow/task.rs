@@ -35,7 +35,7 @@ use super::{
 
 /// How a workflow task is scheduled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Delivery {
+pub(crate) enum TaskScheduling {
     /// Through matching.
     Dispatch,
     /// Started in the same decision and returned to the calling worker.
@@ -69,7 +69,7 @@ impl TaskFailure {
 
 /// The worker and request that start a workflow task.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct TaskStart {
+pub(crate) struct WorkflowTaskStart {
     pub(crate) identity: String,
     pub(crate) request_id: String,
     pub(crate) worker_version: Option<WorkerVersionStamp>,
@@ -124,13 +124,13 @@ impl WorkflowState {
 
 impl Draft<'_, '_> {
     /// Schedules a workflow task unless one is pending, or the run is paused.
-    pub(crate) fn schedule_task(&mut self, delivery: Delivery) {
+    pub(crate) fn schedule_task(&mut self, delivery: TaskScheduling) {
         let now = self.now();
         self.schedule_task_since(delivery, now);
     }
 
     /// Schedules a workflow task that continues a chain of heartbeats since `original_scheduled_time`.
-    pub(crate) fn schedule_task_since(&mut self, delivery: Delivery, original_scheduled_time: Timestamp) {
+    pub(crate) fn schedule_task_since(&mut self, delivery: TaskScheduling, original_scheduled_time: Timestamp) {
         if self.state.task().is_some() {
             return;
         }
@@ -166,14 +166,14 @@ impl Draft<'_, '_> {
             self.state.next_event_id()
         };
         self.state.volatile.run.first_task_at = 0;
-        if delivery == Delivery::Dispatch {
+        if delivery == TaskScheduling::Dispatch {
             self.tasks.push(NewTask::Workflow(dispatch(&self.state, &task)));
         }
         self.state.volatile.run.task = Some(task);
     }
 
     /// A worker takes the scheduled workflow task.
-    pub(crate) fn start_task(&mut self, start: TaskStart) {
+    pub(crate) fn start_task(&mut self, start: WorkflowTaskStart) {
         let Some(mut task) = self.state.volatile.run.task.take() else { return };
         let (history_size, reasons) = suggest_continue_as_new(self);
         task.request_id = start.request_id;

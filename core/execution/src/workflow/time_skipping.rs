@@ -22,7 +22,7 @@ use perdure_proto::{
 use super::state::WorkflowState;
 
 /// The time-skipping configuration and state that one run propagates to another.
-pub(crate) type HandedOn = (Option<TimeSkippingConfig>, Option<TimeSkippingStatePropagation>);
+pub(crate) type PropagatedSkipping = (Option<TimeSkippingConfig>, Option<TimeSkippingStatePropagation>);
 
 /// The initial clock offset of a run that inherits another run's time.
 pub fn begins_ahead(state: Option<&TimeSkippingStatePropagation>) -> Duration {
@@ -152,7 +152,7 @@ impl WorkflowState {
     }
 
     /// The time-skipping state for the next run of the chain, which continues this run's clock.
-    pub(super) fn time_skipping_for_next_run(&self) -> HandedOn {
+    pub(super) fn time_skipping_for_next_run(&self) -> PropagatedSkipping {
         let Some(skipping) = &self.record.time_skipping else { return (None, None) };
         let target = Timestamp::from_nanos(skipping.fast_forward_target);
         let state = TimeSkippingStatePropagation {
@@ -165,7 +165,7 @@ impl WorkflowState {
 
     /// The time-skipping state for a child. It inherits this run's clock and, unless propagation is disabled, the
     /// configuration without the fast-forward.
-    pub(super) fn time_skipping_for_child(&self) -> HandedOn {
+    pub(super) fn time_skipping_for_child(&self) -> PropagatedSkipping {
         let Some(skipping) = &self.record.time_skipping else { return (None, None) };
         let ahead = self.volatile.run.ahead;
         let state = (ahead > 0).then(|| TimeSkippingStatePropagation {

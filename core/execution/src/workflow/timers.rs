@@ -8,7 +8,7 @@ use super::{
     deadline::Deadline,
     draft::{Draft, EventExtras},
     state::WorkflowState,
-    task::Delivery,
+    task::TaskScheduling,
 };
 use crate::Env;
 
@@ -47,7 +47,7 @@ pub fn decide(state: &WorkflowState, env: &mut Env<'_>) -> Woken {
         wake |= draft.reach(deadline);
     }
     if wake && draft.state.is_open() {
-        draft.schedule_task(Delivery::Dispatch);
+        draft.schedule_task(TaskScheduling::Dispatch);
         draft.force_close_on_overflow();
     }
     Woken::Changed(Box::new(draft.finish(Durability::BeforeReply)))
@@ -80,7 +80,7 @@ impl Draft<'_, '_> {
             Deadline::TaskStartToClose => {
                 self.time_out_task();
                 // Schedule immediately, so that buffered events precede those of later deadlines.
-                self.schedule_task(Delivery::Dispatch);
+                self.schedule_task(TaskScheduling::Dispatch);
                 false
             }
             Deadline::FastForward => {

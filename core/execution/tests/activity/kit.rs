@@ -9,7 +9,7 @@ use perdure_execution::{
     archetype::{ItemName, Machine, Verdict},
     workflow::{
         NewTask,
-        calls::activity_outcome::{Outcome, Reporter},
+        calls::activity_outcome::{AttemptOutcome, Reporter},
     },
 };
 use perdure_kernel::{
@@ -159,7 +159,7 @@ impl Kit {
         Ok(answer)
     }
 
-    pub(crate) fn report(&mut self, outcome: Outcome) -> ServiceResult<()> {
+    pub(crate) fn report(&mut self, outcome: AttemptOutcome) -> ServiceResult<()> {
         let reporter = Reporter { identity: "worker".into(), ..Default::default() };
         self.ask(Input::Report(self.token.clone(), outcome, reporter))
     }
@@ -208,15 +208,15 @@ pub(crate) fn request(id: &str) -> ws::StartActivityExecutionRequest {
     request
 }
 
-pub(crate) fn completed() -> Outcome {
-    Outcome::Completed { result: payloads("done") }
+pub(crate) fn completed() -> AttemptOutcome {
+    AttemptOutcome::Completed { result: payloads("done") }
 }
 
-pub(crate) fn failed(non_retryable: bool) -> Outcome {
+pub(crate) fn failed(non_retryable: bool) -> AttemptOutcome {
     let info = ApplicationFailureInfo { non_retryable, ..Default::default() };
     let failure_info = Some(FailureInfo::ApplicationFailureInfo(info));
     let failure = Failure { message: "broken".into(), failure_info, ..Default::default() };
-    Outcome::Failed { failure: Some(Box::new(failure)), last_heartbeat_details: None }
+    AttemptOutcome::Failed { failure: Some(Box::new(failure)), last_heartbeat_details: None }
 }
 
 pub(crate) fn failure_of(outcome: &ActivityExecutionOutcome) -> &Failure {

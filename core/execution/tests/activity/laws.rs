@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use perdure_execution::{
     activity::Input,
-    workflow::calls::activity_outcome::{Outcome, Reporter},
+    workflow::calls::activity_outcome::{AttemptOutcome, Reporter},
 };
 use perdure_proto::{api::workflowservice as ws, tokens};
 use proptest::prelude::*;
@@ -74,7 +74,7 @@ proptest! {
                 Happening::Complete => kit.report(completed()),
                 Happening::Fail(for_good) => kit.report(failed(for_good)),
                 Happening::Cancel(n) => kit.ask(Input::RequestCancel(ws::RequestCancelActivityExecutionRequest { request_id: id(n), ..Default::default() })),
-                Happening::ConfirmCancel => kit.report(Outcome::Canceled { details: None }),
+                Happening::ConfirmCancel => kit.report(AttemptOutcome::Canceled { details: None }),
                 Happening::Terminate => kit.ask(Input::Terminate(Default::default())),
                 Happening::Beat => kit.ask(Input::Heartbeat(kit.token.clone(), payloads("beat"))),
                 Happening::Pause(n) => kit.ask(Input::Pause(ws::PauseActivityExecutionRequest { request_id: id(n), ..Default::default() })),

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use perdure_execution::{
     activity::{Activities, Input},
     archetype::Machine,
-    workflow::calls::activity_outcome::{Outcome, Reporter},
+    workflow::calls::activity_outcome::{AttemptOutcome, Reporter},
 };
 use perdure_kernel::{Archetype, BusinessKey, ErrorKind, ExecutionKey, ServiceResult, retry_policy};
 use perdure_proto::{
@@ -70,7 +70,7 @@ fn a_worker_reported_timeout_is_an_ordinary_failure() {
         kit.take_task().unwrap();
         let info = TimeoutFailureInfo { timeout_type: kind.into(), ..Default::default() };
         let failure = Failure { failure_info: Some(FailureInfo::TimeoutFailureInfo(info)), ..Default::default() };
-        kit.report(Outcome::Failed { failure: Some(failure.into()), last_heartbeat_details: None }).unwrap();
+        kit.report(AttemptOutcome::Failed { failure: Some(failure.into()), last_heartbeat_details: None }).unwrap();
         assert_eq!(kit.outcome().retry_state(), RetryState::NonRetryableFailure, "{kind:?}");
     }
 }
@@ -199,7 +199,7 @@ fn cancellation_waits_for_the_worker_that_has_it() {
 
     let mut kit = Kit::started();
     kit.take_task().unwrap();
-    let canceled = || Outcome::Canceled { details: payloads("stopped") };
+    let canceled = || AttemptOutcome::Canceled { details: payloads("stopped") };
     assert_eq!(kit.report(canceled()).unwrap_err().kind, ErrorKind::InvalidArgument);
     kit.ask::<()>(cancel("1")).unwrap();
     assert_eq!(text(kit.ask(cancel("2"))), "cancellation already requested with request ID 1");

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use perdure_execution::{activity::Input, archetype::Machine, workflow::calls::activity_outcome::Outcome};
+use perdure_execution::{activity::Input, archetype::Machine, workflow::calls::activity_outcome::AttemptOutcome};
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
 use perdure_proto::{
     FieldMask,
@@ -141,11 +141,13 @@ fn a_pending_retry_waits_as_the_new_policy_says() {
 fn a_wait_that_the_worker_asked_for_stays() {
     let mut kit = Kit::started();
     kit.take_task().unwrap();
-    let Outcome::Failed { failure: Some(mut failure), last_heartbeat_details } = failed(false) else { unreachable!() };
+    let AttemptOutcome::Failed { failure: Some(mut failure), last_heartbeat_details } = failed(false) else {
+        unreachable!()
+    };
     if let Some(FailureInfo::ApplicationFailureInfo(info)) = &mut failure.failure_info {
         info.next_retry_delay = secs(9);
     }
-    kit.report(Outcome::Failed { failure: Some(failure), last_heartbeat_details }).unwrap();
+    kit.report(AttemptOutcome::Failed { failure: Some(failure), last_heartbeat_details }).unwrap();
     update(&mut kit, interval(5)).unwrap();
     assert_eq!(kit.info().current_retry_interval, secs(9));
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use perdure_execution::schedule::{Input, Outcome, Reply};
+use perdure_execution::schedule::{Input, Reply, RequestOutcome};
 use perdure_kernel::ErrorKind;
 use perdure_proto::{
     api::{
@@ -171,7 +171,7 @@ fn a_close_may_arrive_before_the_start_response() {
     kit.end(0, Status::Completed, None);
     assert_eq!(kit.record().actions, 1);
     kit.run_request(&task);
-    kit.hear(task.action_id, Outcome::Started("run-1".into()));
+    kit.hear(task.action_id, RequestOutcome::Started("run-1".into()));
     assert_eq!((kit.runs.len(), kit.record().actions), (1, 1));
 }
 

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use perdure_execution::{
     Env,
     archetype::{ItemName, Machine, Verdict},
-    schedule::{Input, Outcome, Reply, ScheduleRequest, ScheduleState, Schedules, spec::canonical},
+    schedule::{Input, Reply, RequestOutcome, ScheduleRequest, ScheduleState, Schedules, spec::canonical},
     workflow::NewTask,
 };
 use perdure_kernel::{BusinessKey, Namespace, NamespaceId, ServiceResult, Timestamp, random::SplitMix};
@@ -153,7 +153,7 @@ impl Kit {
             self.state.as_ref().and_then(|state| state.next_request(task, &self.namespace, self.now));
         let outcome = match schedule_request {
             None => return,
-            Some(ScheduleRequest::Late) => Outcome::Late,
+            Some(ScheduleRequest::Late) => RequestOutcome::Late,
             Some(ScheduleRequest::Start(request)) => self.start(*request),
             Some(ScheduleRequest::Cancel(request)) => {
                 return self.tell(&request.workflow_execution.unwrap().workflow_id, "cancel");
@@ -166,13 +166,13 @@ impl Kit {
                 if runs {
                     return;
                 }
-                Outcome::Gone
+                RequestOutcome::Gone
             }
         };
         self.hear(task.action_id, outcome);
     }
 
-    pub(crate) fn hear(&mut self, action_id: i64, outcome: Outcome) {
+    pub(crate) fn hear(&mut self, action_id: i64, outcome: RequestOutcome) {
         let mut env = Env { now: self.now, namespace: &self.namespace, random: &mut self.random };
         let transition = self.state.as_ref().and_then(|state| state.on_outcome(action_id, outcome, &mut env));
         if let Some(transition) = transition {
@@ -186,18 +186,18 @@ impl Kit {
     }
 
     /// Starts a workflow as a shard does: a duplicate request gets the same run.
-    fn start(&mut self, request: ws::StartWorkflowExecutionRequest) -> Outcome {
+    fn start(&mut self, request: ws::StartWorkflowExecutionRequest) -> RequestOutcome {
         let id = request.workflow_id.clone();
         if let Some(run) = self.runs.iter().find(|run| run.request.request_id == request.request_id) {
-            return Outcome::Started(run.run_id.clone());
+            return RequestOutcome::Started(run.run_id.clone());
         }
         if self.taken.contains(&id) || self.runs.iter().any(|run| run.id == id && run.open) {
-            return Outcome::Refused("Workflow execution is already running.".to_owned());
+            return RequestOutcome::Refused("Workflow execution is already running.".to_owned());
         }
         assert!(self.requests.insert(request.request_id.clone()), "each action starts once");
         let run_id = format!("run-{}", self.runs.len() + 1);
         self.runs.push(Run { id, run_id: run_id.clone(), request, open: true, told: Vec::new() });
-        Outcome::Started(run_id)
+        RequestOutcome::Started(run_id)
     }
 
     /// Closes a workflow and notifies its schedule.

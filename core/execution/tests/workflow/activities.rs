@@ -1,6 +1,6 @@
 //! Activities: start, heartbeat, outcome, retry.
 
-use perdure_execution::workflow::{NewTask, calls::activity_outcome::Outcome};
+use perdure_execution::workflow::{NewTask, calls::activity_outcome::AttemptOutcome};
 use perdure_kernel::ErrorKind;
 use perdure_proto::{
     api::{
@@ -12,12 +12,12 @@ use perdure_proto::{
 
 use crate::kit::{Kit, last, make::*, operator::activity_pause};
 
-pub(crate) fn completed() -> Outcome {
-    Outcome::Completed { result: payloads("result") }
+pub(crate) fn completed() -> AttemptOutcome {
+    AttemptOutcome::Completed { result: payloads("result") }
 }
 
-pub(crate) fn failed(failure: Failure) -> Outcome {
-    Outcome::Failed { failure: Some(failure.into()), last_heartbeat_details: None }
+pub(crate) fn failed(failure: Failure) -> AttemptOutcome {
+    AttemptOutcome::Failed { failure: Some(failure.into()), last_heartbeat_details: None }
 }
 
 /// A run with one scheduled activity `a`.
@@ -89,7 +89,7 @@ fn an_activity_is_awaited_until_a_worker_has_it_and_a_workflow_task_until_it_is_
 fn reports_on_ended_attempts_are_rejected() {
     let mut kit = with_activity();
     let unstarted = kit.activity_token(5);
-    for outcome in [completed(), failed(failure("kind")), Outcome::Canceled { details: None }] {
+    for outcome in [completed(), failed(failure("kind")), AttemptOutcome::Canceled { details: None }] {
         assert_eq!(kit.finish(&unstarted, outcome).unwrap_err().kind, ErrorKind::NotFound);
     }
     assert_eq!(kit.heartbeat(&unstarted, None).unwrap_err().kind, ErrorKind::NotFound);
@@ -174,7 +174,7 @@ fn heartbeat_details_reach_the_next_attempt() {
     let token = kit.start_activity("a");
     assert_eq!(kit.attempt("a").heartbeat_details, payloads("half"));
     let last_words =
-        Outcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: payloads("most") };
+        AttemptOutcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: payloads("most") };
     kit.finish(&token, last_words).unwrap();
     assert_eq!(kit.attempt("a").heartbeat_details, payloads("most"));
 }

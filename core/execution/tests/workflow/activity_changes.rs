@@ -1,6 +1,6 @@
 //! Updates of a workflow activity's options.
 
-use perdure_execution::workflow::{NewTask, calls::activity_outcome::Outcome, describe::describe};
+use perdure_execution::workflow::{NewTask, calls::activity_outcome::AttemptOutcome, describe::describe};
 use perdure_proto::api::{
     activity::ActivityOptions,
     common::{Priority, RetryPolicy},
@@ -22,7 +22,7 @@ fn shown(kit: &Kit) -> ActivityOptions {
 
 fn fail(kit: &mut Kit) {
     let token = kit.start_activity("a");
-    let failed = Outcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None };
+    let failed = AttemptOutcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None };
     kit.finish(&token, failed).unwrap();
 }
 
@@ -87,7 +87,7 @@ fn a_changed_policy_changes_the_wait() {
     assert_eq!(kit.attempt("a").attempt, 4);
     // The non-retryable error types stay as originally scheduled.
     let token = kit.start_activity("a");
-    kit.finish(&token, Outcome::Failed { failure: Some(failure("Fatal").into()), last_heartbeat_details: None })
+    kit.finish(&token, AttemptOutcome::Failed { failure: Some(failure("Fatal").into()), last_heartbeat_details: None })
         .unwrap();
     assert_eq!(kit.events.last().unwrap().event_type(), EventType::WorkflowTaskScheduled);
 }

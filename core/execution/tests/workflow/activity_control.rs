@@ -1,6 +1,6 @@
 //! Pausing, unpausing and resetting activities.
 
-use perdure_execution::workflow::{calls::activity_outcome::Outcome, describe::describe, search_attributes};
+use perdure_execution::workflow::{calls::activity_outcome::AttemptOutcome, describe::describe, search_attributes};
 use perdure_kernel::time::span;
 use perdure_proto::api::{
     enums::{EventType, PendingActivityState},
@@ -15,12 +15,12 @@ use crate::kit::{Kit, make::*, operator::*};
 
 const GONE: &str = "Can't find pending activity with such ID. Invalid activityID or activity already completed";
 
-fn failed() -> Outcome {
-    Outcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None }
+fn failed() -> AttemptOutcome {
+    AttemptOutcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None }
 }
 
-fn completed() -> Outcome {
-    Outcome::Completed { result: None }
+fn completed() -> AttemptOutcome {
+    AttemptOutcome::Completed { result: None }
 }
 
 fn shown(kit: &Kit) -> PendingActivityInfo {
@@ -129,7 +129,7 @@ fn a_paused_activity_fails_permanently_or_is_cancelled() {
     let mut kit = waiting();
     let token = kit.start_activity("a");
     kit.pause_activity(&activity_pause("a")).unwrap();
-    kit.finish(&token, Outcome::Failed { failure: Some(failure("Fatal").into()), last_heartbeat_details: None })
+    kit.finish(&token, AttemptOutcome::Failed { failure: Some(failure("Fatal").into()), last_heartbeat_details: None })
         .unwrap();
     assert!(kit.state.activities.is_empty());
 

@@ -1,6 +1,6 @@
 //! The four activity timeouts.
 
-use perdure_execution::workflow::{NewTask, calls::activity_outcome::Outcome};
+use perdure_execution::workflow::{NewTask, calls::activity_outcome::AttemptOutcome};
 use perdure_proto::api::{
     command::ScheduleActivityTaskCommandAttributes,
     enums::{EventType as K, RetryState, TimeoutType},
@@ -195,7 +195,7 @@ fn a_timeout_of_an_ended_attempt_does_nothing() {
     let mut kit = with(|_| {});
     let token = kit.start_activity("a");
     kit.pass(9 * SECOND);
-    kit.finish(&token, Outcome::Failed { failure: None, last_heartbeat_details: None }).unwrap();
+    kit.finish(&token, AttemptOutcome::Failed { failure: None, last_heartbeat_details: None }).unwrap();
     kit.pass(5 * SECOND);
     assert_eq!(kit.attempt("a").attempt, 2, "the first attempt's time is over, the second waits in its queue");
 }

@@ -1,6 +1,6 @@
 //! Events that arrive while a workflow task is running are buffered until it ends.
 
-use perdure_execution::workflow::calls::activity_outcome::Outcome;
+use perdure_execution::workflow::calls::activity_outcome::AttemptOutcome;
 use perdure_kernel::ErrorKind;
 use perdure_proto::api::enums::{EventType as K, WorkflowTaskFailedCause as Cause};
 
@@ -254,7 +254,7 @@ fn a_cancelled_activity_that_confirms_while_the_worker_decides() {
     kit.complete_with(vec![cancel_activity(5)], |request| request.force_create_new_workflow_task = true).unwrap();
     kit.start_task();
     kit.skip_news();
-    kit.finish(&a, Outcome::Canceled { details: None }).unwrap();
+    kit.finish(&a, AttemptOutcome::Canceled { details: None }).unwrap();
     kit.complete(vec![]).unwrap();
     assert_eq!(
         kit.news(),

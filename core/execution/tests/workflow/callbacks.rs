@@ -7,7 +7,7 @@ use perdure_execution::{
     completion::Outcome,
     workflow::{
         CallbackId, NewTask, Signal,
-        callbacks::Delivery,
+        callbacks::CallbackResult,
         calls::{
             attach::{self, Attachment},
             callback_tried,
@@ -47,7 +47,7 @@ fn attach(kit: &mut Kit, request_id: &str, count: usize) -> ServiceResult<()> {
     })
 }
 
-fn tried(kit: &mut Kit, id: &CallbackId, attempt: i32, delivery: &Delivery) {
+fn tried(kit: &mut Kit, id: &CallbackId, attempt: i32, delivery: &CallbackResult) {
     kit.decide(|state, env| Ok(callback_tried::decide(state, id, attempt, delivery.clone(), env))).unwrap();
 }
 
@@ -78,16 +78,16 @@ fn callbacks_stand_by_until_the_end_and_are_then_delivered_once() {
     finish(&mut kit, complete("done"));
     assert_eq!(sent(&mut kit), [(String::new(), 0, 0), (String::new(), 1, 0)]);
     assert_eq!(states(&kit), [CallbackState::Scheduled; 2]);
-    tried(&mut kit, &id("", 0), 0, &Delivery::Succeeded);
-    tried(&mut kit, &id("", 1), 0, &Delivery::Failed("no".to_owned()));
+    tried(&mut kit, &id("", 0), 0, &CallbackResult::Succeeded);
+    tried(&mut kit, &id("", 1), 0, &CallbackResult::Failed("no".to_owned()));
     let shown = describe(&kit.state, &kit.namespace).callbacks;
     assert_eq!(shown[0].state(), CallbackState::Succeeded);
     assert_eq!((shown[0].attempt, shown[0].last_attempt_failure.clone()), (1, None));
     assert_eq!(shown[1].state(), CallbackState::Failed);
     assert_eq!(shown[1].last_attempt_failure.as_ref().unwrap().message, "no");
     kit.skip_news();
-    tried(&mut kit, &id("", 0), 0, &Delivery::Retry("late".to_owned()));
-    tried(&mut kit, &id("nobody", 0), 0, &Delivery::Succeeded);
+    tried(&mut kit, &id("", 0), 0, &CallbackResult::Retry("late".to_owned()));
+    tried(&mut kit, &id("nobody", 0), 0, &CallbackResult::Succeeded);
     kit.pass(Duration::from_secs(12 * 3600));
     assert_eq!(sent(&mut kit), []);
     assert_eq!(states(&kit), [CallbackState::Succeeded, CallbackState::Failed]);
@@ -100,7 +100,7 @@ fn retries_back_off_up_to_an_hour() {
     let mut waits = Vec::new();
     for attempt in 0..15 {
         assert_eq!(sent(&mut kit), [(String::new(), 0, attempt)]);
-        tried(&mut kit, &id("", 0), attempt, &Delivery::Retry("down".to_owned()));
+        tried(&mut kit, &id("", 0), attempt, &CallbackResult::Retry("down".to_owned()));
         assert_eq!(states(&kit), [CallbackState::BackingOff]);
         let shown = &describe(&kit.state, &kit.namespace).callbacks[0];
         let next = Timestamp::from_proto(shown.next_attempt_schedule_time.as_ref().unwrap());

@@ -1,6 +1,6 @@
 //! Cancellation: of the workflow by a client, of activities by the workflow.
 
-use perdure_execution::workflow::calls::{activity_outcome::Outcome, cancel};
+use perdure_execution::workflow::calls::{activity_outcome::AttemptOutcome, cancel};
 use perdure_kernel::ErrorKind;
 use perdure_proto::api::{
     enums::{EventType as K, RetryState, WorkflowExecutionStatus, WorkflowTaskFailedCause as Cause},
@@ -86,7 +86,7 @@ fn an_activity_between_attempts_is_cancelled_at_once() {
 fn heartbeat_responses_report_cancellation() {
     let mut kit = deciding();
     let token = kit.start_activity("a");
-    let canceled = Outcome::Canceled { details: payloads("details") };
+    let canceled = AttemptOutcome::Canceled { details: payloads("details") };
     let error = kit.finish(&token, canceled.clone()).unwrap_err();
     assert_eq!(error.kind, ErrorKind::InvalidArgument, "nobody asked for it");
     kit.start_task();

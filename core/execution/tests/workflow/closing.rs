@@ -2,7 +2,7 @@
 
 use perdure_execution::workflow::{
     Durability, Signal, Transition,
-    calls::{activity_outcome::Outcome, terminate},
+    calls::{activity_outcome::AttemptOutcome, terminate},
 };
 use perdure_kernel::{ErrorKind, Namespace, NamespaceId};
 use perdure_proto::api::{
@@ -118,7 +118,10 @@ fn a_closed_run_rejects_everything() {
     assert_eq!(kit.start_exactly(8, 1, Worker::default()).unwrap_err().kind, ErrorKind::StaleTask);
     assert_eq!(kit.start_queued(&queued, "poll-2").unwrap_err().kind, ErrorKind::StaleTask);
     assert_eq!(kit.finish(&activity, completed()).unwrap_err().kind, ErrorKind::NotFound);
-    assert_eq!(kit.finish(&activity, Outcome::Canceled { details: None }).unwrap_err().kind, ErrorKind::NotFound);
+    assert_eq!(
+        kit.finish(&activity, AttemptOutcome::Canceled { details: None }).unwrap_err().kind,
+        ErrorKind::NotFound
+    );
     assert_eq!(kit.heartbeat(&activity, None).unwrap_err().kind, ErrorKind::NotFound);
     assert_eq!(kit.reset_sticky().unwrap_err().kind, ErrorKind::NotFound);
     kit.cancel().unwrap();

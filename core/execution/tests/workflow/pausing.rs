@@ -2,7 +2,7 @@
 
 use perdure_execution::workflow::{
     NewTask,
-    calls::activity_outcome::Outcome,
+    calls::activity_outcome::AttemptOutcome,
     describe::describe,
     query::{QueryPath, path},
 };
@@ -120,7 +120,7 @@ fn a_task_that_a_worker_has_goes_on_and_is_the_last() {
     let tasks = kit.new_tasks();
     assert!(matches!(tasks[..], [NewTask::Activity(_), NewTask::Workflow(_)]), "{tasks:?}");
     let token = kit.start_activity("a");
-    kit.finish(&token, Outcome::Completed { result: None }).unwrap();
+    kit.finish(&token, AttemptOutcome::Completed { result: None }).unwrap();
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn a_run_cannot_close_with_a_buffered_pause() {
 
 #[test]
 fn attempts_that_wait_stay_until_the_end_of_the_pause() {
-    let failed = || Outcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None };
+    let failed = || AttemptOutcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None };
     let mut kit = Kit::new();
     kit.turn(vec![schedule("waits"), schedule("is retried")]);
     let waiting = kit.dispatched(kit.activity("waits")).unwrap();
@@ -152,7 +152,7 @@ fn attempts_that_wait_stay_until_the_end_of_the_pause() {
     assert!(matches!(tasks[..], [NewTask::Activity(_), NewTask::Activity(_), NewTask::Workflow(_)]), "{tasks:?}");
     for id in ["waits", "is retried"] {
         let token = kit.start_activity(id);
-        kit.finish(&token, Outcome::Completed { result: None }).unwrap();
+        kit.finish(&token, AttemptOutcome::Completed { result: None }).unwrap();
     }
 }
 
@@ -161,7 +161,7 @@ fn a_retry_whose_time_comes_after_the_pause_waits_for_it() {
     let mut kit = Kit::new();
     kit.turn(vec![schedule("a")]);
     let token = kit.start_activity("a");
-    kit.finish(&token, Outcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None })
+    kit.finish(&token, AttemptOutcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None })
         .unwrap();
     kit.pause("p").unwrap();
     kit.unpause().unwrap();
@@ -179,7 +179,7 @@ fn changing_an_activity_during_the_pause_dispatches_it() {
     kit.pause("p").unwrap();
     kit.new_tasks();
 
-    kit.finish(&token, Outcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None })
+    kit.finish(&token, AttemptOutcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None })
         .unwrap();
     kit.pass(SECOND);
     kit.unpause_activity(&activity_unpause("is unpaused")).unwrap();
@@ -189,7 +189,7 @@ fn changing_an_activity_during_the_pause_dispatches_it() {
     assert_eq!(kit.new_tasks().len(), 4);
     for id in ["fails", "is unpaused", "is reset", "is changed"] {
         let token = kit.start_activity(id);
-        kit.finish(&token, Outcome::Completed { result: None }).unwrap();
+        kit.finish(&token, AttemptOutcome::Completed { result: None }).unwrap();
     }
     kit.unpause().unwrap();
     let tasks = kit.new_tasks();

@@ -1,7 +1,7 @@
 //! The random steps that need more than one line.
 
 use perdure_execution::workflow::{
-    callbacks::Delivery,
+    callbacks::CallbackResult,
     calls::{
         attach::{self, Attachment},
         callback_tried,
@@ -34,9 +34,9 @@ pub(crate) fn deliver(kit: &mut Kit, pick: u8, end: u8, stale: bool) {
     let Some(id) = kit.state.callbacks.keys().nth(usize::from(pick) % count).cloned() else { return };
     let attempt = kit.state.volatile.callbacks.get(&id).map_or(0, |progress| progress.attempt) + i32::from(stale);
     let delivery = match end {
-        0 => Delivery::Succeeded,
-        1 => Delivery::Retry("down".to_owned()),
-        _ => Delivery::Failed("no".to_owned()),
+        0 => CallbackResult::Succeeded,
+        1 => CallbackResult::Retry("down".to_owned()),
+        _ => CallbackResult::Failed("no".to_owned()),
     };
     kit.decide(|state, env| Ok(callback_tried::decide(state, &id, attempt, delivery.clone(), env))).unwrap();
 }

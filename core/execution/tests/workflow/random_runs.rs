@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use perdure_execution::workflow::{calls::activity_outcome::Outcome, describe::describe, query::path};
+use perdure_execution::workflow::{calls::activity_outcome::AttemptOutcome, describe::describe, query::path};
 use perdure_proto::{
     api::{
         command::{
@@ -41,7 +41,7 @@ enum Step {
     Cancel,
     Terminate,
     StartActivity { pick: u8, stale: bool },
-    Outcome { pick: u8, outcome: Box<Outcome>, start: bool, by_id: bool, stale: bool },
+    Outcome { pick: u8, outcome: Box<AttemptOutcome>, start: bool, by_id: bool, stale: bool },
     Heartbeat { pick: u8, by_id: bool },
     ChildStart { pick: u8, runs: bool },
     ChildEnd { pick: u8, end: usize, stranger: bool },
@@ -181,9 +181,9 @@ fn any_commands() -> impl Strategy<Value = Vec<Command>> {
     prop::collection::vec(any_command(), 0..5)
 }
 
-fn any_outcome() -> impl Strategy<Value = Outcome> {
+fn any_outcome() -> impl Strategy<Value = AttemptOutcome> {
     prop_oneof![
-        Just(Outcome::Completed { result: payloads("result") }),
+        Just(AttemptOutcome::Completed { result: payloads("result") }),
         (prop::sample::select(vec!["kind", "kind", "Fatal"]), 0..3usize, any_span()).prop_map(|(kind, size, delay)| {
             let mut failure = failure(kind);
             if let Some(perdure_proto::api::failure::failure::FailureInfo::ApplicationFailureInfo(info)) =
@@ -192,10 +192,10 @@ fn any_outcome() -> impl Strategy<Value = Outcome> {
                 info.next_retry_delay = delay.filter(|_| size == 1);
             }
             failure.message = "ä".repeat(size * 3000);
-            Outcome::Failed { failure: Some(failure.into()), last_heartbeat_details: bulk(size) }
+            AttemptOutcome::Failed { failure: Some(failure.into()), last_heartbeat_details: bulk(size) }
         }),
-        Just(Outcome::Failed { failure: None, last_heartbeat_details: None }),
-        Just(Outcome::Canceled { details: None }),
+        Just(AttemptOutcome::Failed { failure: None, last_heartbeat_details: None }),
+        Just(AttemptOutcome::Canceled { details: None }),
     ]
 }
 

@@ -3,7 +3,7 @@
 use perdure_execution::workflow::{
     NewTask,
     calls::{
-        activity_outcome::Outcome,
+        activity_outcome::AttemptOutcome,
         attach::{self, Attachment},
         reset,
     },
@@ -100,7 +100,7 @@ fn work_pending_at_the_reset_point_restarts() {
     kit.turn(vec![schedule("waits"), schedule("runs"), schedule("done"), start_timer("t", 60)]);
     let token = kit.start_activity("done");
     kit.start_activity("runs");
-    kit.finish(&token, Outcome::Completed { result: None }).unwrap();
+    kit.finish(&token, AttemptOutcome::Completed { result: None }).unwrap();
     kit.turn(vec![cancel_activity(kit.activity("runs")), marker("m")]);
     kit.signal("s").unwrap();
     kit.start_task();
@@ -118,7 +118,7 @@ fn work_pending_at_the_reset_point_restarts() {
     // The old run's attempt does not carry over; a new worker gets the activity.
     let token = next.start_activity("waits");
     next.skip_news();
-    next.finish(&token, Outcome::Completed { result: None }).unwrap();
+    next.finish(&token, AttemptOutcome::Completed { result: None }).unwrap();
     // The timer keeps its fire time.
     next.pass(31 * SECOND);
     assert!(next.news().contains(&E::TimerFired));

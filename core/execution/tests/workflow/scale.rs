@@ -1,6 +1,6 @@
 //! A commit's cost does not grow with the number of pending items.
 
-use perdure_execution::workflow::{calls::task_completed, commands::Neighbours};
+use perdure_execution::workflow::{calls::task_completed, commands::TargetNamespaces};
 use perdure_proto::api::workflowservice::RespondWorkflowTaskCompletedRequest;
 
 use crate::{
@@ -31,7 +31,7 @@ fn what_a_decision_touches_does_not_grow_with_what_is_pending() {
             ..Default::default()
         };
         let decision =
-            task_completed::decide(&kit.state, &kit.token(), request, &Neighbours::default(), &mut env).unwrap();
+            task_completed::decide(&kit.state, &kit.token(), request, &TargetNamespaces::default(), &mut env).unwrap();
         let transition = decision.transition.unwrap();
         // Pending items are shared with the previous state, not copied.
         let shared = |id: i64| {

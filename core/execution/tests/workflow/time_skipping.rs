@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use perdure_execution::workflow::calls::{
-    activity_outcome::Outcome,
-    poll_time_skipping::{self, Answer},
+    activity_outcome::AttemptOutcome,
+    poll_time_skipping::{self, PollResult},
 };
 use perdure_kernel::{ServiceResult, Timestamp, time::span};
 use perdure_proto::{
@@ -86,8 +86,10 @@ fn last_skip(kit: &Kit) -> (Option<Duration>, bool) {
 
 fn polled(kit: &Kit, id: &str) -> (Polled, String) {
     match poll_time_skipping::decide(&kit.state, id, None) {
-        Answer::Over(answer) => (answer.fast_forward_polling_result(), answer.failed_reason),
-        Answer::Pending(awaited) => (poll_time_skipping::not_yet(awaited).fast_forward_polling_result(), String::new()),
+        PollResult::Over(answer) => (answer.fast_forward_polling_result(), answer.failed_reason),
+        PollResult::Pending(awaited) => {
+            (poll_time_skipping::not_yet(awaited).fast_forward_polling_result(), String::new())
+        }
     }
 }
 
@@ -155,8 +157,11 @@ fn waits_of_all_kinds_are_skipped() {
     // Between the attempts of an activity.
     let mut kit = after(skipping(), vec![schedule("a")]);
     let token = kit.start_activity("a");
-    kit.finish(&token, Outcome::Failed { failure: Some(Box::new(failure("kind"))), last_heartbeat_details: None })
-        .unwrap();
+    kit.finish(
+        &token,
+        AttemptOutcome::Failed { failure: Some(Box::new(failure("kind"))), last_heartbeat_details: None },
+    )
+    .unwrap();
     assert_eq!(ahead(&kit), SECOND);
     kit.pass(Duration::ZERO);
     kit.start_activity("a");
@@ -199,14 +204,16 @@ fn a_fast_forward_ends_at_its_target() {
 #[test]
 fn a_busy_run_reaches_the_end_of_its_fast_forward_in_its_own_time() {
     let mut kit = after(forward("f", 90), vec![schedule("a")]);
-    let Answer::Pending(awaited) = poll_time_skipping::decide(&kit.state, "f", None) else { panic!("it is over") };
+    let PollResult::Pending(awaited) = poll_time_skipping::decide(&kit.state, "f", None) else { panic!("it is over") };
     kit.skip_news();
     kit.pass(90 * SECOND);
     assert_eq!(kit.news(), [K::WorkflowExecutionTimeSkippingTransitioned]);
     assert_eq!((last_skip(&kit), is_enabled(&kit), ahead(&kit)), ((None, true), false, Duration::ZERO));
     assert_eq!(polled(&kit, "f").0, Polled::FastForwardCompleted);
     configure(&mut kit, Some(forward("f", 90))).unwrap();
-    let Answer::Over(answer) = poll_time_skipping::decide(&kit.state, "f", Some(&awaited)) else { panic!("it waits") };
+    let PollResult::Over(answer) = poll_time_skipping::decide(&kit.state, "f", Some(&awaited)) else {
+        panic!("it waits")
+    };
     assert_eq!(answer.failed_reason, "the fast-forward was reset");
     configure(&mut kit, Some(TimeSkippingConfig { enabled: false, ..forward("f", 90) })).unwrap();
     assert_eq!(polled(&kit, "f").1, "time skipping was disabled before the fast-forward completed");

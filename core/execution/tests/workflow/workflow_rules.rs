@@ -1,6 +1,6 @@
 //! Workflow rules and their effect on activities.
 
-use perdure_execution::workflow::{calls::activity_outcome::Outcome, describe::describe};
+use perdure_execution::workflow::{calls::activity_outcome::AttemptOutcome, describe::describe};
 use perdure_kernel::{Namespace, NamespaceId};
 use perdure_proto::api::{
     rules::{
@@ -71,7 +71,7 @@ fn a_first_attempt_is_held_back() {
 fn a_failed_attempt_meets_rules_before_the_next() {
     let mut kit = under(rule("Attempts >= 2 AND BackoffInterval >= 1"));
     let token = kit.start_activity("a");
-    let failed = || Outcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None };
+    let failed = || AttemptOutcome::Failed { failure: Some(failure("kind").into()), last_heartbeat_details: None };
     kit.finish(&token, failed()).unwrap();
     assert!(kit.attempt("a").pause.is_none());
     kit.pass(SECOND);

@@ -2,7 +2,7 @@
 
 use jiff::tz::TimeZone;
 
-use super::fields::Fields;
+use super::fields::CronFields;
 use super::{NANOS_PER_SECOND, whole_seconds};
 use crate::Timestamp;
 
@@ -13,7 +13,7 @@ const YEARS_SEARCHED: i16 = 5;
 ///
 /// The UTC offset is constant between two zone transitions, so each such span needs only calendar arithmetic. A match
 /// beyond the end of the span is discarded, and the search continues in the next span.
-pub(super) fn next_after(fields: &Fields, zone: &TimeZone, after: Timestamp) -> Option<Timestamp> {
+pub(super) fn next_after(fields: &CronFields, zone: &TimeZone, after: Timestamp) -> Option<Timestamp> {
     let mut from = jiff::Timestamp::from_second(whole_seconds(after) + 1).ok()?;
     let last_year = zone.to_datetime(from).year() + YEARS_SEARCHED;
     loop {

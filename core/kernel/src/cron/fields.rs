@@ -4,13 +4,13 @@ use jiff::civil::{Date, DateTime};
 
 /// The values that one field allows: bit n stands for the value n.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Field {
+pub(super) struct CronField {
     pub(super) values: u64,
     /// Whether the text held a `*` or `?` without a step (or with a step of 1).
     pub(super) star: bool,
 }
 
-impl Field {
+impl CronField {
     fn has(self, value: i8) -> bool {
         self.first_from(value) == Some(value)
     }
@@ -28,16 +28,16 @@ impl Field {
 
 /// The five fields. Seconds are always 0.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Fields {
-    pub(super) minutes: Field,
-    pub(super) hours: Field,
-    pub(super) days: Field,
-    pub(super) months: Field,
+pub(super) struct CronFields {
+    pub(super) minutes: CronField,
+    pub(super) hours: CronField,
+    pub(super) days: CronField,
+    pub(super) months: CronField,
     /// 0 is Sunday.
-    pub(super) weekdays: Field,
+    pub(super) weekdays: CronField,
 }
 
-impl Fields {
+impl CronFields {
     /// The earliest matching local time from `from` (included) to the end of `last_year`.
     pub(super) fn first_match(&self, from: DateTime, last_year: i16) -> Option<DateTime> {
         let (first_hour, first_minute) = self.time_from(0, 0)?;

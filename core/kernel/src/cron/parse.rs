@@ -4,7 +4,7 @@ use jiff::tz::TimeZone;
 
 use super::NANOS_PER_SECOND;
 use super::Recurrence;
-use super::fields::{Field, Fields};
+use super::fields::{CronField, CronFields};
 use crate::{go_duration, time_zones};
 
 /// The predefined schedules.
@@ -57,7 +57,7 @@ pub(super) fn parse(spec: &str) -> Result<Recurrence, String> {
     };
     let mut texts = spec.split_whitespace();
     let mut field = |bounds: &Bounds| field(texts.next().ok_or("fewer than five fields")?, bounds);
-    let fields = Fields {
+    let fields = CronFields {
         minutes: field(&MINUTES)?,
         hours: field(&HOURS)?,
         days: field(&DAYS)?,
@@ -78,8 +78,8 @@ fn time_zone(name: &str) -> Result<TimeZone, String> {
 }
 
 /// A list of ranges. Empty entries are skipped, as in robfig/cron: `,` is the field that never matches.
-fn field(text: &str, bounds: &Bounds) -> Result<Field, String> {
-    let mut field = Field { values: 0, star: false };
+fn field(text: &str, bounds: &Bounds) -> Result<CronField, String> {
+    let mut field = CronField { values: 0, star: false };
     for entry in text.split(',').filter(|entry| !entry.is_empty()) {
         let part = range(entry, bounds).map_err(|reason| format!("{entry:?}: {reason}"))?;
         field.values |= part.values;
@@ -89,7 +89,7 @@ fn field(text: &str, bounds: &Bounds) -> Result<Field, String> {
 }
 
 /// Parses `*`, `a` or `a-b`, each with an optional `/step`. `a/step` runs from `a` to the field's maximum.
-fn range(text: &str, bounds: &Bounds) -> Result<Field, String> {
+fn range(text: &str, bounds: &Bounds) -> Result<CronField, String> {
     let (ends, step) = match text.split_once('/') {
         Some((ends, step)) => (ends, Some(number(step)?)),
         None => (text, None),
@@ -122,7 +122,7 @@ fn range(text: &str, bounds: &Bounds) -> Result<Field, String> {
         return Err("a step is at least 1".into());
     }
     let values = (first..=last).step_by(stride).fold(0, |values, value| values | 1 << value);
-    Ok(Field { values, star: star && step == 1 })
+    Ok(CronField { values, star: star && step == 1 })
 }
 
 fn value(text: &str, bounds: &Bounds) -> Result<u64, String> {

@@ -13,25 +13,25 @@ use perdure_kernel::Timestamp;
 
 use crate::{
     AddRefusal, Output, Position, QueueMachine,
-    ages::Ages,
+    ages::AgeHistogram,
     settings::{LEVELS_MAX, RANGE_BITS, STORE_RETRY_FIRST, STORE_RETRY_MAX, doubling},
-    tasks::{Entry, Gate, Place, Source},
+    tasks::{DispatchLimit, TaskEntry, TaskKey, TaskOrigin},
 };
 
 #[derive(Debug)]
 pub(crate) struct Backlog {
     /// False for sticky queues, which store nothing.
     stored: bool,
-    lease: Lease,
+    lease: LeaseState,
     lease_failures: u32,
     survey: Survey,
-    levels: [Level; LEVELS_MAX],
+    levels: [BacklogLevel; LEVELS_MAX],
     /// The level being read. Reads never overlap with `append`, so a page is read either wholly before or wholly after
     /// a write.
     reading: Option<usize>,
     read_after: Timestamp,
     read_failures: u32,
-    append: Option<Vec<(Position, Entry)>>,
+    append: Option<Vec<(Position, TaskEntry)>>,
     /// Tasks up to this arrival number are written to the backlog as soon as a write can begin.
     spill_through: u64,
     acking: Option<Vec<Position>>,
@@ -41,7 +41,7 @@ pub(crate) struct Backlog {
 }
 
 #[derive(Debug)]
-enum Lease {
+enum LeaseState {
     None,
     Retry(Timestamp),
     Acquiring,
@@ -58,11 +58,11 @@ enum Survey {
 
 /// The backlog state of one priority level. Positions are (pass, id).
 #[derive(Debug)]
-struct Level {
+struct BacklogLevel {
     /// The read cursor: stored tasks up to this position are in memory or finished.
     cursor: (i64, i64),
     /// Stored tasks after `cursor`.
-    unread: Ages,
+    unread: AgeHistogram,
     /// True if the store may hold more tasks after `cursor` than `unread` counts.
     unknown: bool,
     /// Unfinished tasks up to `cursor`, and tasks being written.
@@ -79,11 +79,11 @@ struct Level {
 
 const START: (i64, i64) = (i64::MIN, i64::MIN);
 
-impl Default for Level {
+impl Default for BacklogLevel {
     fn default() -> Self {
         Self {
             cursor: START,
-            unread: Ages::default(),
+            unread: AgeHistogram::default(),
             unknown: false,
             outstanding: BTreeSet::new(),
             finished_max: START,
@@ -94,7 +94,7 @@ impl Default for Level {
     }
 }
 
-impl Level {
+impl BacklogLevel {
     fn any_unread(&self) -> bool {
         self.unknown || self.unread.count() > 0
     }
@@ -112,7 +112,7 @@ impl Backlog {
     pub(crate) fn new(stored: bool) -> Self {
         Self {
             stored,
-            lease: Lease::None,
+            lease: LeaseState::None,
             lease_failures: 0,
             survey: if stored { Survey::Needed } else { Survey::Done },
             levels: Default::default(),
@@ -128,18 +128,18 @@ impl Backlog {
     }
 
     /// Which of a level's tasks may be dispatched now.
-    pub(crate) fn gate(&self, level: usize) -> Gate {
+    pub(crate) fn gate(&self, level: usize) -> DispatchLimit {
         if self.survey != Survey::Done {
-            return Gate { pass_max: i64::MIN, holds_others: true };
+            return DispatchLimit { pass_max: i64::MIN, holds_others: true };
         }
         let level = &self.levels[level];
         let unread = level.any_unread().then_some(level.cursor.0);
         match (unread, level.writing) {
-            (None, None) => Gate::OPEN,
+            (None, None) => DispatchLimit::OPEN,
             // While reads fail, do not block other levels.
-            (Some(pass_max), None) => Gate { pass_max, holds_others: self.read_failures == 0 },
-            (None, Some(pass_max)) => Gate { pass_max, holds_others: true },
-            (Some(read), Some(written)) => Gate { pass_max: read.min(written), holds_others: true },
+            (Some(pass_max), None) => DispatchLimit { pass_max, holds_others: self.read_failures == 0 },
+            (None, Some(pass_max)) => DispatchLimit { pass_max, holds_others: true },
+            (Some(read), Some(written)) => DispatchLimit { pass_max: read.min(written), holds_others: true },
         }
     }
 
@@ -160,7 +160,7 @@ impl Backlog {
     }
 
     /// The tasks in the write in flight. They are neither dispatchable nor known to be stored.
-    pub(crate) fn writing(&self) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn writing(&self) -> impl Iterator<Item = &TaskEntry> {
         self.append.iter().flatten().map(|(_, entry)| entry)
     }
 
@@ -190,8 +190,8 @@ impl Backlog {
     /// The first and last task id still available under the lease.
     pub(crate) fn id_block(&self) -> (i64, i64) {
         match self.lease {
-            Lease::Held { next_id, end_id, .. } => (next_id, end_id - 1),
-            Lease::None | Lease::Retry(_) | Lease::Acquiring => (0, 0),
+            LeaseState::Held { next_id, end_id, .. } => (next_id, end_id - 1),
+            LeaseState::None | LeaseState::Retry(_) | LeaseState::Acquiring => (0, 0),
         }
     }
 
@@ -221,8 +221,8 @@ impl QueueMachine {
     /// The ack level of each priority level that has finished tasks left to delete.
     fn deletable(&self) -> impl Iterator<Item = Position> {
         let next_id = match self.backlog.lease {
-            Lease::Held { next_id, .. } => next_id,
-            Lease::None | Lease::Retry(_) | Lease::Acquiring => i64::MIN + 1,
+            LeaseState::Held { next_id, .. } => next_id,
+            LeaseState::None | LeaseState::Retry(_) | LeaseState::Acquiring => i64::MIN + 1,
         };
         self.backlog.levels.iter().zip(&self.fairness).enumerate().filter_map(move |(index, (level, fairness))| {
             let (pass, id) = level.ack_level(fairness.present(), next_id);
@@ -236,10 +236,10 @@ impl QueueMachine {
             return;
         }
         match self.backlog.lease {
-            Lease::None => self.acquire(out),
-            Lease::Retry(at) if at <= now => self.acquire(out),
-            Lease::Retry(_) | Lease::Acquiring => {}
-            Lease::Held { range_id, .. } => {
+            LeaseState::None => self.acquire(out),
+            LeaseState::Retry(at) if at <= now => self.acquire(out),
+            LeaseState::Retry(_) | LeaseState::Acquiring => {}
+            LeaseState::Held { range_id, .. } => {
                 // Read first: under load, back-to-back writes would starve reads.
                 self.read(now, out);
                 self.spill(now, out);
@@ -250,14 +250,14 @@ impl QueueMachine {
 
     fn acquire(&mut self, out: &mut Vec<Output>) {
         if !self.draining {
-            self.backlog.lease = Lease::Acquiring;
+            self.backlog.lease = LeaseState::Acquiring;
             out.push(Output::AcquireLease);
         }
     }
 
     pub(crate) fn lease_acquired(&mut self, range_id: i64) {
         let next_id = range_id << RANGE_BITS;
-        self.backlog.lease = Lease::Held { range_id, next_id, end_id: next_id + (1 << RANGE_BITS) };
+        self.backlog.lease = LeaseState::Held { range_id, next_id, end_id: next_id + (1 << RANGE_BITS) };
         self.backlog.lease_failures = 0;
     }
 
@@ -265,7 +265,7 @@ impl QueueMachine {
     pub(crate) fn lease_failed(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         self.backlog.lease_failures += 1;
         let pause = doubling(STORE_RETRY_FIRST, STORE_RETRY_MAX, self.backlog.lease_failures);
-        self.backlog.lease = Lease::Retry(now + pause);
+        self.backlog.lease = LeaseState::Retry(now + pause);
         while let Some(entry) = self.tasks.take_oldest_arrival() {
             self.refuse(entry, AddRefusal::NotStored, out);
         }
@@ -278,9 +278,9 @@ impl QueueMachine {
             return None;
         }
         match self.backlog.lease {
-            Lease::Retry(at) => Some(at),
-            Lease::None | Lease::Acquiring => None,
-            Lease::Held { .. } => {
+            LeaseState::Retry(at) => Some(at),
+            LeaseState::None | LeaseState::Acquiring => None,
+            LeaseState::Held { .. } => {
                 let spill = self.tasks.oldest_arrival().filter(|_| self.may_append());
                 let delete = self.backlog.finished_since.filter(|_| self.backlog.acking.is_none());
                 [
@@ -299,7 +299,7 @@ impl QueueMachine {
     /// Finishes loaded tasks that no longer need a worker. Tasks already matched with a poller are skipped.
     pub(crate) fn found_done(&mut self, now: Timestamp, places: Vec<Position>, out: &mut Vec<Output>) {
         for Position { level, pass, id } in places {
-            if let Some(entry) = self.tasks.take(Place::Backlog(level, pass, id)) {
+            if let Some(entry) = self.tasks.take(TaskKey::Backlog(level, pass, id)) {
                 self.fairness[level].serve(pass);
                 self.finish(now, &entry, out);
             }
@@ -307,8 +307,8 @@ impl QueueMachine {
     }
 
     /// Makes a stored task dispatchable.
-    fn load(&mut self, place: Position, entry: Entry) {
-        let source = Source::Backlog { id: place.id };
-        self.tasks.insert(Entry { source, level: place.level, pass: place.pass, ..entry });
+    fn load(&mut self, place: Position, entry: TaskEntry) {
+        let source = TaskOrigin::Backlog { id: place.id };
+        self.tasks.insert(TaskEntry { source, level: place.level, pass: place.pass, ..entry });
     }
 }

@@ -6,7 +6,7 @@ use super::Survey;
 use crate::{
     BacklogSurvey, Output, Position, QueueMachine, StoredTask,
     settings::{LEVELS_MAX, STORE_RETRY_FIRST, STORE_RETRY_MAX, doubling},
-    tasks::{Entry, Source},
+    tasks::{TaskEntry, TaskOrigin},
 };
 
 impl QueueMachine {
@@ -62,7 +62,7 @@ impl QueueMachine {
         }
         for entry in self.tasks.take_fresh() {
             let pass = self.pass_for(entry.level, entry.key, &entry.task);
-            self.tasks.insert(Entry { pass, ..entry });
+            self.tasks.insert(TaskEntry { pass, ..entry });
         }
     }
 
@@ -75,9 +75,9 @@ impl QueueMachine {
             if !level.outstanding.insert((place.pass, place.id)) {
                 continue;
             }
-            let source = Source::Backlog { id: place.id };
+            let source = TaskOrigin::Backlog { id: place.id };
             let entry =
-                Entry { task, source, level: index, pass: place.pass, key, request: None, failures: 0, since: now };
+                TaskEntry { task, source, level: index, pass: place.pass, key, request: None, failures: 0, since: now };
             level.unread.remove(entry.created());
             self.load(place, entry);
         }

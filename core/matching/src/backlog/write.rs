@@ -2,11 +2,11 @@
 
 use perdure_kernel::Timestamp;
 
-use super::{Lease, Survey};
+use super::{LeaseState, Survey};
 use crate::{
     AddRefusal, Output, Position, QueueMachine, StoredTask,
     settings::WAITING_TASKS_MAX,
-    tasks::{Entry, Place},
+    tasks::{TaskEntry, TaskKey},
 };
 
 impl QueueMachine {
@@ -18,7 +18,7 @@ impl QueueMachine {
 
     pub(super) fn may_append(&self) -> bool {
         let backlog = &self.backlog;
-        let needs_lease = matches!(backlog.lease, Lease::Held { next_id, end_id, .. } if next_id >= end_id);
+        let needs_lease = matches!(backlog.lease, LeaseState::Held { next_id, end_id, .. } if next_id >= end_id);
         // A delete in flight carries the old range id, so it must finish before the lease is renewed.
         let waits_for_delete = needs_lease && backlog.acking.is_some();
         backlog.append.is_none() && backlog.reading.is_none() && backlog.survey == Survey::Done && !waits_for_delete
@@ -32,7 +32,7 @@ impl QueueMachine {
         if !crowded && !self.spill_is_due(now) {
             return;
         }
-        let Lease::Held { range_id, next_id, end_id } = self.backlog.lease else { return };
+        let LeaseState::Held { range_id, next_id, end_id } = self.backlog.lease else { return };
         if next_id >= end_id {
             return self.acquire(out);
         }
@@ -56,16 +56,19 @@ impl QueueMachine {
         if batch.is_empty() {
             return;
         }
-        self.backlog.lease = Lease::Held { range_id, next_id: id, end_id };
-        let stored =
-            |(place, entry): &(Position, Entry)| StoredTask { place: *place, key: entry.key, task: entry.task.clone() };
+        self.backlog.lease = LeaseState::Held { range_id, next_id: id, end_id };
+        let stored = |(place, entry): &(Position, TaskEntry)| StoredTask {
+            place: *place,
+            key: entry.key,
+            task: entry.task.clone(),
+        };
         out.push(Output::Append { range_id, tasks: batch.iter().map(stored).collect() });
         self.backlog.append = Some(batch);
     }
 
     /// Assigns a task's backlog position: its pass, or the level's virtual time if that is later. At an earlier
     /// position it could be deleted before it is read.
-    fn place_in_backlog(&mut self, entry: &Entry, id: i64) -> Position {
+    fn place_in_backlog(&mut self, entry: &TaskEntry, id: i64) -> Position {
         let level = &mut self.backlog.levels[entry.level];
         let pass = entry.pass.max(level.ack_asked.0).max(self.fairness[entry.level].present());
         level.outstanding.insert((pass, id));
@@ -73,7 +76,7 @@ impl QueueMachine {
         Position { level: entry.level, pass, id }
     }
 
-    fn end_append(&mut self) -> Vec<(Position, Entry)> {
+    fn end_append(&mut self) -> Vec<(Position, TaskEntry)> {
         for level in &mut self.backlog.levels {
             level.writing = None;
         }
@@ -112,7 +115,7 @@ impl QueueMachine {
             if level.outstanding.last() != Some(&at) || level.finished_max > at {
                 return;
             }
-            let Some(entry) = self.tasks.take(Place::Backlog(index, last.pass, last.id)) else { return };
+            let Some(entry) = self.tasks.take(TaskKey::Backlog(index, last.pass, last.id)) else { return };
             level.outstanding.remove(&at);
             level.unread.add(entry.created(), 1);
             let before = level.outstanding.last().copied().unwrap_or(level.acked);

@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 use perdure_kernel::{NamespaceId, Timestamp};
 use perdure_proto::api::{enums::WorkerStatus, worker::WorkerHeartbeat};
 
-pub use filter::Filter;
+pub use filter::WorkerFilter;
 pub use perdure_kernel::settings::RegistrySettings;
 pub use perdure_kernel::where_clause::QueryError;
 
@@ -22,7 +22,7 @@ const SYSTEM_QUEUE_PREFIXES: [&str; 2] = ["temporal-sys-", "temporal-archival-tq
 pub const OVERSHOOT_MAX: usize = 2;
 
 #[derive(Debug)]
-struct Worker {
+struct WorkerEntry {
     heartbeat: Arc<WorkerHeartbeat>,
     /// Its key in [`WorkerRegistry::by_age`].
     heard: (Timestamp, u64),
@@ -32,7 +32,7 @@ struct Worker {
 /// Workers by namespace and instance key.
 #[derive(Debug, Default)]
 pub struct WorkerRegistry {
-    workers: BTreeMap<(NamespaceId, String), Worker>,
+    workers: BTreeMap<(NamespaceId, String), WorkerEntry>,
     /// Workers in LRU order. The sequence number breaks ties between simultaneous heartbeats.
     by_age: BTreeMap<(Timestamp, u64), (NamespaceId, String)>,
     numbers: u64,
@@ -40,7 +40,7 @@ pub struct WorkerRegistry {
 
 /// A page of workers.
 #[derive(Debug, PartialEq)]
-pub struct Page {
+pub struct WorkerPage {
     /// Ascending by instance key.
     pub workers: Vec<Arc<WorkerHeartbeat>>,
     /// The last worker's instance key, if more workers follow.
@@ -74,7 +74,7 @@ impl WorkerRegistry {
             let heard = (now, self.numbers);
             let system = SYSTEM_QUEUE_PREFIXES.iter().any(|prefix| heartbeat.task_queue.starts_with(prefix));
             self.by_age.insert(heard, key.clone());
-            self.workers.insert(key, Worker { heartbeat: Arc::new(heartbeat), heard, system });
+            self.workers.insert(key, WorkerEntry { heartbeat: Arc::new(heartbeat), heard, system });
         }
     }
 
@@ -118,27 +118,27 @@ impl WorkerRegistry {
     pub fn list(
         &self,
         namespace: &NamespaceId,
-        filter: &Filter,
+        filter: &WorkerFilter,
         with_system: bool,
         after: Option<&str>,
         limit: usize,
-    ) -> Page {
+    ) -> WorkerPage {
         let mut found = self.matching(namespace, filter, with_system, after);
         let workers: Vec<_> = found.by_ref().take(limit).cloned().collect();
         let more = found.next().is_some();
         let more_after = workers.last().filter(|_| more).map(|last| last.worker_instance_key.clone());
-        Page { workers, more_after }
+        WorkerPage { workers, more_after }
     }
 
     /// Counts the workers that match the filter.
-    pub fn count(&self, namespace: &NamespaceId, filter: &Filter, with_system: bool) -> usize {
+    pub fn count(&self, namespace: &NamespaceId, filter: &WorkerFilter, with_system: bool) -> usize {
         self.matching(namespace, filter, with_system, None).count()
     }
 
     fn matching<'a>(
         &'a self,
         namespace: &'a NamespaceId,
-        filter: &'a Filter,
+        filter: &'a WorkerFilter,
         with_system: bool,
         after: Option<&str>,
     ) -> impl Iterator<Item = &'a Arc<WorkerHeartbeat>> {

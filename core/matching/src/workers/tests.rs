@@ -30,7 +30,7 @@ fn filled(count: i64) -> WorkerRegistry {
     registry
 }
 
-fn keys(page: &Page) -> Vec<&str> {
+fn keys(page: &WorkerPage) -> Vec<&str> {
     page.workers.iter().map(|worker| &*worker.worker_instance_key).collect()
 }
 
@@ -105,19 +105,19 @@ fn filters_answer_as_temporal_does() {
         ("where TaskQueue='tq0'", Err("invalid filter: where TaskQueue='tq0'")),
     ];
     for (query, expected) in cases {
-        let found = Filter::parse(query).map(|filter| registry.count(&ns("a"), &filter, false));
+        let found = WorkerFilter::parse(query).map(|filter| registry.count(&ns("a"), &filter, false));
         assert_eq!(found.map_err(|error| error.to_string()), expected.map_err(str::to_owned), "{query}");
     }
     let deep = "(".repeat(10_000);
-    assert!(Filter::parse(&deep).is_err());
-    assert!(Filter::parse(&"not ".repeat(10_000)).is_err());
-    assert!(Filter::parse(&"a=-".repeat(10_000)).is_err());
+    assert!(WorkerFilter::parse(&deep).is_err());
+    assert!(WorkerFilter::parse(&"not ".repeat(10_000)).is_err());
+    assert!(WorkerFilter::parse(&"a=-".repeat(10_000)).is_err());
 }
 
 #[test]
 fn lists_come_in_pages_by_key() {
     let registry = filled(5);
-    let all = Filter::default();
+    let all = WorkerFilter::default();
     let first = registry.list(&ns("a"), &all, false, None, 2);
     assert_eq!((keys(&first), first.more_after.as_deref()), (vec!["k0", "k1"], Some("k1")));
     let last = registry.list(&ns("a"), &all, false, Some("k2"), 2);
@@ -131,7 +131,7 @@ fn workers_of_the_server_are_listed_on_request() {
     let mut registry = filled(1);
     let system = WorkerHeartbeat { task_queue: "temporal-sys-per-ns-tq".into(), ..heartbeat(7) };
     registry.record(at(0), &ns("a"), vec![system], &RegistrySettings::default());
-    let all = Filter::default();
+    let all = WorkerFilter::default();
     assert_eq!((registry.count(&ns("a"), &all, false), registry.count(&ns("a"), &all, true)), (1, 2));
 }
 
@@ -162,7 +162,7 @@ fn lru_eviction_spares_recent_workers() {
     registry.record(at(6), &ns("b"), vec![heartbeat(9)], &settings);
     assert!(registry.get(&ns("b"), "k9").is_none(), "twice the bound is the end");
     registry.evict(at(62), &settings);
-    assert_eq!(keys(&registry.list(&ns("a"), &Filter::default(), false, None, 9)), ["k2", "k3", "k4", "k5"]);
+    assert_eq!(keys(&registry.list(&ns("a"), &WorkerFilter::default(), false, None, 9)), ["k2", "k3", "k4", "k5"]);
     registry.record(at(90), &ns("b"), vec![heartbeat(9)], &settings);
     assert_eq!(registry.len(), 3);
     assert!(registry.get(&ns("b"), "k9").is_some());
@@ -172,7 +172,7 @@ fn lru_eviction_spares_recent_workers() {
 fn a_long_filter_does_not_overflow_the_stack() {
     let worker = WorkerHeartbeat { sdk_name: "go".to_owned(), ..Default::default() };
     for word in [" and ", " or "] {
-        let filter = Filter::parse(&vec!["SdkName='go'"; 100_000].join(word));
+        let filter = WorkerFilter::parse(&vec!["SdkName='go'"; 100_000].join(word));
         assert!(filter.is_ok_and(|filter| filter.matches(&worker)));
     }
 }

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 use perdure_kernel::Timestamp;
 use perdure_proto::{api::common::Priority, records::QueuedTask};
 use perdure_task_queue::{
-    AskId, BacklogSurvey, Input, LevelSurvey, Output, PollId, Position, QueueConfig, QueueMachine, Role, Settings,
-    StartOutcome, StoredTask, Work,
+    AskId, BacklogSurvey, Input, LevelSurvey, Output, PartitionRole, PollId, Position, QueueConfig, QueueMachine,
+    Settings, StartOutcome, StoredTask, Work,
 };
 use proptest::prelude::*;
 
@@ -36,7 +36,7 @@ impl Bench {
     fn new() -> Self {
         let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
         let mut bench = Self {
-            machine: QueueMachine::new(Role::Root, settings(), now),
+            machine: QueueMachine::new(PartitionRole::Root, settings(), now),
             now,
             numbers: 0,
             range_id: 0,
@@ -126,7 +126,7 @@ impl Bench {
 
     fn restart(&mut self) {
         self.wait(Duration::from_secs(1));
-        self.machine = QueueMachine::new(Role::Root, settings(), self.now);
+        self.machine = QueueMachine::new(PartitionRole::Root, settings(), self.now);
         self.input(Input::Opened);
     }
 

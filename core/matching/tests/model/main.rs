@@ -10,8 +10,8 @@ use std::{sync::Arc, time::Duration};
 use perdure_kernel::Timestamp;
 use perdure_proto::records::QueuedTask;
 use perdure_task_queue::{
-    AddRefusal, AskId, BacklogSurvey, Forwarded, Input, LevelSurvey, Output, PollId, Position, QueueMachine, Role,
-    Settings, StartOutcome, StoredTask,
+    AddRefusal, AskId, BacklogSurvey, Forwarded, Input, LevelSurvey, Output, PartitionRole, PollId, Position,
+    QueueMachine, Settings, StartOutcome, StoredTask,
 };
 use proptest::prelude::*;
 use world::{Faults, Step, World};
@@ -31,7 +31,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn run(role: Role, faults: Faults, steps: Vec<Step>) -> World {
+fn run(role: PartitionRole, faults: Faults, steps: Vec<Step>) -> World {
     let mut world = World::new(role, faults);
     for step in steps {
         world.step(step);
@@ -46,27 +46,27 @@ proptest! {
     /// Without faults: every task exactly once, in order within its priority.
     #[test]
     fn calm(steps in prop::collection::vec(step(), 1..250)) {
-        run(Role::Root, Faults::NONE, steps).check_all_delivered();
+        run(PartitionRole::Root, Faults::NONE, steps).check_all_delivered();
     }
 
     /// With failing starts, disconnecting pollers, store failures and restarts, no acknowledged task is lost and none
     /// is started twice.
     #[test]
     fn stormy(steps in prop::collection::vec(step(), 1..250)) {
-        run(Role::Root, Faults::ALL, steps).check_all_delivered();
+        run(PartitionRole::Root, Faults::ALL, steps).check_all_delivered();
     }
 
     /// A child partition forwards polls and tasks, and gets them back.
     #[test]
     fn child(steps in prop::collection::vec(step(), 1..250), faulty in any::<bool>()) {
         let faults = if faulty { Faults::ALL } else { Faults { parent: true, ..Faults::NONE } };
-        run(Role::Child, faults, steps).check_all_delivered();
+        run(PartitionRole::Child, faults, steps).check_all_delivered();
     }
 
     /// A draining partition never spins, whatever state it was in.
     #[test]
     fn stopping(steps in prop::collection::vec(step(), 1..100), child in any::<bool>()) {
-        let mut world = World::new(if child { Role::Child } else { Role::Root }, Faults::ALL);
+        let mut world = World::new(if child { PartitionRole::Child } else { PartitionRole::Root }, Faults::ALL);
         steps.into_iter().for_each(|step| world.step(step));
         world.drain_unanswered();
     }
@@ -74,7 +74,7 @@ proptest! {
     /// A partition does not spin when `matching.taskDeleteInterval` is zero.
     #[test]
     fn deleting_at_once(steps in prop::collection::vec(step(), 1..250)) {
-        let mut world = World::new(Role::Root, Faults::NONE);
+        let mut world = World::new(PartitionRole::Root, Faults::NONE);
         world.delete_at_once();
         steps.into_iter().for_each(|step| world.step(step));
     }
@@ -82,14 +82,14 @@ proptest! {
     /// A sticky queue never touches the store.
     #[test]
     fn sticky(steps in prop::collection::vec(step(), 1..150)) {
-        let world = run(Role::Sticky, Faults { starts: true, pollers: true, ..Faults::NONE }, steps);
+        let world = run(PartitionRole::Sticky, Faults { starts: true, pollers: true, ..Faults::NONE }, steps);
         prop_assert!(world.stored().is_empty());
     }
 }
 
 #[test]
 fn a_partition_that_stops_without_a_lease_does_not_spin() {
-    let mut world = World::new(Role::Root, Faults::ALL);
+    let mut world = World::new(PartitionRole::Root, Faults::ALL);
     let (lease, fails) = (0, 0);
     world.complete_nth(lease, fails);
     // A query needs no lease, and its pending start keeps the drain from finishing.
@@ -103,7 +103,7 @@ fn a_partition_that_stops_without_a_lease_does_not_spin() {
 #[test]
 fn a_write_of_unknown_outcome_holds_nothing_up() {
     let (done, unsure) = (40, 0);
-    let mut world = World::new(Role::Root, Faults::ALL);
+    let mut world = World::new(PartitionRole::Root, Faults::ALL);
     let lease_then_survey = [0, 0];
     for position in lease_then_survey {
         world.complete_nth(position, done);
@@ -136,7 +136,7 @@ fn duplicates_of_backlog_tasks_are_not_written() {
             ..QueuedTask::default()
         })
     };
-    let mut machine = QueueMachine::new(Role::Root, Settings::default(), now);
+    let mut machine = QueueMachine::new(PartitionRole::Root, Settings::default(), now);
     let mut out = Vec::new();
     machine.handle(now, Input::Opened, &mut out);
     machine.handle(now, Input::LeaseAcquired { range_id: 2 }, &mut out);
@@ -170,7 +170,7 @@ fn duplicates_of_backlog_tasks_are_not_written() {
 #[test]
 fn an_undelivered_task_is_returned_to_its_run() {
     let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
-    let mut machine = QueueMachine::new(Role::Root, Settings::default(), now);
+    let mut machine = QueueMachine::new(PartitionRole::Root, Settings::default(), now);
     let mut handle = |input| {
         let mut out = Vec::new();
         machine.handle(now, input, &mut out);
@@ -199,7 +199,7 @@ fn a_draining_child_waits_for_the_outcome_of_a_forwarded_task() {
     let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
     let ask = AskId(1);
     for parent_responds in [true, false] {
-        let mut machine = QueueMachine::new(Role::Child, Settings::default(), now);
+        let mut machine = QueueMachine::new(PartitionRole::Child, Settings::default(), now);
         let mut handle = |at, input| {
             let mut out = Vec::new();
             machine.handle(at, input, &mut out);

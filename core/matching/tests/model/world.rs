@@ -10,8 +10,8 @@ use std::{
 use perdure_kernel::Timestamp;
 use perdure_proto::{api::common::Priority, records::QueuedTask};
 use perdure_task_queue::{
-    AddRefusal, AskId, BacklogSurvey, Forwarded, Input, LevelSurvey, Output, PollId, Position, QueryId, QueryRefusal,
-    QueueMachine, Role, Settings, StartOutcome, StoredTask, Work,
+    AddRefusal, AskId, BacklogSurvey, Forwarded, Input, LevelSurvey, Output, PartitionRole, PollId, Position, QueryId,
+    QueryRefusal, QueueMachine, Settings, StartOutcome, StoredTask, Work,
     settings::{UNACKNOWLEDGED_TASKS_MAX, WAITING_TASKS_MAX},
 };
 use proptest::sample::Index;
@@ -61,7 +61,7 @@ enum Fate {
 }
 
 pub(crate) struct World {
-    role: Role,
+    role: PartitionRole,
     faults: Faults,
     machine: QueueMachine,
     now: Timestamp,
@@ -97,7 +97,7 @@ fn number_of(task: &QueuedTask) -> Number {
 }
 
 impl World {
-    pub(crate) fn new(role: Role, faults: Faults) -> Self {
+    pub(crate) fn new(role: PartitionRole, faults: Faults) -> Self {
         let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
         let mut world = Self {
             role,
@@ -153,7 +153,7 @@ impl World {
             Output::AckAdd { ask } => self.fate(ask, Fate::Acked),
             Output::RefuseAdd { ask, refusal } => {
                 match refusal {
-                    AddRefusal::StickyWorkerUnavailable => assert_eq!(self.role, Role::Sticky),
+                    AddRefusal::StickyWorkerUnavailable => assert_eq!(self.role, PartitionRole::Sticky),
                     AddRefusal::NotStored => assert!(self.faults.store),
                     AddRefusal::Overloaded | AddRefusal::NoPoller | AddRefusal::Stopping => panic!("{refusal:?}"),
                 }
@@ -191,7 +191,7 @@ impl World {
     /// Checks that no higher-priority task is stored, being written, or waiting in memory. The last applies only
     /// without a parent, to which tasks may have been forwarded.
     fn check_priority(&self, number: Number) {
-        if self.disturbed || !self.calm || self.role != Role::Root {
+        if self.disturbed || !self.calm || self.role != PartitionRole::Root {
             return;
         }
         let level = self.levels[&number].0;
@@ -505,7 +505,7 @@ impl World {
         assert!(self.polls.is_empty(), "unanswered polls: {:?}", self.polls);
         assert!(self.queries.iter().all(|query| self.queries_at_workers.contains(query)));
         assert!(self.rows.is_empty(), "left in the backlog: {:?}", self.rows.keys());
-        if !self.disturbed && self.role == Role::Root && self.calm {
+        if !self.disturbed && self.role == PartitionRole::Root && self.calm {
             self.check_order();
         }
     }

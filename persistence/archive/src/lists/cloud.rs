@@ -2,12 +2,12 @@
 
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::{RecordPage, RecordQuery, query::Wanted, read};
+use super::{RecordPage, RecordQuery, query::RecordFilter, read};
 use crate::{
     ArchiveError,
-    address::{Address, Backend},
+    address::{ArchiveUri, Backend},
     fingerprint::fingerprint,
-    names::{Index, Time, google_index, s3_index, s3_records},
+    names::{IndexTime, SecondaryKey, google_index, s3_index, s3_records},
     objects::{Cloud, Objects},
 };
 
@@ -21,11 +21,11 @@ const LISTS_MAX: usize = 20;
 const READS: usize = 16;
 
 pub(super) async fn list(
-    address: &Address,
+    address: &ArchiveUri,
     bucket: &Cloud,
     objects: &Objects,
     asked: &RecordQuery<'_>,
-    wanted: &Wanted,
+    wanted: &RecordFilter,
 ) -> Result<RecordPage, ArchiveError> {
     let prefix = Cloud::key_prefix(&prefix(address, asked.namespace_id, wanted));
     let mut after = asked.after.map(str::to_owned);
@@ -59,11 +59,11 @@ pub(super) async fn list(
 }
 
 /// The common name prefix of all records that can match.
-fn prefix(address: &Address, namespace_id: &str, wanted: &Wanted) -> String {
-    let (time, at) = wanted.at.as_ref().map_or((Time::Close, ""), |(time, at)| (*time, at));
+fn prefix(address: &ArchiveUri, namespace_id: &str, wanted: &RecordFilter) -> String {
+    let (time, at) = wanted.at.as_ref().map_or((IndexTime::Close, ""), |(time, at)| (*time, at));
     let index = match (&wanted.workflow_id, &wanted.workflow_type) {
-        (Some(id), _) => Some(Index::Id(id)),
-        (None, Some(name)) => Some(Index::Type(name)),
+        (Some(id), _) => Some(SecondaryKey::Id(id)),
+        (None, Some(name)) => Some(SecondaryKey::Type(name)),
         (None, None) => None,
     };
     match (address.backend, index) {
@@ -75,11 +75,11 @@ fn prefix(address: &Address, namespace_id: &str, wanted: &Wanted) -> String {
 }
 
 /// True if a record with this name can match.
-fn is_wanted(backend: Backend, name: &str, wanted: &Wanted) -> bool {
+fn is_wanted(backend: Backend, name: &str, wanted: &RecordFilter) -> bool {
     match backend {
         // `.../closeTimeout/2026-12-22T21:30:58Z/run`: each record is stored once for each of its times.
         Backend::S3 => {
-            let time = wanted.at.as_ref().map_or(Time::Close, |(time, _)| *time);
+            let time = wanted.at.as_ref().map_or(IndexTime::Close, |(time, _)| *time);
             name.rsplit('/').nth(2) == Some(time.name())
         }
         Backend::Google | Backend::Files => {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use perdure_kernel::Timestamp;
 
-use super::{RecordPage, RecordQuery, query::Wanted, read};
+use super::{RecordPage, RecordQuery, query::RecordFilter, read};
 use crate::{
     ArchiveError, ArchiveErrorKind,
     objects::{Files, Objects},
@@ -14,20 +14,20 @@ use crate::{
 const LOOKS_MAX: usize = 10_000;
 
 /// A record's file name: the workflow's close time and the fingerprint of its run id.
-type Name = (i64, u64);
+type RecordFileName = (i64, u64);
 
 pub(super) async fn list(
     files: &Files,
     objects: &Objects,
     asked: &RecordQuery<'_>,
-    wanted: Wanted,
+    wanted: RecordFilter,
 ) -> Result<RecordPage, ArchiveError> {
     let after = match asked.after {
         Some(after) => Some(parse(after).ok_or_else(|| ArchiveError::request("next page token is corrupted"))?),
         None => None,
     };
     let filter = wanted.clone();
-    let take = move |latest: &mut BTreeSet<Name>, name: &str| {
+    let take = move |latest: &mut BTreeSet<RecordFileName>, name: &str| {
         let Some(name) = name.strip_suffix(".visibility").and_then(parse) else { return };
         if after.is_none_or(|after| name < after) && filter.closed_within(Timestamp::from_nanos(name.0)) {
             latest.insert(name);
@@ -57,7 +57,7 @@ pub(super) async fn list(
     Ok(page)
 }
 
-fn parse(name: &str) -> Option<Name> {
+fn parse(name: &str) -> Option<RecordFileName> {
     let (closed, run) = name.split_once('_')?;
     Some((closed.parse().ok()?, run.parse().ok()?))
 }

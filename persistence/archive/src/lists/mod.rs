@@ -8,9 +8,9 @@ mod record;
 
 use perdure_proto::archive::VisibilityRecord;
 
-use self::query::Wanted;
+use self::query::RecordFilter;
 pub use self::record::{info, record};
-use crate::{ArchiveError, address::Address, json, names, names::ArchivedRun, objects::Objects};
+use crate::{ArchiveError, address::ArchiveUri, json, names, names::ArchivedRun, objects::Objects};
 
 /// The prefix of page tokens that point into the records of a namespace's former id. No object name contains it.
 const AMONG_FORMER: char = '\0';
@@ -40,7 +40,11 @@ pub struct RecordQuery<'a> {
 }
 
 /// Writes a record under all of its names.
-pub(crate) async fn put(address: &Address, objects: &Objects, record: &VisibilityRecord) -> Result<(), ArchiveError> {
+pub(crate) async fn put(
+    address: &ArchiveUri,
+    objects: &Objects,
+    record: &VisibilityRecord,
+) -> Result<(), ArchiveError> {
     let time = |time: &Option<perdure_proto::Timestamp>| {
         time.as_ref().map_or(perdure_kernel::Timestamp::EPOCH, perdure_kernel::Timestamp::from_proto)
     };
@@ -49,13 +53,13 @@ pub(crate) async fn put(address: &Address, objects: &Objects, record: &Visibilit
         workflow_id: record.workflow_id.clone(),
         run_id: record.run_id.clone(),
     };
-    let listed = names::Listed {
+    let listed = names::IndexedFields {
         run: &run,
         workflow_type: &record.workflow_type_name,
         start_time: time(&record.start_time),
         close_time: time(&record.close_time),
     };
-    let content = json::write(json::Kind::Record, record)?;
+    let content = json::write(json::ArchivedMessage::Record, record)?;
     for name in names::record_names(address, &listed) {
         objects.put(&name, content.clone()).await?;
     }
@@ -64,11 +68,11 @@ pub(crate) async fn put(address: &Address, objects: &Objects, record: &Visibilit
 
 /// Returns a page of matching records.
 pub(crate) async fn list(
-    address: &Address,
+    address: &ArchiveUri,
     objects: &Objects,
     asked: &RecordQuery<'_>,
 ) -> Result<RecordPage, ArchiveError> {
-    let wanted = Wanted::read(address.backend, asked.query)?;
+    let wanted = RecordFilter::read(address.backend, asked.query)?;
     if wanted.nothing || asked.size == 0 {
         return Ok(RecordPage::default());
     }
@@ -80,7 +84,7 @@ pub(crate) async fn list(
 
 /// Lists the records of a namespace's current id, then those of its former id.
 pub(crate) async fn list_with_former(
-    address: &Address,
+    address: &ArchiveUri,
     objects: &Objects,
     asked: &RecordQuery<'_>,
     former_id: &str,
@@ -103,5 +107,5 @@ pub(crate) async fn list_with_former(
 }
 
 async fn read(objects: &Objects, name: &str) -> Result<VisibilityRecord, ArchiveError> {
-    json::read(json::Kind::Record, name, &objects.get(name).await?)
+    json::read(json::ArchivedMessage::Record, name, &objects.get(name).await?)
 }

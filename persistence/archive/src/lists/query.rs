@@ -4,18 +4,18 @@ use perdure_kernel::Timestamp;
 use perdure_proto::{api::enums::WorkflowExecutionStatus as Status, archive::VisibilityRecord};
 use perdure_visibility::{
     Comparison,
-    conditions::{Condition, Written, conditions},
+    conditions::{Condition, RawValue, conditions},
 };
 
 use crate::{
     ArchiveError,
     address::Backend,
-    names::{Time, second},
+    names::{IndexTime, second},
 };
 
 /// A parsed query: the conditions that a record must meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct RecordFilter {
     pub(super) workflow_id: Option<String>,
     pub(super) run_id: Option<String>,
     pub(super) workflow_type: Option<String>,
@@ -24,26 +24,26 @@ pub(super) struct Wanted {
     pub(super) earliest: Option<Timestamp>,
     pub(super) latest: Option<Timestamp>,
     /// The time to search by, and the prefix that its formatted value must have.
-    pub(super) at: Option<(Time, String)>,
+    pub(super) at: Option<(IndexTime, String)>,
     /// True if two conditions contradict each other, so nothing matches.
     pub(super) nothing: bool,
 }
 
 /// The parser's state before the query is validated.
 #[derive(Default)]
-struct Gathered {
-    wanted: Wanted,
-    times: Vec<(Time, Timestamp)>,
+struct PartialQuery {
+    wanted: RecordFilter,
+    times: Vec<(IndexTime, Timestamp)>,
     precision: Option<usize>,
 }
 
-impl Wanted {
+impl RecordFilter {
     /// Parses a query. An empty query matches everything.
     pub(super) fn read(backend: Backend, query: &str) -> Result<Self, ArchiveError> {
         if query.trim().is_empty() {
             return Ok(Self::default());
         }
-        let mut gathered = Gathered::default();
+        let mut gathered = PartialQuery::default();
         let conditions = conditions(query).map_err(ArchiveError::request)?;
         conditions.iter().try_for_each(|one| gathered.take(backend, one)).map_err(ArchiveError::request)?;
         gathered.whole(backend).map_err(ArchiveError::request)
@@ -65,7 +65,7 @@ impl Wanted {
     }
 }
 
-impl Gathered {
+impl PartialQuery {
     fn take(&mut self, backend: Backend, condition: &Condition) -> Result<(), String> {
         let Condition { name, .. } = condition;
         let Self { wanted, .. } = self;
@@ -78,14 +78,14 @@ impl Gathered {
             }
             ("ExecutionStatus", Backend::Files) => {
                 equal(condition)?;
-                let (Written::Text(value) | Written::Number(value)) = &condition.value;
+                let (RawValue::Text(value) | RawValue::Number(value)) = &condition.value;
                 let status = status(value).ok_or_else(|| format!("unknown workflow close status: {value}"))?;
                 *nothing |= wanted.status.replace(status).is_some_and(|other| other != status);
                 Ok(())
             }
             ("CloseTime", Backend::Files) => self.close_within(condition),
-            ("CloseTime", Backend::S3 | Backend::Google) => self.time(Time::Close, condition),
-            ("StartTime", Backend::S3 | Backend::Google) => self.time(Time::Start, condition),
+            ("CloseTime", Backend::S3 | Backend::Google) => self.time(IndexTime::Close, condition),
+            ("StartTime", Backend::S3 | Backend::Google) => self.time(IndexTime::Start, condition),
             ("SearchPrecision", Backend::S3 | Backend::Google) => self.precision(condition),
             _ => Err(format!("unknown filter name: {name}")),
         }
@@ -102,13 +102,13 @@ impl Gathered {
             Comparison::GreaterOrEqual => (Some(time), None),
             Comparison::NotEqual => return Err("operator != is not supported for close time".to_owned()),
         };
-        let Wanted { earliest, latest, .. } = &mut self.wanted;
+        let RecordFilter { earliest, latest, .. } = &mut self.wanted;
         *earliest = (*earliest).max(from);
         *latest = [*latest, until].into_iter().flatten().min();
         Ok(())
     }
 
-    fn time(&mut self, which: Time, condition: &Condition) -> Result<(), String> {
+    fn time(&mut self, which: IndexTime, condition: &Condition) -> Result<(), String> {
         equal(condition)?;
         self.times.retain(|(other, _)| *other != which);
         self.times.push((which, time(condition)?));
@@ -132,7 +132,7 @@ impl Gathered {
         Ok(())
     }
 
-    fn whole(self, backend: Backend) -> Result<Wanted, String> {
+    fn whole(self, backend: Backend) -> Result<RecordFilter, String> {
         let Self { mut wanted, times, precision } = self;
         let refused = match (backend, times.as_slice(), precision) {
             (Backend::Files, ..) => None,
@@ -174,8 +174,8 @@ fn put(field: &mut Option<String>, nothing: &mut bool, backend: Backend, conditi
 
 fn text(condition: &Condition) -> Result<&str, String> {
     match &condition.value {
-        Written::Text(text) => Ok(text),
-        Written::Number(number) => Err(format!("value {number} is not a string value")),
+        RawValue::Text(text) => Ok(text),
+        RawValue::Number(number) => Err(format!("value {number} is not a string value")),
     }
 }
 
@@ -189,10 +189,10 @@ fn equal(condition: &Condition) -> Result<(), String> {
 /// Parses a time given as text or as nanoseconds.
 fn time(condition: &Condition) -> Result<Timestamp, String> {
     let time = match &condition.value {
-        Written::Text(text) => Timestamp::from_rfc3339(text),
-        Written::Number(number) => number.parse().ok().map(Timestamp::from_nanos),
+        RawValue::Text(text) => Timestamp::from_rfc3339(text),
+        RawValue::Number(number) => number.parse().ok().map(Timestamp::from_nanos),
     };
-    let (Written::Text(shown) | Written::Number(shown)) = &condition.value;
+    let (RawValue::Text(shown) | RawValue::Number(shown)) = &condition.value;
     time.ok_or_else(|| format!("{shown:?} is not a time such as '2026-12-22T21:30:58Z'"))
 }
 
@@ -221,15 +221,15 @@ mod tests {
 
     #[test]
     fn each_provider_has_its_query_language() {
-        let read = |backend, query| Wanted::read(backend, query).map_err(|error| error.text);
+        let read = |backend, query| RecordFilter::read(backend, query).map_err(|error| error.text);
         let wanted = read(Backend::Files, "CloseTime > 5 and CloseTime < 9 and ExecutionStatus = 'timed_out'").unwrap();
         assert_eq!((wanted.earliest, wanted.latest), (Some(Timestamp::from_nanos(6)), Some(Timestamp::from_nanos(8))));
         assert_eq!(wanted.status, Some(Status::TimedOut));
         assert!(read(Backend::Files, "RunId = 'a' and RunId = 'b'").unwrap().nothing);
         let at = "WorkflowId = 'a' and CloseTime = '2026-12-22T21:30:58+01:00' and SearchPrecision = 'Hour'";
-        assert_eq!(read(Backend::S3, at).unwrap().at, Some((Time::Close, "2026-12-22T20".to_owned())));
+        assert_eq!(read(Backend::S3, at).unwrap().at, Some((IndexTime::Close, "2026-12-22T20".to_owned())));
         for backend in [Backend::Files, Backend::S3, Backend::Google] {
-            assert_eq!(read(backend, " ").unwrap(), Wanted::default());
+            assert_eq!(read(backend, " ").unwrap(), RecordFilter::default());
         }
         for (backend, query, expected) in [
             (Backend::Files, "StartTime = 5", "unknown filter name: StartTime"),

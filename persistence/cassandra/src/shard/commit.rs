@@ -11,12 +11,12 @@ use perdure_persistence::{
 };
 use tracing::warn;
 
-use super::{KNOWN_MAX, Shards, Writing, generation, read::load};
+use super::{KNOWN_MAX, Shards, WriterState, generation, read::load};
 use crate::{
     lease::{held, is_held},
     place::{self, IMMEDIATE_ACK, TIMER_ACK, TIMER_FLOOR},
     pool::Pool,
-    rows::{Cells, Change, If},
+    rows::{Cells, PartitionWrite, RowCondition},
 };
 
 /// Maximum runs whose histories are written or deleted concurrently.
@@ -40,7 +40,7 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
     }
     let keyed = Keyed::new(&commit);
     let floor = shard.timer_floor.load(Ordering::Acquire);
-    let mut changes = Changes::new(range_id);
+    let mut changes = CommitWrites::new(range_id);
     let added = match keyed.moves() {
         Ok(moves) => {
             changes.move_pointers(moves);
@@ -55,12 +55,12 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
     }
     let new_floor = changes.change_tasks(&commit, floor);
     if writing.stored_floor.take() != Some(new_floor) {
-        changes.list.push(Change::Put(TIMER_FLOOR.to_vec(), Cells::version(new_floor)));
+        changes.list.push(PartitionWrite::Put(TIMER_FLOOR.to_vec(), Cells::version(new_floor)));
     }
     // Lower the floor first: reads must not miss a timer even while the write's outcome is unknown.
     shard.timer_floor.fetch_min(new_floor, Ordering::AcqRel);
 
-    let Changes { list, histories, removed, versions } = changes;
+    let CommitWrites { list, histories, removed, versions } = changes;
     let epoch = writing.epoch();
     writing.unsettled = true;
     let mut ahead = Vec::with_capacity(histories.len());
@@ -93,9 +93,9 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
 }
 
 /// Everything that a commit writes.
-struct Changes<'a> {
+struct CommitWrites<'a> {
     /// The transaction.
-    list: Vec<Change<'a>>,
+    list: Vec<PartitionWrite<'a>>,
     /// The histories written ahead of the transaction.
     histories: Vec<(&'a [u8], &'a [HistoryBatch])>,
     /// Runs whose histories are deleted after the transaction.
@@ -104,7 +104,7 @@ struct Changes<'a> {
     versions: HashMap<u128, i64>,
 }
 
-impl<'a> Changes<'a> {
+impl<'a> CommitWrites<'a> {
     fn new(range_id: i64) -> Self {
         Self { list: vec![is_held(range_id)], histories: Vec::new(), removed: Vec::new(), versions: HashMap::new() }
     }
@@ -112,10 +112,10 @@ impl<'a> Changes<'a> {
     fn move_pointers(&mut self, moves: std::collections::BTreeMap<&[u8], PointerMove<'_>>) {
         for (business, moved) in moves {
             let pointer = place::pointer(business);
-            let expected = If::Value(moved.expected.map(|run_id| key::run_id(run_id).into()));
+            let expected = RowCondition::Value(moved.expected.map(|run_id| key::run_id(run_id).into()));
             self.list.push(match moved.becomes {
-                Some(run_id) => Change::PutIf(pointer, expected, Cells::version(0).value(key::run_id(run_id))),
-                None => Change::DeleteIf(pointer, expected),
+                Some(run_id) => PartitionWrite::PutIf(pointer, expected, Cells::version(0).value(key::run_id(run_id))),
+                None => PartitionWrite::DeleteIf(pointer, expected),
             });
         }
     }
@@ -126,7 +126,7 @@ impl<'a> Changes<'a> {
         shards: &Shards,
         place: &[u8],
         keyed: &'a Keyed<'a>,
-        writing: &mut Writing,
+        writing: &mut WriterState,
     ) -> StoreResult<()> {
         let appended = |op: &ExecutionOp| match op {
             ExecutionOp::Put { history, expected_version, .. } => (!history.is_empty()).then_some(*expected_version),
@@ -154,7 +154,7 @@ impl<'a> Changes<'a> {
                     self.put(pool, place, key, &write.op, epoch).await?;
                 }
                 ExecutionOp::Delete => {
-                    self.list.push(Change::DeleteRange(place::run(key.run()), place::run_end(key.run())));
+                    self.list.push(PartitionWrite::DeleteRange(place::run(key.run()), place::run_end(key.run())));
                     self.removed.push(key.run());
                     // If the run is recreated, it must not continue the old epoch.
                     if writing.known.contains_key(&digest) {
@@ -184,9 +184,9 @@ impl<'a> Changes<'a> {
             cells = cells.note(place::sorted(last).to_vec());
             self.histories.push((run, history));
         }
-        self.list.push(Change::PutIf(place::run(run), If::Version(*expected_version), cells));
+        self.list.push(PartitionWrite::PutIf(place::run(run), RowCondition::Version(*expected_version), cells));
         if let (Some(epoch), Some(first)) = (epoch, history.iter().map(|batch| batch.first_event_id).min()) {
-            self.list.push(Change::Put(place::epoch(run, first), Cells::version(epoch)));
+            self.list.push(PartitionWrite::Put(place::epoch(run, first), Cells::version(epoch)));
         }
 
         let generation_now = generation(*version);
@@ -197,17 +197,17 @@ impl<'a> Changes<'a> {
             let stored = stored.ok_or_else(|| conflict(format!("a run does not have version {expected}")))?;
             for (item, value) in stored.items.iter().filter(|(item, _)| !items.contains_key(item)) {
                 let cells = Cells::version(0).value(value.to_vec());
-                self.list.push(Change::Put(place::item(run, generation_now, item), cells));
+                self.list.push(PartitionWrite::Put(place::item(run, generation_now, item), cells));
             }
             let before = generation(expected);
-            self.list.push(Change::DeleteRange(place::items(run, before), place::items(run, before + 1)));
+            self.list.push(PartitionWrite::DeleteRange(place::items(run, before), place::items(run, before + 1)));
             items.retain(|_, value| value.is_some());
         }
         self.list.extend(items.into_iter().map(|(item, value)| {
             let item = place::item(run, generation_now, item);
             match value {
-                Some(value) => Change::Put(item, Cells::version(0).value(value)),
-                None => Change::Delete(item),
+                Some(value) => PartitionWrite::Put(item, Cells::version(0).value(value)),
+                None => PartitionWrite::Delete(item),
             }
         }));
         Ok(())
@@ -216,25 +216,25 @@ impl<'a> Changes<'a> {
     /// Adds the task and timer changes, and returns the new timer floor.
     fn change_tasks(&mut self, commit: &'a ShardCommit, floor: i64) -> i64 {
         if let Some(ack) = commit.immediate_ack {
-            self.list.push(Change::Put(IMMEDIATE_ACK.to_vec(), Cells::version(ack)));
-            self.list.push(Change::DeleteRange(place::immediate(i64::MIN), place::immediate(ack)));
+            self.list.push(PartitionWrite::Put(IMMEDIATE_ACK.to_vec(), Cells::version(ack)));
+            self.list.push(PartitionWrite::DeleteRange(place::immediate(i64::MIN), place::immediate(ack)));
         }
         if let Some(batch) = &commit.immediate
             && commit.immediate_ack.is_none_or(|ack| batch.last_id >= ack)
         {
             let cells = Cells::version(batch.first_id).value(&*batch.tasks);
-            self.list.push(Change::Put(place::immediate(batch.last_id), cells));
+            self.list.push(PartitionWrite::Put(place::immediate(batch.last_id), cells));
         }
         let ack = commit.timer_ack.map(|ack| ack.as_nanos());
         if let Some(ack) = ack {
-            self.list.push(Change::Put(TIMER_ACK.to_vec(), Cells::version(ack)));
-            self.list.push(Change::DeleteRange(place::timer(i64::MIN, i64::MIN), place::timer(ack, i64::MIN)));
+            self.list.push(PartitionWrite::Put(TIMER_ACK.to_vec(), Cells::version(ack)));
+            self.list.push(PartitionWrite::DeleteRange(place::timer(i64::MIN, i64::MIN), place::timer(ack, i64::MIN)));
         }
         let mut new_floor = floor.max(ack.unwrap_or(floor));
         for row in &commit.timers {
             let fire_at = row.fire_at.as_nanos();
             if ack.is_none_or(|ack| fire_at >= ack) {
-                self.list.push(Change::Put(place::timer(fire_at, row.id), Cells::version(0).value(&*row.task)));
+                self.list.push(PartitionWrite::Put(place::timer(fire_at, row.id), Cells::version(0).value(&*row.task)));
                 new_floor = new_floor.min(fire_at);
             }
         }

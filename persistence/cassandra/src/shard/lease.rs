@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use perdure_kernel::{ShardId, Timestamp};
 use perdure_persistence::{Operation, StoreResult, shard::ShardLease};
 
-use super::{Shards, Writing};
+use super::{Shards, WriterState};
 use crate::{
     lease::{take, version},
     place::{self, IMMEDIATE_ACK, TIMER_ACK, TIMER_FLOOR},
@@ -19,7 +19,7 @@ pub(crate) async fn acquire(pool: &Pool, shards: &Shards, id: ShardId, owner: &s
     let owner = owner.as_bytes();
     let (range_id, head) = take(pool, operation, &place::shard(id), owner, Some(owner)).await?;
     let floor = version(&head, TIMER_FLOOR).unwrap_or(i64::MIN);
-    *writing = Writing { range_id, stored_floor: Some(floor), ..Writing::default() };
+    *writing = WriterState { range_id, stored_floor: Some(floor), ..WriterState::default() };
     shard.timer_floor.store(floor, Ordering::Release);
     Ok(ShardLease {
         range_id,

@@ -47,21 +47,21 @@ fn generation(version: i64) -> i64 {
 /// The shards acquired through this store.
 #[derive(Debug, Default)]
 pub(crate) struct Shards {
-    taken: Mutex<HashMap<ShardId, Arc<Shard>>>,
+    taken: Mutex<HashMap<ShardId, Arc<ShardState>>>,
     hashers: [RandomState; 2],
     stride: list::LastStride,
 }
 
 #[derive(Debug)]
-pub(crate) struct Shard {
-    turn: Turn<Writing>,
+pub(crate) struct ShardState {
+    turn: Turn<WriterState>,
     /// No timer exists before this time. Reads start here, past the tombstones of deleted timers.
     timer_floor: AtomicI64,
 }
 
 /// The owner's state for its own writes.
 #[derive(Debug, Default)]
-struct Writing {
+struct WriterState {
     /// The lease's range id, or 0 without a lease.
     range_id: i64,
     /// Incremented whenever unreferenced events may have been left behind.
@@ -74,7 +74,7 @@ struct Writing {
     known: HashMap<u128, i64>,
 }
 
-impl Writing {
+impl WriterState {
     fn begin_try(&mut self) {
         self.tries += 1;
         self.known.clear();
@@ -87,13 +87,13 @@ impl Writing {
 }
 
 impl Shards {
-    fn get(&self, shard: ShardId) -> Option<Arc<Shard>> {
+    fn get(&self, shard: ShardId) -> Option<Arc<ShardState>> {
         self.taken.lock().unwrap_or_else(PoisonError::into_inner).get(&shard).cloned()
     }
 
-    fn get_or_make(&self, shard: ShardId) -> Arc<Shard> {
+    fn get_or_make(&self, shard: ShardId) -> Arc<ShardState> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
-        let new = || Arc::new(Shard { turn: Turn::default(), timer_floor: AtomicI64::new(i64::MIN) });
+        let new = || Arc::new(ShardState { turn: Turn::default(), timer_floor: AtomicI64::new(i64::MIN) });
         Arc::clone(taken.entry(shard).or_insert_with(new))
     }
 
@@ -107,9 +107,9 @@ impl Shards {
     }
 }
 
-impl Shard {
+impl ShardState {
     /// Takes the shard's write lock, waiting up to the write timeout.
-    async fn turn(&self, operation: Operation, limit: Duration) -> StoreResult<MutexGuard<'_, Writing>> {
+    async fn turn(&self, operation: Operation, limit: Duration) -> StoreResult<MutexGuard<'_, WriterState>> {
         let words = "earlier writes of the shard take too long";
         let turn = timeout(limit, self.turn.lock()).await;
         turn.map_err(|_| StoreError::new(StoreErrorKind::Unavailable, operation.name(), words))

@@ -9,7 +9,7 @@ use perdure_persistence::{
 use super::{
     identity::demand_known,
     pool::{DEMAND, OR_END, Pool},
-    script::{Repeated, Script, Value, by_keys},
+    script::{MultiRowStatement, SqlScript, SqlValue, by_keys},
     split, visibility,
 };
 use crate::{
@@ -18,60 +18,60 @@ use crate::{
     server::writer::Transact,
 };
 
-const fn demand(group: &'static str) -> Repeated {
-    Repeated { head: DEMAND, group, between: " AND ", tail: OR_END }
+const fn demand(group: &'static str) -> MultiRowStatement {
+    MultiRowStatement { head: DEMAND, group, between: " AND ", tail: OR_END }
 }
 
-const fn put(head: &'static str, group: &'static str, tail: &'static str) -> Repeated {
-    Repeated { head, group, between: ",", tail }
+const fn put(head: &'static str, group: &'static str, tail: &'static str) -> MultiRowStatement {
+    MultiRowStatement { head, group, between: ",", tail }
 }
 
-static LEASES: Repeated = demand("(SELECT range_id FROM shard WHERE shard = ? FOR UPDATE) <=> ?");
-static POINTERS: Repeated = demand("(SELECT run_id FROM current_run WHERE business = ?) <=> ?");
+static LEASES: MultiRowStatement = demand("(SELECT range_id FROM shard WHERE shard = ? FOR UPDATE) <=> ?");
+static POINTERS: MultiRowStatement = demand("(SELECT run_id FROM current_run WHERE business = ?) <=> ?");
 
-static DELETE_RUNS: Repeated = by_keys!("DELETE t", "execution", "run");
-static DELETE_RUNS_ITEMS: Repeated = by_keys!("DELETE t", "item", "run");
-static DELETE_RUNS_HISTORY: Repeated = by_keys!("DELETE t", "history", "run");
-static DELETE_ITEMS: Repeated = by_keys!("DELETE t", "item", "run", "kind", "name");
-static DELETE_POINTERS: Repeated = by_keys!("DELETE t", "current_run", "business");
+static DELETE_RUNS: MultiRowStatement = by_keys!("DELETE t", "execution", "run");
+static DELETE_RUNS_ITEMS: MultiRowStatement = by_keys!("DELETE t", "item", "run");
+static DELETE_RUNS_HISTORY: MultiRowStatement = by_keys!("DELETE t", "history", "run");
+static DELETE_ITEMS: MultiRowStatement = by_keys!("DELETE t", "item", "run", "kind", "name");
+static DELETE_POINTERS: MultiRowStatement = by_keys!("DELETE t", "current_run", "business");
 
 /// Fails if the row exists.
-static NEW_POINTERS: Repeated = put("INSERT INTO current_run (business, run_id) VALUES ", "(?,?)", "");
+static NEW_POINTERS: MultiRowStatement = put("INSERT INTO current_run (business, run_id) VALUES ", "(?,?)", "");
 /// Fails if the row exists.
-static NEW_EXECUTIONS: Repeated =
+static NEW_EXECUTIONS: MultiRowStatement =
     put("INSERT INTO execution (run, identity, version, record) VALUES ", "(?,?,?,?)", "");
 
 /// Most writes are updates, so each row is looked up once to both check and change it. `identity` never changes, so its
 /// placeholder carries the expected version. MySQL counts an updated row twice, but not an unchanged or inserted one.
 /// The assertion after the statement checks that count and aborts the transaction on a mismatch.
-static CHANGED_EXECUTIONS: Repeated = put(
+static CHANGED_EXECUTIONS: MultiRowStatement = put(
     NEW_EXECUTIONS.head,
     NEW_EXECUTIONS.group,
     " ON DUPLICATE KEY UPDATE record = IF(version = CAST(VALUES(identity) AS SIGNED), VALUES(record), record), \
      version = IF(version = CAST(VALUES(identity) AS SIGNED), VALUES(version), version); \
      SELECT IF(row_count() = 2 * ?, 1, (SELECT 1 UNION ALL SELECT 2))",
 );
-static PUT_ITEMS: Repeated = put(
+static PUT_ITEMS: MultiRowStatement = put(
     "INSERT INTO item (run, kind, name, value) VALUES ",
     "(?,?,?,?)",
     " ON DUPLICATE KEY UPDATE value = VALUES(value)",
 );
-static PUT_HISTORY: Repeated = put(
+static PUT_HISTORY: MultiRowStatement = put(
     "INSERT INTO history (run, first_id, last_id, events) VALUES ",
     "(?,?,?,?)",
     " ON DUPLICATE KEY UPDATE last_id = VALUES(last_id), events = VALUES(events)",
 );
-static PUT_POINTERS: Repeated = put(
+static PUT_POINTERS: MultiRowStatement = put(
     "INSERT INTO current_run (business, run_id) VALUES ",
     "(?,?)",
     " ON DUPLICATE KEY UPDATE run_id = VALUES(run_id)",
 );
-static PUT_IMMEDIATE: Repeated = put(
+static PUT_IMMEDIATE: MultiRowStatement = put(
     "INSERT INTO immediate (shard, first_id, last_id, tasks) VALUES ",
     "(?,?,?,?)",
     " ON DUPLICATE KEY UPDATE last_id = VALUES(last_id), tasks = VALUES(tasks)",
 );
-static PUT_TIMERS: Repeated = put(
+static PUT_TIMERS: MultiRowStatement = put(
     "INSERT INTO timer (shard, fire_at, id, task) VALUES ",
     "(?,?,?,?)",
     " ON DUPLICATE KEY UPDATE task = VALUES(task)",
@@ -102,7 +102,7 @@ pub(super) fn run_key(shard: ShardId, key: &ExecutionKey) -> Vec<u8> {
 /// The script of a group commit.
 #[derive(Debug)]
 pub(super) struct Transaction {
-    script: Script,
+    script: SqlScript,
     shards: Vec<ShardId>,
     /// Number of lease check statements. Each returns one row.
     leases: usize,
@@ -116,7 +116,7 @@ impl Transact for Pool {
         let mut keyed: Vec<Keyed<'_>> = commits.iter().map(|commit| Keyed::new(commit)).collect();
         // Lock shards in order, so that two nodes that both claim some of them cannot deadlock.
         keyed.sort_by_key(|keyed| keyed.commit.shard);
-        let mut script = Script::transaction();
+        let mut script = SqlScript::transaction();
         let leases = script.repeat(&LEASES, keyed.iter().map(|keyed| lease(keyed.commit))) + 1;
         demand_known(&mut script);
         write_pointers(&keyed, &mut script)?;
@@ -146,12 +146,12 @@ impl Transact for Pool {
     }
 }
 
-fn lease(commit: &ShardCommit) -> [Value<'static>; 2] {
+fn lease(commit: &ShardCommit) -> [SqlValue<'static>; 2] {
     [shard_number(commit.shard).into(), commit.range_id.into()]
 }
 
 /// Checks and writes current-run pointers.
-fn write_pointers(keyed: &[Keyed<'_>], script: &mut Script) -> StoreResult<()> {
+fn write_pointers(keyed: &[Keyed<'_>], script: &mut SqlScript) -> StoreResult<()> {
     let moves = keyed.iter().map(Keyed::moves).collect::<StoreResult<Vec<_>>>()?;
     let (mut demanded, mut new, mut set, mut cleared) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for (business, moved) in moves.into_iter().flatten() {
@@ -174,7 +174,7 @@ fn write_pointers(keyed: &[Keyed<'_>], script: &mut Script) -> StoreResult<()> {
 }
 
 /// Checks and writes runs.
-fn write_runs(keyed: &[Keyed<'_>], script: &mut Script) {
+fn write_runs(keyed: &[Keyed<'_>], script: &mut SqlScript) {
     let (mut puts, mut gone) = (Vec::new(), Vec::new());
     for keyed in keyed {
         for (key, write) in keyed.executions() {
@@ -202,7 +202,7 @@ fn write_runs(keyed: &[Keyed<'_>], script: &mut Script) {
 }
 
 /// Writes items and histories.
-fn write_parts(puts: &[(Vec<u8>, &[u8], &ExecutionOp)], script: &mut Script) {
+fn write_parts(puts: &[(Vec<u8>, &[u8], &ExecutionOp)], script: &mut SqlScript) {
     let (mut gone, mut items, mut batches) = (Vec::new(), Vec::new(), Vec::new());
     for (run, _, op) in puts {
         let ExecutionOp::Put { items_put, items_deleted, history, .. } = op else { continue };
@@ -223,8 +223,8 @@ fn write_parts(puts: &[(Vec<u8>, &[u8], &ExecutionOp)], script: &mut Script) {
 }
 
 /// Writes the tasks, timers and ack levels of all shards.
-fn write_tasks(keyed: &[Keyed<'_>], script: &mut Script) {
-    let commits = || keyed.iter().map(|keyed| (Value::from(shard_number(keyed.commit.shard)), keyed.commit));
+fn write_tasks(keyed: &[Keyed<'_>], script: &mut SqlScript) {
+    let commits = || keyed.iter().map(|keyed| (SqlValue::from(shard_number(keyed.commit.shard)), keyed.commit));
     let immediate =
         commits().flat_map(|(shard, commit)| commit.immediate.iter().map(move |batch| (shard.clone(), batch)));
     script.repeat(

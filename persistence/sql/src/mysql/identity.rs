@@ -9,7 +9,7 @@ use super::{
     error::unreadable,
     pool::{DEMAND, OR_END, Pool},
     read::only,
-    script::Script,
+    script::SqlScript,
 };
 use crate::{server::RANGE_ID_GAP, visibility::Columns};
 
@@ -30,7 +30,7 @@ const TABLES: &str = "(SELECT CAST(md5(concat_ws('/', count(*), sum(unix_timesta
      ('current_run', 'execution', 'history', 'immediate', 'item', 'queue', 'queue_task', 'shard', 'timer'))";
 
 /// Asserts that this server issued the leases since it last started. Returns one row.
-pub(super) fn demand_known(script: &mut Script) {
+pub(super) fn demand_known(script: &mut SqlScript) {
     let known = "(SELECT substring(identity, 33) FROM database_server WHERE id = 1)";
     script.add(&format!("{DEMAND}{known} <=> {SERVER}{OR_END}"), &[]);
 }
@@ -41,11 +41,11 @@ pub(super) async fn adopt(pool: &Pool) -> StoreResult<String> {
     let operation = Operation::ClusterRecord;
     let identify = format!("{NOTE_START}; SET @identity = concat({TABLES}, {SERVER})");
     let known = "SELECT identity FROM database_server WHERE id = 1 AND identity = @identity";
-    let mut rows = pool.read(operation, Script::of(&format!("{identify}; {known}"), &[])).await?;
+    let mut rows = pool.read(operation, SqlScript::of(&format!("{identify}; {known}"), &[])).await?;
     if rows.is_empty() {
         let first = format!("{identify}; INSERT IGNORE INTO database_server (id, identity) VALUES (1, @identity)");
-        pool.write(operation, Script::of(&first, &[])).await.map_err(|ended| ended.error)?;
-        let mut script = Script::transaction();
+        pool.write(operation, SqlScript::of(&first, &[])).await.map_err(|ended| ended.error)?;
+        let mut script = SqlScript::transaction();
         script.add("SET @noted = (SELECT identity FROM database_server WHERE id = 1 FOR UPDATE)", &[]);
         script.add(&identify, &[]);
         script.add("UPDATE database_server SET identity = @identity WHERE id = 1", &[]);

@@ -2,12 +2,12 @@
 
 use perdure_persistence::{Operation, StoreResult, maintenance::Remains};
 
-use super::{error::unreadable, pool::Pool, read::only, script::Script, visibility};
+use super::{error::unreadable, pool::Pool, read::only, script::SqlScript, visibility};
 use crate::rows::int;
 
 /// A kind of inconsistency: rows whose parent row in another table is gone.
 #[derive(Debug)]
-pub(super) struct Kind {
+pub(super) struct OrphanKind {
     pub(super) problem: &'static str,
     pub(super) what: &'static str,
     pub(super) table: &'static str,
@@ -26,29 +26,29 @@ pub(super) enum Repair {
 }
 
 /// Every kind of inconsistency in the core tables, in the order they are checked.
-static KINDS: &[Kind] = &[
-    Kind {
+static KINDS: &[OrphanKind] = &[
+    OrphanKind {
         problem: "item_without_run",
         what: "stored items of runs that do not exist",
         table: "item",
         condition: "NOT EXISTS (SELECT 1 FROM execution AS e WHERE e.run = t.run)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "history_without_run",
         what: "history batches of runs that do not exist",
         table: "history",
         condition: "NOT EXISTS (SELECT 1 FROM execution AS e WHERE e.run = t.run)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "task_without_queue",
         what: "backlog tasks of task queues that do not exist",
         table: "queue_task",
         condition: "NOT EXISTS (SELECT 1 FROM queue AS q WHERE q.queue = t.queue)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "pointer_to_nothing",
         what: "ids that point to runs that do not exist",
         table: "current_run",
@@ -61,8 +61,8 @@ static KINDS: &[Kind] = &[
 pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains>> {
     let operation = Operation::Verify;
     let mut found = Vec::new();
-    for &Kind { problem, what, table, condition, ref repair } in KINDS.iter().chain(visibility::KINDS) {
-        let count = Script::of(&format!("SELECT count(*) FROM {table} AS t WHERE {condition}"), &[]);
+    for &OrphanKind { problem, what, table, condition, ref repair } in KINDS.iter().chain(visibility::KINDS) {
+        let count = SqlScript::of(&format!("SELECT count(*) FROM {table} AS t WHERE {condition}"), &[]);
         let row = only(pool.look_through(operation, count).await?, operation)?;
         let count = int(&row, 0).map_err(unreadable(operation))?;
         if count == 0 {
@@ -73,7 +73,7 @@ pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains
             Repair::Never => false,
         };
         if removed {
-            let delete = Script::of(&format!("DELETE t FROM {table} AS t WHERE {condition}"), &[]);
+            let delete = SqlScript::of(&format!("DELETE t FROM {table} AS t WHERE {condition}"), &[]);
             pool.look_through(operation, delete).await?;
         }
         found.push(Remains { problem, text: format!("{count} {what}"), removed });

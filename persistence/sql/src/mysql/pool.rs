@@ -12,7 +12,7 @@ use sqlx::{AssertSqlSafe, MySqlConnection, mysql::MySqlRow};
 use super::{
     connect::Connector,
     error::{DEADLOCK, REFUSED, kind_of_read, kind_of_write, number, spares_connection, words},
-    script::Script,
+    script::SqlScript,
 };
 use crate::server::pool;
 
@@ -22,20 +22,20 @@ pub(super) type Pool = pool::Pool<Connector>;
 /// Maximum attempts of a transaction that deadlocks.
 const TRIES_MAX: usize = 5;
 
-/// The assertion in a [`Script`]. It returns a row if the condition holds, and raises error [`REFUSED`] otherwise: a
+/// The assertion in a [`SqlScript`]. It returns a row if the condition holds, and raises error [`REFUSED`] otherwise: a
 /// scalar subquery must not return two rows, and this one is evaluated only if the condition is false.
 pub(super) const DEMAND: &str = "SELECT IF(";
 pub(super) const OR_END: &str = ", 1, (SELECT 1 UNION ALL SELECT 2))";
 
 /// The failure of a script.
 #[derive(Debug)]
-pub(super) struct Ended {
+pub(super) struct ScriptError {
     pub(super) error: StoreError,
     /// If an assertion failed, the number of rows returned before it.
     pub(super) refused_after: Option<usize>,
 }
 
-impl From<StoreError> for Ended {
+impl From<StoreError> for ScriptError {
     fn from(error: StoreError) -> Self {
         Self { error, refused_after: None }
     }
@@ -43,21 +43,21 @@ impl From<StoreError> for Ended {
 
 impl Pool {
     /// Runs read-only statements. A failure changes nothing.
-    pub(super) async fn read(&self, operation: Operation, script: Script) -> StoreResult<Vec<MySqlRow>> {
+    pub(super) async fn read(&self, operation: Operation, script: SqlScript) -> StoreResult<Vec<MySqlRow>> {
         self.call(operation, script, false).await.map_err(|ended| ended.error)
     }
 
     /// Runs visibility queries, which may scan many rows.
-    pub(super) async fn list(&self, operation: Operation, script: Script) -> StoreResult<Vec<MySqlRow>> {
+    pub(super) async fn list(&self, operation: Operation, script: SqlScript) -> StoreResult<Vec<MySqlRow>> {
         self.in_turn(operation, Box::pin(self.read(operation, script))).await
     }
 
     /// Runs one writing statement, or a transaction. A failure says whether it may have been applied.
-    pub(super) async fn write(&self, operation: Operation, script: Script) -> Result<Vec<MySqlRow>, Ended> {
+    pub(super) async fn write(&self, operation: Operation, script: SqlScript) -> Result<Vec<MySqlRow>, ScriptError> {
         self.call(operation, script, true).await
     }
 
-    async fn call(&self, operation: Operation, script: Script, writes: bool) -> Result<Vec<MySqlRow>, Ended> {
+    async fn call(&self, operation: Operation, script: SqlScript, writes: bool) -> Result<Vec<MySqlRow>, ScriptError> {
         let kind = if writes { kind_of_write } else { kind_of_read };
         let is_transaction = script.is_transaction;
         let packets = script.into_packets();
@@ -79,12 +79,15 @@ impl Pool {
                 continue;
             }
             let refused_after = (number(&error) == Some(REFUSED)).then_some(rows.len());
-            return Err(Ended { error: StoreError::new(kind(&error), operation.name(), words(&error)), refused_after });
+            return Err(ScriptError {
+                error: StoreError::new(kind(&error), operation.name(), words(&error)),
+                refused_after,
+            });
         }
     }
 
     /// Runs statements that scan whole tables, without a timeout.
-    pub(super) async fn look_through(&self, operation: Operation, script: Script) -> StoreResult<Vec<MySqlRow>> {
+    pub(super) async fn look_through(&self, operation: Operation, script: SqlScript) -> StoreResult<Vec<MySqlRow>> {
         let failed = |error: sqlx::Error| StoreError::new(kind_of_write(&error), operation.name(), words(&error));
         // The connection is not returned to the pool, because its session settings change.
         let mut lent = self.lend(operation).await?;

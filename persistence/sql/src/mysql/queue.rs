@@ -13,7 +13,7 @@ use super::{
     identity::demand_known,
     pool::{DEMAND, OR_END, Pool},
     read::only,
-    script::{Repeated, Script, Value},
+    script::{MultiRowStatement, SqlScript, SqlValue},
 };
 use crate::{
     key,
@@ -34,7 +34,7 @@ const DELETE: [&str; 3] = [
     "DELETE t FROM queue_task AS t FORCE INDEX (PRIMARY) WHERE t.queue = @queue",
 ];
 
-static APPEND: Repeated = Repeated {
+static APPEND: MultiRowStatement = MultiRowStatement {
     head: "INSERT INTO queue_task (queue, level, pass, id, fair_key, created_at, expires_at, task) VALUES ",
     group: "(@queue,?,?,?,?,?,?,?)",
     between: ",",
@@ -61,7 +61,7 @@ const QUEUES: &str = "SELECT identity FROM queue WHERE identity >= ? AND identit
 pub(super) async fn acquire(pool: &Pool, queue: &QueueKey) -> StoreResult<QueueLease> {
     let operation = Operation::AcquireQueue;
     let identity = key::queue(queue);
-    let mut script = Script::transaction();
+    let mut script = SqlScript::transaction();
     script.add(ACQUIRE, &[(&identity).into()]);
     script.add(LEASE, &[(&identity).into()]);
     script.commit();
@@ -76,9 +76,9 @@ async fn write(
     operation: Operation,
     queue: &QueueKey,
     range_id: i64,
-    change: impl FnOnce(&mut Script),
+    change: impl FnOnce(&mut SqlScript),
 ) -> StoreResult<()> {
-    let mut script = Script::transaction();
+    let mut script = SqlScript::transaction();
     script.add(HELD, &[key::queue(queue).into(), range_id.into()]);
     script.add(&format!("{DEMAND}@queue IS NOT NULL{OR_END}"), &[]);
     demand_known(&mut script);
@@ -98,18 +98,18 @@ pub(super) async fn append(pool: &Pool, queue: &QueueKey, range_id: i64, tasks: 
     .await
 }
 
-fn row(task: &BacklogTask) -> [Value<'_>; 7] {
+fn row(task: &BacklogTask) -> [SqlValue<'_>; 7] {
     let TaskPosition { level, pass, id } = task.position;
     let (created_at, expires_at) = (task.created_at.as_nanos(), task.expires_at.as_nanos());
     let numbers = [level.into(), pass, id, task.fair_key, created_at, expires_at];
-    let [level, pass, id, fair_key, created_at, expires_at] = numbers.map(Value::Int);
+    let [level, pass, id, fair_key, created_at, expires_at] = numbers.map(SqlValue::Int);
     [level, pass, id, fair_key, created_at, expires_at, (&task.task).into()]
 }
 
 pub(super) async fn ack(pool: &Pool, queue: &QueueKey, range_id: i64, through: &[TaskPosition]) -> StoreResult<()> {
     write(pool, Operation::AckTasks, queue, range_id, |script| {
         for TaskPosition { level, pass, id } in through {
-            script.add(ACK, &[i64::from(*level), *pass, *pass, *id].map(Value::Int));
+            script.add(ACK, &[i64::from(*level), *pass, *pass, *id].map(SqlValue::Int));
         }
     })
     .await
@@ -124,7 +124,7 @@ pub(super) async fn put_record(pool: &Pool, queue: &QueueKey, range_id: i64, rec
 
 pub(super) async fn delete(pool: &Pool, queue: &QueueKey) -> StoreResult<()> {
     let identity = key::queue(queue);
-    let mut script = Script::transaction();
+    let mut script = SqlScript::transaction();
     DELETE.iter().for_each(|statement| script.add(statement, &[(&identity).into()]));
     script.commit();
     pool.write(Operation::DeleteQueue, script).await.map(drop).map_err(|ended| ended.error)
@@ -138,9 +138,9 @@ pub(super) async fn tasks(
 ) -> StoreResult<Vec<BacklogTask>> {
     let operation = Operation::ReadTasks;
     let TaskPosition { level, pass, id } = after;
-    let values: [Value<'_>; 6] =
+    let values: [SqlValue<'_>; 6] =
         [key::queue(queue).into(), i64::from(level).into(), pass.into(), pass.into(), id.into(), limit.into()];
-    let rows = pool.read(operation, Script::of(TASKS, &values)).await?;
+    let rows = pool.read(operation, SqlScript::of(TASKS, &values)).await?;
     let decode = |row| rows::backlog_task(row, level);
     rows.iter().map(decode).collect::<sqlx::Result<_>>().map_err(unreadable(operation))
 }
@@ -149,9 +149,9 @@ pub(super) async fn tasks(
 pub(super) async fn summary(pool: &Pool, queue: &QueueKey, keys_max: i64) -> StoreResult<BacklogSummary> {
     let operation = Operation::SummarizeBacklog;
     let identity = key::queue(queue);
-    let values: [Value<'_>; 4] =
+    let values: [SqlValue<'_>; 4] =
         [SUMMARY_SPAN_MIN.into(), SUMMARY_SPANS.into(), (&identity).into(), (&identity).into()];
-    let ages = pool.read(operation, Script::of(AGES, &values)).await?;
+    let ages = pool.read(operation, SqlScript::of(AGES, &values)).await?;
     let span = |row: &MySqlRow| Ok((level(row)?, int(row, 1)?, int(row, 2)?, int(row, 3)?));
     let ages = ages.iter().map(span).collect::<sqlx::Result<Vec<_>>>().map_err(unreadable(operation))?;
     let mut levels: Vec<i32> = ages.iter().map(|(level, ..)| *level).collect();
@@ -159,7 +159,7 @@ pub(super) async fn summary(pool: &Pool, queue: &QueueKey, keys_max: i64) -> Sto
     if levels.is_empty() {
         return Ok(BacklogSummary::default());
     }
-    let mut script = Script::default();
+    let mut script = SqlScript::default();
     for level in levels {
         script.add(LAST_PASSES, &[(&identity).into(), i64::from(level).into(), keys_max.into()]);
     }
@@ -178,7 +178,7 @@ fn level(row: &MySqlRow) -> sqlx::Result<i32> {
 pub(super) async fn queues(pool: &Pool, namespace_id: &NamespaceId) -> StoreResult<Vec<QueueKey>> {
     let operation = Operation::ListQueues;
     let prefix = key::queue_prefix(namespace_id);
-    let script = Script::of(QUEUES, &[(&prefix).into(), key::after_prefix(prefix.clone()).into()]);
+    let script = SqlScript::of(QUEUES, &[(&prefix).into(), key::after_prefix(prefix.clone()).into()]);
     let rows = pool.read(operation, script).await?;
     let decode = |row: &MySqlRow| {
         let identity = bytes(row, 0).map_err(unreadable(operation))?;

@@ -11,7 +11,7 @@ use super::{
     commit::{run_key, shard_number},
     error::unreadable,
     pool::Pool,
-    script::{Repeated, Script, Value, by_keys},
+    script::{MultiRowStatement, SqlScript, SqlValue, by_keys},
 };
 use crate::{
     key,
@@ -28,7 +28,7 @@ const LEASE: &str = "SELECT range_id, immediate_ack, timer_ack FROM shard WHERE 
 const LOAD: &str = "SELECT version, NULL AS kind, NULL AS name, record FROM execution WHERE run = ? \
      UNION ALL SELECT NULL, kind, name, value FROM item WHERE run = ?";
 
-static CURRENT: Repeated = by_keys!("SELECT t.business, t.run_id", "current_run", "business");
+static CURRENT: MultiRowStatement = by_keys!("SELECT t.business, t.run_id", "current_run", "business");
 
 // Batches do not overlap, so the first one of interest is the last that starts at or before the first
 // event: without the inner select a page deep in a long history would scan all before it.
@@ -62,7 +62,7 @@ pub(super) fn only(rows: Vec<MySqlRow>, operation: Operation) -> StoreResult<MyS
 /// The only write in this module. It waits for a commit in flight, so later reads see that commit.
 pub(super) async fn acquire(pool: &Pool, shard: ShardId, owner: &str) -> StoreResult<ShardLease> {
     let operation = Operation::AcquireShard;
-    let mut script = Script::transaction();
+    let mut script = SqlScript::transaction();
     script.add(ACQUIRE, &[shard_number(shard).into(), owner.into()]);
     script.add(LEASE, &[shard_number(shard).into()]);
     script.commit();
@@ -77,7 +77,7 @@ pub(super) async fn acquire(pool: &Pool, shard: ShardId, owner: &str) -> StoreRe
 pub(super) async fn execution(pool: &Pool, shard: ShardId, key: &ExecutionKey) -> StoreResult<Option<StoredExecution>> {
     let operation = Operation::LoadExecution;
     let run = run_key(shard, key);
-    let rows = pool.read(operation, Script::of(LOAD, &[(&run).into(), (&run).into()])).await?;
+    let rows = pool.read(operation, SqlScript::of(LOAD, &[(&run).into(), (&run).into()])).await?;
     let decode = || -> sqlx::Result<Option<StoredExecution>> {
         let mut head = None;
         let mut items = Vec::with_capacity(rows.len().saturating_sub(1));
@@ -101,7 +101,7 @@ fn item_key(row: &MySqlRow) -> sqlx::Result<ItemKey> {
 impl LookUp for Pool {
     async fn pointers(&self, keys: &[Vec<u8>]) -> StoreResult<Pointers> {
         let operation = Operation::CurrentRun;
-        let mut script = Script::default();
+        let mut script = SqlScript::default();
         script.repeat(&CURRENT, keys.iter().map(|key| [key.into()]));
         let rows = self.read(operation, script).await?;
         let pointers = rows.iter().map(|row| Ok((bytes(row, 0)?, bytes(row, 1)?)));
@@ -127,8 +127,9 @@ pub(super) async fn history(
         Direction::Backward => HISTORY_BACKWARD,
     };
     let run = run_key(shard, key);
-    let values: [Value<'_>; 6] = [(&run).into(), last.into(), first.into(), (&run).into(), first.into(), limit.into()];
-    let rows = pool.read(operation, Script::of(text, &values)).await?;
+    let values: [SqlValue<'_>; 6] =
+        [(&run).into(), last.into(), first.into(), (&run).into(), first.into(), limit.into()];
+    let rows = pool.read(operation, SqlScript::of(text, &values)).await?;
     rows.iter().map(rows::history).collect::<sqlx::Result<_>>().map_err(unreadable(operation))
 }
 
@@ -139,7 +140,7 @@ pub(super) async fn immediate(
     limit: i64,
 ) -> StoreResult<Vec<ImmediateBatch>> {
     let operation = Operation::ReadImmediate;
-    let script = Script::of(IMMEDIATE, &[shard_number(shard).into(), from_id.into(), limit.into()]);
+    let script = SqlScript::of(IMMEDIATE, &[shard_number(shard).into(), from_id.into(), limit.into()]);
     let rows = pool.read(operation, script).await?;
     rows.iter().map(rows::immediate).collect::<sqlx::Result<_>>().map_err(unreadable(operation))
 }
@@ -153,8 +154,8 @@ pub(super) async fn timers(
 ) -> StoreResult<Vec<TimerRow>> {
     let operation = Operation::ReadTimers;
     let (shard, (after, id)) = (shard_number(shard), (from.0.as_nanos(), from.1));
-    let values = [shard, until.as_nanos(), after, after, id, limit].map(Value::Int);
-    let rows = pool.read(operation, Script::of(TIMERS, &values)).await?;
+    let values = [shard, until.as_nanos(), after, after, id, limit].map(SqlValue::Int);
+    let rows = pool.read(operation, SqlScript::of(TIMERS, &values)).await?;
     rows.iter().map(rows::timer).collect::<sqlx::Result<_>>().map_err(unreadable(operation))
 }
 
@@ -166,6 +167,7 @@ pub(super) async fn executions(
 ) -> StoreResult<ExecutionPage> {
     let prefix = key::shard_prefix(shard);
     let start = from.map_or_else(|| prefix.clone(), |key| key::RunKey::new(shard, key).into_run());
-    let values: [Value<'_>; 3] = [start.into(), key::after_prefix(prefix).into(), limit(page).saturating_add(1).into()];
-    rows::executions(&pool.read(Operation::ListExecutions, Script::of(EXECUTIONS, &values)).await?, page)
+    let values: [SqlValue<'_>; 3] =
+        [start.into(), key::after_prefix(prefix).into(), limit(page).saturating_add(1).into()];
+    rows::executions(&pool.read(Operation::ListExecutions, SqlScript::of(EXECUTIONS, &values)).await?, page)
 }

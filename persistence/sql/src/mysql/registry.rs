@@ -10,7 +10,7 @@ use super::{
     error::unreadable,
     pool::Pool,
     read::only,
-    script::{Script, Value},
+    script::{SqlScript, SqlValue},
 };
 use crate::{
     rows::{bytes, int},
@@ -25,8 +25,8 @@ fn refused<T>(operation: Operation, kind: StoreErrorKind, message: String) -> St
 }
 
 /// Runs a statement and returns true if it changed a row.
-async fn change(pool: &Pool, operation: Operation, text: &str, values: &[Value<'_>]) -> StoreResult<bool> {
-    let mut script = Script::of(text, values);
+async fn change(pool: &Pool, operation: Operation, text: &str, values: &[SqlValue<'_>]) -> StoreResult<bool> {
+    let mut script = SqlScript::of(text, values);
     script.add(CHANGED, &[]);
     let row = only(pool.write(operation, script).await.map_err(|ended| ended.error)?, operation)?;
     Ok(int(&row, 0).map_err(unreadable(operation))? > 0)
@@ -35,7 +35,7 @@ async fn change(pool: &Pool, operation: Operation, text: &str, values: &[Value<'
 pub(super) async fn create_namespace(pool: &Pool, row: &NamespaceRow) -> StoreResult<()> {
     const CREATE: &str = "INSERT INTO namespace (id, name, version, record) VALUES (?, ?, ?, ?)";
     // A unique index rejects duplicates.
-    let values: [Value<'_>; 4] =
+    let values: [SqlValue<'_>; 4] =
         [row.id.as_str().into(), row.name.as_str().into(), row.version.into(), (&row.record).into()];
     change(pool, Operation::CreateNamespace, CREATE, &values).await.map(drop)
 }
@@ -45,7 +45,7 @@ pub(super) async fn update_namespace(pool: &Pool, row: &NamespaceRow) -> StoreRe
     const UPDATE: &str =
         "UPDATE namespace SET name = ?, version = version + 1, record = ? WHERE id = ? AND version = ?";
     let operation = Operation::UpdateNamespace;
-    let values: [Value<'_>; 4] =
+    let values: [SqlValue<'_>; 4] =
         [row.name.as_str().into(), (&row.record).into(), row.id.as_str().into(), row.version.into()];
     if change(pool, operation, UPDATE, &values).await? {
         return Ok(row.version + 1);
@@ -68,10 +68,10 @@ async fn namespaces(
     pool: &Pool,
     operation: Operation,
     condition: &str,
-    values: &[Value<'_>],
+    values: &[SqlValue<'_>],
 ) -> StoreResult<Vec<NamespaceRow>> {
     let text = format!("SELECT id, name, version, record FROM namespace WHERE {condition}");
-    let rows = pool.read(operation, Script::of(&text, values)).await?;
+    let rows = pool.read(operation, SqlScript::of(&text, values)).await?;
     let decode = |row: &MySqlRow| {
         let (id, name) = (row.text(0)?.unwrap_or_default(), row.text(1)?.unwrap_or_default());
         Ok(NamespaceRow { id: id.as_str().into(), name, version: int(row, 2)?, record: bytes(row, 3)? })
@@ -104,7 +104,7 @@ pub(super) async fn list_namespaces(
 /// The version of a record, or `None`.
 async fn held(pool: &Pool, operation: Operation, name: &str) -> StoreResult<Option<i64>> {
     const HELD: &str = "SELECT version FROM cluster_record WHERE name = ?";
-    let rows = pool.read(operation, Script::of(HELD, &[name.into()])).await?;
+    let rows = pool.read(operation, SqlScript::of(HELD, &[name.into()])).await?;
     rows.first().map(|row| int(row, 0)).transpose().map_err(unreadable(operation))
 }
 
@@ -146,7 +146,7 @@ pub(super) async fn delete_cluster_record(pool: &Pool, name: &str, expected: i64
 pub(super) async fn cluster_record(pool: &Pool, name: &str) -> StoreResult<Option<(i64, Bytes)>> {
     const RECORD: &str = "SELECT version, record FROM cluster_record WHERE name = ?";
     let operation = Operation::ClusterRecord;
-    let rows = pool.read(operation, Script::of(RECORD, &[name.into()])).await?;
+    let rows = pool.read(operation, SqlScript::of(RECORD, &[name.into()])).await?;
     let decode = |row: &MySqlRow| Ok((int(row, 0)?, bytes(row, 1)?));
     rows.first().map(decode).transpose().map_err(unreadable(operation))
 }
@@ -157,7 +157,7 @@ pub(super) async fn cluster_records(pool: &Pool, prefix: &str) -> StoreResult<Ve
     let operation = Operation::ClusterRecords;
     // UTF-8 never contains this byte.
     let end = [prefix.as_bytes(), &[0xff]].concat();
-    let rows = pool.read(operation, Script::of(BY_PREFIX, &[prefix.into(), end.into()])).await?;
+    let rows = pool.read(operation, SqlScript::of(BY_PREFIX, &[prefix.into(), end.into()])).await?;
     let decode = |row: &MySqlRow| {
         Ok(ClusterRecord { name: row.text(0)?.unwrap_or_default(), version: int(row, 1)?, record: bytes(row, 2)? })
     };

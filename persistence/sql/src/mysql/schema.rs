@@ -7,7 +7,7 @@ use super::{
     connect::Connector,
     error::{DATABASE_EXISTS, FORBIDDEN, number, words},
     pool::unhurried,
-    script::Script,
+    script::SqlScript,
 };
 use crate::server::{ServerOpenError, ServerSchema, pool::Connect};
 
@@ -52,7 +52,7 @@ pub(super) async fn admit(connector: &Connector, user: &str) -> Result<(), Serve
     let failed = |error: sqlx::Error| connector.failed(&error);
     let mut conn = connector.session().await?;
     let mut hosts = Vec::new();
-    for packet in Script::of("SELECT host FROM mysql.user WHERE user = ?", &[user.into()]).into_packets() {
+    for packet in SqlScript::of("SELECT host FROM mysql.user WHERE user = ?", &[user.into()]).into_packets() {
         hosts.append(&mut sqlx::raw_sql(AssertSqlSafe(packet)).fetch_all(&mut conn).await.map_err(failed)?);
     }
     if hosts.is_empty() {

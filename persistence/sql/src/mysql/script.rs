@@ -29,49 +29,49 @@ const SILENCE_MAX: u32 = 20;
 
 /// A value in a statement.
 #[derive(Clone, Debug)]
-pub(super) enum Value<'a> {
+pub(super) enum SqlValue<'a> {
     Null,
     Int(i64),
     Bytes(Cow<'a, [u8]>),
 }
 
-impl From<i64> for Value<'_> {
+impl From<i64> for SqlValue<'_> {
     fn from(int: i64) -> Self {
         Self::Int(int)
     }
 }
 
-impl<'a> From<&'a [u8]> for Value<'a> {
+impl<'a> From<&'a [u8]> for SqlValue<'a> {
     fn from(bytes: &'a [u8]) -> Self {
         Self::Bytes(bytes.into())
     }
 }
 
-impl<'a> From<&'a Vec<u8>> for Value<'a> {
+impl<'a> From<&'a Vec<u8>> for SqlValue<'a> {
     fn from(bytes: &'a Vec<u8>) -> Self {
         Self::Bytes(bytes.into())
     }
 }
 
-impl<'a> From<&'a Bytes> for Value<'a> {
+impl<'a> From<&'a Bytes> for SqlValue<'a> {
     fn from(bytes: &'a Bytes) -> Self {
         Self::Bytes(bytes.as_ref().into())
     }
 }
 
-impl<'a> From<&'a str> for Value<'a> {
+impl<'a> From<&'a str> for SqlValue<'a> {
     fn from(text: &'a str) -> Self {
         Self::Bytes(text.as_bytes().into())
     }
 }
 
-impl From<Vec<u8>> for Value<'_> {
+impl From<Vec<u8>> for SqlValue<'_> {
     fn from(bytes: Vec<u8>) -> Self {
         Self::Bytes(bytes.into())
     }
 }
 
-impl<'a, T: Into<Value<'a>>> From<Option<T>> for Value<'a> {
+impl<'a, T: Into<SqlValue<'a>>> From<Option<T>> for SqlValue<'a> {
     fn from(value: Option<T>) -> Self {
         value.map_or(Self::Null, Into::into)
     }
@@ -80,7 +80,7 @@ impl<'a, T: Into<Value<'a>>> From<Option<T>> for Value<'a> {
 /// A multi-row statement. `group` is repeated per row, separated by `between`. A placeholder in `tail` receives the row
 /// count.
 #[derive(Debug)]
-pub(super) struct Repeated {
+pub(super) struct MultiRowStatement {
     pub(super) head: &'static str,
     pub(super) group: &'static str,
     pub(super) between: &'static str,
@@ -93,7 +93,7 @@ pub(super) struct Repeated {
 /// index hints, and blocks on the locked rows of other shards.
 macro_rules! by_keys {
     ($verb:literal, $table:literal, $first:literal $(, $column:literal)*) => {
-        Repeated {
+        MultiRowStatement {
             head: concat!($verb, " FROM ("),
             group: concat!("SELECT ? AS ", $first $(, ", ? AS ", $column)*),
             between: " UNION ALL ",
@@ -108,22 +108,22 @@ pub(super) use by_keys;
 
 /// Statements that run in sequence.
 #[derive(Debug, Default)]
-pub(super) struct Script {
+pub(super) struct SqlScript {
     packets: Vec<String>,
     /// Number of session variables that hold long values.
     variables: usize,
     pub(super) is_transaction: bool,
 }
 
-impl Script {
+impl SqlScript {
     /// Creates a script of one statement. Every `?` in `text` is a placeholder.
-    pub(super) fn of(text: &str, values: &[Value<'_>]) -> Self {
+    pub(super) fn of(text: &str, values: &[SqlValue<'_>]) -> Self {
         let mut script = Self::default();
         script.add(text, values);
         script
     }
 
-    /// Starts a transaction, which [`Script::commit`] completes.
+    /// Starts a transaction, which [`SqlScript::commit`] completes.
     pub(super) fn transaction() -> Self {
         let mut script = Self { is_transaction: true, ..Self::default() };
         script.push(&format!("SET wait_timeout = {SILENCE_MAX}"));
@@ -136,7 +136,7 @@ impl Script {
         self.push("SET wait_timeout = DEFAULT");
     }
 
-    pub(super) fn add(&mut self, text: &str, values: &[Value<'_>]) {
+    pub(super) fn add(&mut self, text: &str, values: &[SqlValue<'_>]) {
         let mut statement = String::with_capacity(text.len() + 64);
         self.fill(text, values, &mut statement);
         self.push(&statement);
@@ -145,8 +145,8 @@ impl Script {
     /// Adds the rows in chunks, one statement each, and returns the number of statements.
     pub(super) fn repeat<'v, const N: usize>(
         &mut self,
-        each: &Repeated,
-        rows: impl IntoIterator<Item = [Value<'v>; N]>,
+        each: &MultiRowStatement,
+        rows: impl IntoIterator<Item = [SqlValue<'v>; N]>,
     ) -> usize {
         let (mut text, mut in_text, mut statements) = (String::new(), 0, 0);
         for row in rows {
@@ -167,7 +167,7 @@ impl Script {
         statements
     }
 
-    fn end(&mut self, mut text: String, each: &Repeated, rows: usize) {
+    fn end(&mut self, mut text: String, each: &MultiRowStatement, rows: usize) {
         self.fill(each.tail, &[i64::try_from(rows).ok().into()], &mut text);
         self.push(&text);
     }
@@ -188,16 +188,16 @@ impl Script {
     }
 
     /// Appends `text` with its placeholders replaced by `values`.
-    fn fill(&mut self, text: &str, values: &[Value<'_>], statement: &mut String) {
+    fn fill(&mut self, text: &str, values: &[SqlValue<'_>], statement: &mut String) {
         let mut values = values.iter();
         let mut parts = text.split('?');
         statement.push_str(parts.next().unwrap_or_default());
         for part in parts {
             match values.next() {
-                None | Some(Value::Null) => statement.push_str("NULL"),
-                Some(Value::Int(int)) => statement.push_str(&int.to_string()),
-                Some(Value::Bytes(bytes)) if bytes.len() <= PIECE_MAX => literal(bytes, statement),
-                Some(Value::Bytes(bytes)) => statement.push_str(&self.in_pieces(bytes)),
+                None | Some(SqlValue::Null) => statement.push_str("NULL"),
+                Some(SqlValue::Int(int)) => statement.push_str(&int.to_string()),
+                Some(SqlValue::Bytes(bytes)) if bytes.len() <= PIECE_MAX => literal(bytes, statement),
+                Some(SqlValue::Bytes(bytes)) => statement.push_str(&self.in_pieces(bytes)),
             }
             statement.push_str(part);
         }
@@ -234,11 +234,12 @@ fn literal(bytes: &[u8], text: &mut String) {
 mod tests {
     use super::*;
 
-    const PUT: Repeated = Repeated { head: "INSERT INTO t VALUES ", group: "(?,?)", between: ",", tail: " AS new" };
+    const PUT: MultiRowStatement =
+        MultiRowStatement { head: "INSERT INTO t VALUES ", group: "(?,?)", between: ",", tail: " AS new" };
 
     #[test]
     fn values_replace_their_placeholders() {
-        let mut script = Script::of("SELECT ? + ?, ?", &[(-1_i64).into(), None::<i64>.into(), "a'\0".into()]);
+        let mut script = SqlScript::of("SELECT ? + ?, ?", &[(-1_i64).into(), None::<i64>.into(), "a'\0".into()]);
         assert_eq!(script.repeat(&PUT, [[1_i64.into(), (&[0xff_u8][..]).into()], [2_i64.into(), "".into()]]), 1);
         let expected = "SELECT -1 + NULL, x'612700';INSERT INTO t VALUES (1,x'ff'),(2,x'') AS new";
         assert_eq!(script.packets, [expected]);
@@ -246,8 +247,8 @@ mod tests {
 
     #[test]
     fn many_rows_and_long_values_are_sent_in_parts() {
-        let mut script = Script::default();
-        assert_eq!(script.repeat(&PUT, (0..130_i64).map(|n| [n.into(), Value::Null])), 3);
+        let mut script = SqlScript::default();
+        assert_eq!(script.repeat(&PUT, (0..130_i64).map(|n| [n.into(), SqlValue::Null])), 3);
         assert_eq!(script.packets.len(), 1);
         let long = vec![0xa5; 5 * PIECE_MAX + 1];
         script.add("SELECT ?", &[long.into()]);

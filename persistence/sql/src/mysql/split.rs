@@ -9,7 +9,7 @@ const ROW_BYTES_MAX: usize = 512 << 10;
 
 /// `temporal.api.history.v1.History`, with its events left encoded.
 #[derive(Message)]
-struct History {
+struct RawHistory {
     #[prost(bytes = "bytes", repeated, tag = "1")]
     events: Vec<Bytes>,
 }
@@ -17,7 +17,7 @@ struct History {
 /// The rows of a batch. It stays whole if it is short, or does not hold one event for each of its ids.
 pub(super) fn rows(batch: &HistoryBatch) -> Vec<HistoryBatch> {
     let ids = batch.first_event_id..=batch.last_event_id;
-    let history = (batch.events.len() > ROW_BYTES_MAX).then(|| History::decode(batch.events.clone()).ok()).flatten();
+    let history = (batch.events.len() > ROW_BYTES_MAX).then(|| RawHistory::decode(batch.events.clone()).ok()).flatten();
     let Some(history) = history.filter(|history| ids.size_hint().1 == Some(history.events.len())) else {
         return vec![batch.clone()];
     };
@@ -28,7 +28,7 @@ pub(super) fn rows(batch: &HistoryBatch) -> Vec<HistoryBatch> {
             first_event_id = id;
         }
         // Concatenated protobuf messages decode as one message with all their events.
-        row.extend(History { events: vec![event] }.encode_to_vec());
+        row.extend(RawHistory { events: vec![event] }.encode_to_vec());
     }
     rows.push(HistoryBatch { first_event_id, last_event_id: batch.last_event_id, events: row.into() });
     rows

@@ -23,7 +23,7 @@ const WITHOUT_EFFECT: [&str; 8] = [
 
 /// The attributes of a connection, checked.
 #[derive(Clone, Debug)]
-pub(super) struct Attributes {
+pub(super) struct ConnectAttributes {
     /// Settings of the server, by name.
     pub(super) settings: Vec<(String, String)>,
     pub(super) connect_limit: Duration,
@@ -35,7 +35,7 @@ pub(super) struct Attributes {
     ssl_key: Option<String>,
 }
 
-impl Attributes {
+impl ConnectAttributes {
     pub(super) fn parse(given: &[(String, String)]) -> Result<Self, ServerOpenError> {
         let mut parsed = Self {
             settings: Vec::new(),
@@ -141,8 +141,8 @@ mod tests {
 
     use super::*;
 
-    fn parse(name: &str, value: &str) -> Result<Attributes, ServerOpenError> {
-        Attributes::parse(&[(name.to_owned(), value.to_owned())])
+    fn parse(name: &str, value: &str) -> Result<ConnectAttributes, ServerOpenError> {
+        ConnectAttributes::parse(&[(name.to_owned(), value.to_owned())])
     }
 
     #[test]

@@ -77,9 +77,9 @@ struct Rows<'a> {
     items: Items<'a>,
     values: Vec<&'a [u8]>,
     histories: Vec<i32>,
-    batches: Spans<'a>,
+    batches: RangeRows<'a>,
     immediate_shards: Vec<i64>,
-    immediate: Spans<'a>,
+    immediate: RangeRows<'a>,
     timer_shards: Vec<i64>,
     fire_ats: Vec<i64>,
     timer_ids: Vec<i64>,
@@ -104,7 +104,7 @@ struct Items<'a> {
 
 /// Rows that cover an id range: history batches and immediate tasks.
 #[derive(Default)]
-struct Spans<'a> {
+struct RangeRows<'a> {
     first: Vec<i64>,
     last: Vec<i64>,
     values: Vec<&'a [u8]>,
@@ -127,7 +127,7 @@ impl<'a> Items<'a> {
     }
 }
 
-impl<'a> Spans<'a> {
+impl<'a> RangeRows<'a> {
     fn push(&mut self, first: i64, last: i64, value: &'a [u8]) {
         self.first.push(first);
         self.last.push(last);

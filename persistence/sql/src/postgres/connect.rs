@@ -13,7 +13,7 @@ use sqlx::{
 use tokio::time::timeout;
 
 use super::{
-    attributes::Attributes,
+    attributes::ConnectAttributes,
     error::{NO_DATABASE, TOO_MANY, code, words},
 };
 use crate::server::{ServerAddress, ServerOpenError, ServerOptions, ServerPem, ServerTls, pool::Connect, relay};
@@ -52,7 +52,7 @@ const STALLED: &str = "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname
 #[derive(Debug)]
 pub(super) struct Connector {
     options: ServerOptions,
-    attributes: Attributes,
+    attributes: ConnectAttributes,
     /// Candidate addresses of the primary.
     addresses: Vec<ServerAddress>,
     /// Set permanently once a connection reaches a pooler. Pooled mode is also correct on direct connections.
@@ -77,7 +77,7 @@ impl Connect for Connector {
 
 impl Connector {
     pub(super) fn new(options: ServerOptions) -> Result<Self, ServerOpenError> {
-        let attributes = Attributes::parse(&options.attributes)?;
+        let attributes = ConnectAttributes::parse(&options.attributes)?;
         Ok(Self { addresses: options.address.each(), pooled: attributes.pooled.into(), options, attributes })
     }
 

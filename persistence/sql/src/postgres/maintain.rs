@@ -7,7 +7,7 @@ use super::{error::unreadable, pool::Pool, read::only, visibility};
 
 /// A kind of inconsistency: rows whose parent row in another table is gone, or wrong totals.
 #[derive(Debug)]
-pub(super) struct Kind {
+pub(super) struct OrphanKind {
     pub(super) problem: &'static str,
     pub(super) what: &'static str,
     /// ` FROM .. WHERE ..` of the rows.
@@ -25,32 +25,32 @@ pub(super) enum Repair {
 }
 
 /// Every kind of inconsistency in the core tables, in the order they are checked.
-static KINDS: &[Kind] = &[
-    Kind {
+static KINDS: &[OrphanKind] = &[
+    OrphanKind {
         problem: "item_without_run",
         what: "stored items of runs that do not exist",
         rows: " FROM item WHERE NOT EXISTS (SELECT FROM execution WHERE execution.run = item.run)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "history_without_run",
         what: "history batches of runs that do not exist",
         rows: " FROM history WHERE NOT EXISTS (SELECT FROM execution WHERE execution.run = history.run)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "task_without_queue",
         what: "backlog tasks of task queues that do not exist",
         rows: " FROM queue_task WHERE NOT EXISTS (SELECT FROM queue WHERE queue.queue = queue_task.queue)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "pointer_to_nothing",
         what: "ids that point to runs that do not exist",
         rows: " FROM current_run WHERE NOT EXISTS (SELECT FROM execution WHERE key = business || run_id)",
         repair: Repair::Never,
     },
-    Kind {
+    OrphanKind {
         problem: "shared_run_number",
         what: "run numbers that several runs share, each of which may have overwritten the other's history",
         rows: " FROM (SELECT FROM execution GROUP BY run HAVING count(*) > 1) AS shared",

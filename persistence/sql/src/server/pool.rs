@@ -70,23 +70,23 @@ struct Shared<C: Connect> {
     lists: Semaphore,
     /// Extra permits that writes need.
     writes: Arc<Semaphore>,
-    unanswered: Unanswered,
+    unanswered: StuckWrites,
     /// Idle connections, most recently used last.
-    resting: Mutex<Vec<Resting<C::Connection>>>,
+    resting: Mutex<Vec<IdleConnection<C::Connection>>>,
     /// The pool's generation. A connection failure increments it, and older connections are not reused.
     generation: AtomicU64,
     closed: watch::Sender<bool>,
 }
 
 #[derive(Debug)]
-struct Resting<T> {
+struct IdleConnection<T> {
     conn: T,
     since: Instant,
-    life: Life,
+    life: ConnectionAge,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Life {
+struct ConnectionAge {
     born: Instant,
     generation: u64,
 }
@@ -94,21 +94,21 @@ struct Life {
 /// A checked-out connection. It is closed unless returned, which cancels an abandoned call.
 pub(crate) struct PooledConnection<T> {
     pub(crate) conn: T,
-    life: Life,
-    slot: Slot,
+    life: ConnectionAge,
+    slot: ConnectionPermits,
 }
 
 /// The permits of writes whose sessions may still be on the server.
-type Unanswered = Arc<Mutex<Vec<OwnedSemaphorePermit>>>;
+type StuckWrites = Arc<Mutex<Vec<OwnedSemaphorePermit>>>;
 
 /// The permits of one connection in use.
-struct Slot {
+struct ConnectionPermits {
     permit: Option<OwnedSemaphorePermit>,
     /// For a write: its second permit, and where both permits go if the slot is dropped before the response.
-    write: Option<(OwnedSemaphorePermit, Unanswered)>,
+    write: Option<(OwnedSemaphorePermit, StuckWrites)>,
 }
 
-impl Drop for Slot {
+impl Drop for ConnectionPermits {
     fn drop(&mut self) {
         if let Some((write, unanswered)) = self.write.take() {
             locked(&unanswered).extend(self.permit.take().into_iter().chain([write]));
@@ -125,7 +125,7 @@ impl<C: Connect> Pool<C> {
             permits: Arc::new(Semaphore::new(size as usize)),
             lists: Semaphore::new(size as usize / 2),
             writes: Arc::new(Semaphore::new(size as usize - 1)),
-            unanswered: Unanswered::default(),
+            unanswered: StuckWrites::default(),
             resting: Mutex::new(Vec::new()),
             generation: AtomicU64::new(0),
             closed: watch::Sender::new(false),
@@ -178,11 +178,11 @@ impl<C: Connect> Pool<C> {
     }
 
     async fn connection(&self, operation: Operation) -> StoreResult<PooledConnection<C::Connection>> {
-        let slot = Slot { permit: Some(self.permit(operation, &self.shared.permits).await?), write: None };
-        if let Some(Resting { conn, life, .. }) = self.shared.rested().await {
+        let slot = ConnectionPermits { permit: Some(self.permit(operation, &self.shared.permits).await?), write: None };
+        if let Some(IdleConnection { conn, life, .. }) = self.shared.rested().await {
             return Ok(PooledConnection { conn, life, slot });
         }
-        let life = Life { born: Instant::now(), generation: self.shared.generation.load(Ordering::Acquire) };
+        let life = ConnectionAge { born: Instant::now(), generation: self.shared.generation.load(Ordering::Acquire) };
         let session = self.shared.connector.session_to_read().await;
         let conn = session.map_err(|error| unavailable(operation, error.to_string()))?;
         Ok(PooledConnection { conn, life, slot })
@@ -233,7 +233,7 @@ impl<C: Connect> Pool<C> {
         self.shared.writes.close();
         drop(all);
         let resting = std::mem::take(&mut *self.shared.resting());
-        for Resting { conn, .. } in resting {
+        for IdleConnection { conn, .. } in resting {
             // The connection is discarded even if closing fails.
             drop(timeout(GRACE, conn.close()).await);
         }
@@ -253,12 +253,12 @@ fn busy(operation: Operation, connections: u32) -> StoreError {
 }
 
 impl<C: Connect> Shared<C> {
-    fn resting(&self) -> MutexGuard<'_, Vec<Resting<C::Connection>>> {
+    fn resting(&self) -> MutexGuard<'_, Vec<IdleConnection<C::Connection>>> {
         locked(&self.resting)
     }
 
     /// Returns an idle connection that is still alive.
-    async fn rested(&self) -> Option<Resting<C::Connection>> {
+    async fn rested(&self) -> Option<IdleConnection<C::Connection>> {
         loop {
             let mut found = self.resting().pop()?;
             if !self.is_good(found.life) {
@@ -279,11 +279,11 @@ impl<C: Connect> Shared<C> {
         slot.write = None;
         let mut resting = self.resting();
         if self.is_good(life) && resting.len() < self.connector.options().max_idle_connections as usize {
-            resting.push(Resting { conn, since: Instant::now(), life });
+            resting.push(IdleConnection { conn, since: Instant::now(), life });
         }
     }
 
-    fn is_good(&self, life: Life) -> bool {
+    fn is_good(&self, life: ConnectionAge) -> bool {
         let lifetime = self.connector.options().max_connection_lifetime;
         life.generation == self.generation.load(Ordering::Acquire)
             && lifetime.is_none_or(|lifetime| life.born.elapsed() < lifetime)

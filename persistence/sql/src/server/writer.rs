@@ -45,12 +45,12 @@ pub(crate) trait Transact: Clone + Send + Sync + 'static {
 
 /// A commit and its reply channel.
 #[derive(Debug)]
-struct Job {
+struct PendingCommit {
     commit: ShardCommit,
     reply: oneshot::Sender<StoreResult<()>>,
 }
 
-impl Mergeable for Job {
+impl Mergeable for PendingCommit {
     type Subject<'a> = ShardId;
 
     fn subject(&self) -> Option<ShardId> {
@@ -63,8 +63,8 @@ impl Mergeable for Job {
 }
 
 #[derive(Debug)]
-enum Request {
-    Commit(Job),
+enum WriterRequest {
+    Commit(PendingCommit),
     /// Stop accepting requests and finish the queued ones.
     Close,
 }
@@ -72,7 +72,7 @@ enum Request {
 /// The handle for submitting commits.
 #[derive(Debug)]
 pub(crate) struct Writer {
-    requests: mpsc::Sender<Request>,
+    requests: mpsc::Sender<WriterRequest>,
     /// The writer task. Taken by the first call to `close`.
     carrier: Mutex<Option<JoinHandle<()>>>,
 }
@@ -88,7 +88,7 @@ impl Writer {
     pub(crate) async fn commit(&self, commit: ShardCommit) -> StoreResult<()> {
         let failed = |kind, words: &str| Err(StoreError::new(kind, Operation::Commit.name(), words));
         let (reply, answer) = oneshot::channel();
-        if self.requests.send(Request::Commit(Job { commit, reply })).await.is_err() {
+        if self.requests.send(WriterRequest::Commit(PendingCommit { commit, reply })).await.is_err() {
             return failed(StoreErrorKind::Unavailable, "the store is closed");
         }
         answer.await.unwrap_or_else(|_| failed(StoreErrorKind::OutcomeUnknown, "the writer stopped"))
@@ -100,7 +100,7 @@ impl Writer {
         let mut carrier = self.carrier.lock().await;
         let Some(handle) = carrier.take() else { return };
         // An error means that the writer task has already stopped.
-        let _ = self.requests.send(Request::Close).await;
+        let _ = self.requests.send(WriterRequest::Close).await;
         if let Err(error) = handle.await {
             error!(%error, "the commit writer task failed");
         }
@@ -108,14 +108,14 @@ impl Writer {
 }
 
 /// Submitted commits that are not yet in a transaction.
-struct Waiting {
-    requests: mpsc::Receiver<Request>,
-    jobs: VecDeque<Job>,
+struct CommitQueue {
+    requests: mpsc::Receiver<WriterRequest>,
+    jobs: VecDeque<PendingCommit>,
 }
 
-impl Waiting {
+impl CommitQueue {
     /// Waits for commits and returns the next group. `None` once the queue is closed and empty.
-    async fn take(&mut self) -> Option<Vec<Job>> {
+    async fn take(&mut self) -> Option<Vec<PendingCommit>> {
         while self.jobs.is_empty() {
             let request = self.requests.recv().await?;
             self.add(request);
@@ -136,17 +136,17 @@ impl Waiting {
         }
     }
 
-    fn add(&mut self, request: Request) {
+    fn add(&mut self, request: WriterRequest) {
         match request {
-            Request::Commit(job) => self.jobs.push_back(job),
-            Request::Close => self.requests.close(),
+            WriterRequest::Commit(job) => self.jobs.push_back(job),
+            WriterRequest::Close => self.requests.close(),
         }
     }
 }
 
 /// Writes commits until the writer is closed or every sender is dropped.
-async fn carry<D: Transact>(database: D, requests: mpsc::Receiver<Request>) {
-    let mut waiting = Waiting { requests, jobs: VecDeque::new() };
+async fn carry<D: Transact>(database: D, requests: mpsc::Receiver<WriterRequest>) {
+    let mut waiting = CommitQueue { requests, jobs: VecDeque::new() };
     let mut overtaken = JoinSet::new();
     while let Some(jobs) = waiting.take().await {
         let mut transaction = Box::pin(write(database.clone(), jobs));
@@ -163,7 +163,7 @@ async fn carry<D: Transact>(database: D, requests: mpsc::Receiver<Request>) {
     while overtaken.join_next().await.is_some() {}
 }
 
-async fn write<D: Transact>(database: D, jobs: Vec<Job>) {
+async fn write<D: Transact>(database: D, jobs: Vec<PendingCommit>) {
     let commits: Vec<&ShardCommit> = jobs.iter().map(|job| &job.commit).collect();
     let answers = match transact(&database, &commits).await {
         // Nothing was written. Retry individually, so that only the offending commit fails.

@@ -10,50 +10,55 @@ use perdure_persistence::{
 };
 use sqlx::{Row, SqliteConnection};
 
-use super::{statement::Repeated, visibility::VisibilityRows};
+use super::{statement::MultiRowStatement, visibility::VisibilityRows};
 use crate::{
     commit::{Keyed, lease_lost, wrong_pointer, wrong_version},
     key::{self, RunKey},
 };
 
-static SHARDS: Repeated = Repeated::new("SELECT shard, range_id FROM shard WHERE shard IN (", "?", ")");
-static RUNS: Repeated = Repeated::new("SELECT key, run, version FROM execution WHERE key IN (", "?", ")");
-static POINTERS: Repeated = Repeated::new("SELECT business, run_id FROM current_run WHERE business IN (", "?", ")");
+static SHARDS: MultiRowStatement =
+    MultiRowStatement::new("SELECT shard, range_id FROM shard WHERE shard IN (", "?", ")");
+static RUNS: MultiRowStatement =
+    MultiRowStatement::new("SELECT key, run, version FROM execution WHERE key IN (", "?", ")");
+static POINTERS: MultiRowStatement =
+    MultiRowStatement::new("SELECT business, run_id FROM current_run WHERE business IN (", "?", ")");
 
-static DELETE_RUNS: Repeated = Repeated::new("DELETE FROM execution WHERE run IN (", "?", ")");
-static DELETE_RUNS_ITEMS: Repeated = Repeated::new("DELETE FROM item WHERE run IN (", "?", ")");
-static DELETE_RUNS_HISTORY: Repeated = Repeated::new("DELETE FROM history WHERE run IN (", "?", ")");
-static DELETE_ITEMS: Repeated = Repeated::new("DELETE FROM item WHERE (run, kind, name) IN (VALUES ", "(?,?,?)", ")");
-static DELETE_POINTERS: Repeated = Repeated::new("DELETE FROM current_run WHERE business IN (", "?", ")");
+static DELETE_RUNS: MultiRowStatement = MultiRowStatement::new("DELETE FROM execution WHERE run IN (", "?", ")");
+static DELETE_RUNS_ITEMS: MultiRowStatement = MultiRowStatement::new("DELETE FROM item WHERE run IN (", "?", ")");
+static DELETE_RUNS_HISTORY: MultiRowStatement = MultiRowStatement::new("DELETE FROM history WHERE run IN (", "?", ")");
+static DELETE_ITEMS: MultiRowStatement =
+    MultiRowStatement::new("DELETE FROM item WHERE (run, kind, name) IN (VALUES ", "(?,?,?)", ")");
+static DELETE_POINTERS: MultiRowStatement =
+    MultiRowStatement::new("DELETE FROM current_run WHERE business IN (", "?", ")");
 
 // Uses `OR FAIL` and no constraints on value columns. If a statement may have to undo its rows, SQLite journals every
 // page before changing it. After a failure the whole transaction is rolled back instead.
-static PUT_EXECUTIONS: Repeated = Repeated::new(
+static PUT_EXECUTIONS: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO execution(run, key, version, record) VALUES ",
     "(?,?,?,?)",
     " ON CONFLICT(run) DO UPDATE SET version = excluded.version, record = excluded.record",
 );
-static PUT_ITEMS: Repeated = Repeated::new(
+static PUT_ITEMS: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO item(run, kind, name, value) VALUES ",
     "(?,?,?,?)",
     " ON CONFLICT(run, kind, name) DO UPDATE SET value = excluded.value",
 );
-static PUT_HISTORY: Repeated = Repeated::new(
+static PUT_HISTORY: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO history(run, first_id, last_id, events) VALUES ",
     "(?,?,?,?)",
     " ON CONFLICT(run, first_id) DO UPDATE SET last_id = excluded.last_id, events = excluded.events",
 );
-static PUT_POINTERS: Repeated = Repeated::new(
+static PUT_POINTERS: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO current_run(business, run_id) VALUES ",
     "(?,?)",
     " ON CONFLICT(business) DO UPDATE SET run_id = excluded.run_id",
 );
-static PUT_IMMEDIATE: Repeated = Repeated::new(
+static PUT_IMMEDIATE: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO immediate(shard, first_id, last_id, tasks) VALUES ",
     "(?,?,?,?)",
     " ON CONFLICT(shard, first_id) DO UPDATE SET last_id = excluded.last_id, tasks = excluded.tasks",
 );
-static PUT_TIMERS: Repeated = Repeated::new(
+static PUT_TIMERS: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO timer(shard, fire_at, id, task) VALUES ",
     "(?,?,?,?)",
     " ON CONFLICT(shard, fire_at, id) DO UPDATE SET task = excluded.task",
@@ -120,7 +125,7 @@ pub(super) async fn apply(
     }
     let (places, commits): (Vec<usize>, Vec<Keyed<'_>>) =
         commits.iter().map(|(index, commit)| (*index, Keyed::new(commit))).unzip();
-    let facts = Facts::read(conn, &commits).await?;
+    let facts = StoredState::read(conn, &commits).await?;
     let mut rows = Rows::default();
     let mut answers = Vec::with_capacity(commits.len());
     let mut accepted = Vec::with_capacity(commits.len());
@@ -146,19 +151,19 @@ fn is_new(write: &ExecutionWrite) -> bool {
 
 /// A stored run: its number and version.
 #[derive(Clone, Copy)]
-struct Held {
+struct StoredRun {
     run: i64,
     version: i64,
 }
 
 /// The stored state that a group's preconditions are checked against.
-struct Facts {
+struct StoredState {
     range_ids: BTreeMap<u32, i64>,
-    runs: HashMap<Vec<u8>, Held>,
+    runs: HashMap<Vec<u8>, StoredRun>,
     pointers: HashMap<Vec<u8>, Vec<u8>>,
 }
 
-impl Facts {
+impl StoredState {
     async fn read(conn: &mut SqliteConnection, commits: &[Keyed<'_>]) -> sqlx::Result<Self> {
         let shards = SHARDS.select(conn, commits, |query, keyed| query.bind(keyed.commit.shard.0)).await?;
         let range_ids = shards.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?)));
@@ -167,7 +172,7 @@ impl Facts {
         let keys: Vec<&RunKey> = executions().map(|(key, _)| key).collect();
         let runs = RUNS.select(conn, &keys, |query, key| query.bind(key.run().to_vec())).await?;
         let runs =
-            runs.iter().map(|row| Ok((row.try_get(0)?, Held { run: row.try_get(1)?, version: row.try_get(2)? })));
+            runs.iter().map(|row| Ok((row.try_get(0)?, StoredRun { run: row.try_get(1)?, version: row.try_get(2)? })));
 
         let moved: Vec<&RunKey> =
             executions().filter(|(_, write)| write.current.is_some()).map(|(key, _)| key).collect();
@@ -231,7 +236,7 @@ struct Rows<'a> {
 }
 
 impl<'a> Rows<'a> {
-    fn add(&mut self, keyed: &'a Keyed<'_>, facts: &Facts, runs: &mut RunNumbers) {
+    fn add(&mut self, keyed: &'a Keyed<'_>, facts: &StoredState, runs: &mut RunNumbers) {
         let commit = keyed.commit;
         for (key, write) in keyed.executions() {
             let held = facts.runs.get(key.run());

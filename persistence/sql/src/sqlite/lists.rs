@@ -28,11 +28,11 @@ pub(super) struct ScanPool {
 
 /// A guard held by a read's caller. Dropping it cancels the read.
 #[derive(Default)]
-struct Caller {
+struct ReadGuard {
     gone: Arc<AtomicBool>,
 }
 
-impl Drop for Caller {
+impl Drop for ReadGuard {
     fn drop(&mut self) {
         self.gone.store(true, Ordering::Relaxed);
     }
@@ -57,7 +57,7 @@ impl ScanPool {
             error => read_failed(operation)(error),
         };
         let mut connection = self.connections.acquire().await.map_err(failed)?;
-        let caller = Caller::default();
+        let caller = ReadGuard::default();
         let (gone, closing) = (Arc::clone(&caller.gone), Arc::clone(&self.closing));
         let goes_on = move || !gone.load(Ordering::Relaxed) && !closing.load(Ordering::Relaxed);
         connection.lock_handle().await.map_err(failed)?.set_progress_handler(STEPS_PER_LOOK, goes_on);

@@ -22,12 +22,12 @@ pub(super) struct FileLock(#[expect(dead_code, reason = "the lock is the open fi
 
 /// The id of the process that holds the lock, if known.
 #[derive(Debug)]
-pub(super) struct Holder(pub(super) Option<u32>);
+pub(super) struct LockHolder(pub(super) Option<u32>);
 
 impl FileLock {
     /// Takes the lock of the database at `path`, waiting up to `patience` for a holder that is stopping. `None` if the
     /// file system does not support locks: then only range ids fence servers from each other.
-    pub(super) async fn take(path: &Path, patience: Duration) -> Result<Option<Self>, Holder> {
+    pub(super) async fn take(path: &Path, patience: Duration) -> Result<Option<Self>, LockHolder> {
         let open = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(beside(path));
         let Ok(mut file) = open else { return Ok(None) };
         let until = Instant::now() + patience;
@@ -51,10 +51,10 @@ fn beside(path: &Path) -> PathBuf {
     name.into()
 }
 
-fn holder(file: &mut File) -> Holder {
+fn holder(file: &mut File) -> LockHolder {
     let mut text = String::new();
     let read = file.rewind().and_then(|()| file.read_to_string(&mut text));
-    Holder(read.ok().and_then(|_| text.trim().parse().ok()))
+    LockHolder(read.ok().and_then(|_| text.trim().parse().ok()))
 }
 
 #[cfg(test)]
@@ -68,7 +68,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.db");
         let first = FileLock::take(&path, Duration::ZERO).await.unwrap().unwrap();
-        let Holder(holder) = FileLock::take(&path, Duration::ZERO).await.unwrap_err();
+        let LockHolder(holder) = FileLock::take(&path, Duration::ZERO).await.unwrap_err();
         assert_eq!(holder, Some(std::process::id()));
         let second = tokio::spawn(async move { FileLock::take(&path, Duration::from_secs(60)).await });
         tokio::task::yield_now().await;

@@ -10,7 +10,7 @@ const DAMAGES_MAX: u32 = 20;
 
 /// A kind of inconsistency: rows whose parent row in another table is gone, or wrong totals.
 #[derive(Debug)]
-pub(super) struct Kind {
+pub(super) struct OrphanKind {
     problem: &'static str,
     what: &'static str,
     /// ` FROM .. WHERE ..` of the rows.
@@ -29,26 +29,26 @@ enum Repair {
 }
 
 /// Every kind of inconsistency, in the order they are checked.
-pub(super) static KINDS: &[Kind] = &[
-    Kind {
+pub(super) static KINDS: &[OrphanKind] = &[
+    OrphanKind {
         problem: "item_without_run",
         what: "stored items of runs that do not exist",
         rows: " FROM item WHERE run NOT IN (SELECT run FROM execution)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "history_without_run",
         what: "history batches of runs that do not exist",
         rows: " FROM history WHERE run NOT IN (SELECT run FROM execution)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "attribute_without_row",
         what: "search attributes of runs that have no visibility record",
         rows: " FROM visibility_attribute WHERE run NOT IN (SELECT run FROM visibility)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "wrong_count",
         what: "counts of a type, task queue and status that differ from the visibility records",
         rows: " FROM (SELECT 1 FROM \
@@ -62,13 +62,13 @@ pub(super) static KINDS: &[Kind] = &[
              GROUP BY scope, type_name, task_queue, status",
         ),
     },
-    Kind {
+    OrphanKind {
         problem: "task_without_queue",
         what: "backlog tasks of task queues that do not exist",
         rows: " FROM queue_task WHERE queue NOT IN (SELECT queue FROM queue)",
         repair: Repair::Delete,
     },
-    Kind {
+    OrphanKind {
         problem: "pointer_to_nothing",
         what: "ids that point to runs that do not exist",
         rows: " FROM current_run WHERE NOT EXISTS \
@@ -78,14 +78,14 @@ pub(super) static KINDS: &[Kind] = &[
 ];
 
 /// Counts the inconsistent rows of a kind.
-async fn count(lists: &ScanPool, kind: &Kind) -> StoreResult<i64> {
+async fn count(lists: &ScanPool, kind: &OrphanKind) -> StoreResult<i64> {
     let count = sqlx::query(AssertSqlSafe(format!("SELECT count(*){}", kind.rows)));
     let rows = lists.read(Operation::Verify, count).await?;
     rows.first().map_or(Ok(0), |row| row.try_get(0)).map_err(read_failed(Operation::Verify))
 }
 
 /// Repairs one kind of inconsistency.
-pub(super) async fn repair(conn: &mut SqliteConnection, kind: &Kind) -> sqlx::Result<()> {
+pub(super) async fn repair(conn: &mut SqliteConnection, kind: &OrphanKind) -> sqlx::Result<()> {
     let statements = match kind.repair {
         Repair::Never => return Ok(()),
         Repair::Delete => format!("DELETE{}", kind.rows),
@@ -95,7 +95,7 @@ pub(super) async fn repair(conn: &mut SqliteConnection, kind: &Kind) -> sqlx::Re
 }
 
 /// Returns all findings with `removed` false. Repairable findings come with their kind.
-pub(super) async fn look(lists: &ScanPool) -> StoreResult<Vec<(Option<&'static Kind>, Remains)>> {
+pub(super) async fn look(lists: &ScanPool) -> StoreResult<Vec<(Option<&'static OrphanKind>, Remains)>> {
     let mut found = Vec::new();
     for kind in KINDS {
         let count = count(lists, kind).await?;

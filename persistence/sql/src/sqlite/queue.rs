@@ -9,11 +9,12 @@ use perdure_persistence::{
 };
 use sqlx::{Row, SqliteConnection};
 
-use super::statement::Repeated;
+use super::statement::MultiRowStatement;
 use crate::key;
 
-static QUEUES: Repeated = Repeated::new("SELECT key, queue, range_id FROM queue WHERE key IN (", "?", ")");
-static PUT_TASKS: Repeated = Repeated::new(
+static QUEUES: MultiRowStatement =
+    MultiRowStatement::new("SELECT key, queue, range_id FROM queue WHERE key IN (", "?", ")");
+static PUT_TASKS: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO queue_task(queue, level, pass, id, fair_key, created_at, expires_at, task) VALUES ",
     "(?,?,?,?,?,?,?,?)",
     " ON CONFLICT(queue, level, pass, id) DO UPDATE SET fair_key = excluded.fair_key, \

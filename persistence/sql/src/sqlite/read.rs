@@ -196,7 +196,7 @@ pub(super) async fn summary(pool: &SqlitePool, queue: &QueueKey, keys_max: i64) 
     let failed = read_failed(Operation::SummarizeBacklog);
     let key = key::queue(queue);
     let ages = sqlx::query_as(AGES).bind(key.clone()).bind(SUMMARY_SPAN_MIN).bind(SUMMARY_SPANS);
-    let ages: Vec<rows::Span> = ages.fetch_all(pool).await.map_err(&failed)?;
+    let ages: Vec<rows::BacklogBucket> = ages.fetch_all(pool).await.map_err(&failed)?;
     if ages.is_empty() {
         return Ok(BacklogSummary::default());
     }

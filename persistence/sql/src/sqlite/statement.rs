@@ -12,7 +12,7 @@ use sqlx::{
 };
 
 /// A query with its values.
-pub(super) type Bound = Query<'static, Sqlite, SqliteArguments>;
+pub(super) type BoundQuery = Query<'static, Sqlite, SqliteArguments>;
 
 /// Row counts of prepared statements: 1, 2, 4 .. 64.
 const SIZES: usize = 7;
@@ -25,14 +25,14 @@ pub(super) const STATEMENT_CACHE: usize = 256;
 
 /// SQL with a group that is repeated once per row.
 #[derive(Debug)]
-pub(super) struct Repeated {
+pub(super) struct MultiRowStatement {
     head: &'static str,
     group: &'static str,
     tail: &'static str,
     texts: [OnceLock<Arc<str>>; SIZES],
 }
 
-impl Repeated {
+impl MultiRowStatement {
     pub(super) const fn new(head: &'static str, group: &'static str, tail: &'static str) -> Self {
         Self { head, group, tail, texts: [const { OnceLock::new() }; SIZES] }
     }
@@ -45,7 +45,7 @@ impl Repeated {
         })
     }
 
-    fn query(&self, size: u32) -> Bound {
+    fn query(&self, size: u32) -> BoundQuery {
         // Made of constants only: values are bound.
         sqlx::query(AssertSqlSafe(self.text(size).clone()))
     }
@@ -55,7 +55,7 @@ impl Repeated {
         &'static self,
         conn: &mut SqliteConnection,
         mut rows: &[R],
-        bind: impl Fn(Bound, &R) -> Bound,
+        bind: impl Fn(BoundQuery, &R) -> BoundQuery,
     ) -> sqlx::Result<()> {
         while !rows.is_empty() {
             let size = rows.len().min(MAX_ROWS).ilog2();
@@ -71,7 +71,7 @@ impl Repeated {
         &'static self,
         conn: &mut SqliteConnection,
         keys: &[K],
-        bind: impl Fn(Bound, &K) -> Bound,
+        bind: impl Fn(BoundQuery, &K) -> BoundQuery,
     ) -> sqlx::Result<()> {
         for query in self.padded(keys, bind) {
             query.execute(&mut *conn).await?;
@@ -84,7 +84,7 @@ impl Repeated {
         &'static self,
         conn: &mut SqliteConnection,
         keys: &[K],
-        bind: impl Fn(Bound, &K) -> Bound,
+        bind: impl Fn(BoundQuery, &K) -> BoundQuery,
     ) -> sqlx::Result<Vec<SqliteRow>> {
         let mut rows = Vec::new();
         for query in self.padded(keys, bind) {
@@ -93,7 +93,11 @@ impl Repeated {
         Ok(rows)
     }
 
-    fn padded<K>(&'static self, keys: &[K], bind: impl Fn(Bound, &K) -> Bound) -> impl Iterator<Item = Bound> {
+    fn padded<K>(
+        &'static self,
+        keys: &[K],
+        bind: impl Fn(BoundQuery, &K) -> BoundQuery,
+    ) -> impl Iterator<Item = BoundQuery> {
         keys.chunks(MAX_ROWS).map(move |chunk| {
             let size = chunk.len().next_power_of_two().ilog2();
             let filler = chunk.last().into_iter().cycle();
@@ -110,9 +114,9 @@ mod tests {
 
     use super::*;
 
-    static INSERT: Repeated = Repeated::new("INSERT INTO numbers(n) VALUES ", "(?)", "");
-    static SELECT: Repeated = Repeated::new("SELECT n FROM numbers WHERE n IN (", "?", ")");
-    static DELETE: Repeated = Repeated::new("DELETE FROM numbers WHERE n IN (", "?", ")");
+    static INSERT: MultiRowStatement = MultiRowStatement::new("INSERT INTO numbers(n) VALUES ", "(?)", "");
+    static SELECT: MultiRowStatement = MultiRowStatement::new("SELECT n FROM numbers WHERE n IN (", "?", ")");
+    static DELETE: MultiRowStatement = MultiRowStatement::new("DELETE FROM numbers WHERE n IN (", "?", ")");
 
     #[tokio::test]
     async fn every_count_of_rows_is_written_found_and_deleted_once() {

@@ -28,12 +28,12 @@ use tracing::{error, warn};
 use super::{
     SqliteLocation, SqliteOpenError, SqliteOptions, SqliteSchema,
     lists::ScanPool,
-    lock::{FileLock, Holder},
+    lock::{FileLock, LockHolder},
     maintain,
     open::Connector,
     queue::{QueueChange, QueueWrite},
     read, registry, visibility,
-    writer::{Job, QUEUE_CAPACITY, Request, Write, Writer, Written},
+    writer::{PendingWrite, QUEUE_CAPACITY, Write, WriteResult, Writer, WriterRequest},
 };
 use crate::{Boxed, key::RunKey, rows};
 
@@ -45,7 +45,7 @@ const READS_END: Duration = Duration::from_secs(5);
 /// Dropping the last handle stops the writer after its queued writes. [`ClusterStore::close`] waits for that.
 #[derive(Debug)]
 pub struct SqliteStore {
-    requests: mpsc::Sender<Request>,
+    requests: mpsc::Sender<WriterRequest>,
     readers: SqlitePool,
     lists: ScanPool,
     /// The writer task. Taken by the first call to `close`.
@@ -82,9 +82,9 @@ impl SqliteStore {
         Box::pin(async { Connector::new(options)?.copy(target).await })
     }
 
-    async fn write(&self, operation: Operation, write: Write) -> StoreResult<Written> {
+    async fn write(&self, operation: Operation, write: Write) -> StoreResult<WriteResult> {
         let (reply, answer) = oneshot::channel();
-        if self.requests.send(Request::Write(Job { write, reply })).await.is_err() {
+        if self.requests.send(WriterRequest::Write(PendingWrite { write, reply })).await.is_err() {
             return Err(StoreError::new(StoreErrorKind::Unavailable, operation.name(), "the store is closed"));
         }
         answer.await.unwrap_or_else(|_| {
@@ -104,7 +104,7 @@ async fn lock(options: &SqliteOptions) -> Result<Option<FileLock>, SqliteOpenErr
     if !options.alone {
         return Ok(None);
     }
-    FileLock::take(path, options.busy_timeout).await.map_err(|Holder(process)| {
+    FileLock::take(path, options.busy_timeout).await.map_err(|LockHolder(process)| {
         let process = process.map_or_else(|| "another process".to_owned(), |id| format!("process {id}"));
         let reason = format!("{process} already runs a server on this file; stop it, or use another file");
         SqliteOpenError::Failed { path: path.display().to_string(), reason }
@@ -112,7 +112,7 @@ async fn lock(options: &SqliteOptions) -> Result<Option<FileLock>, SqliteOpenErr
 }
 
 /// The error for a result of the wrong kind. The writer never returns one; if it did, the outcome would be unknown.
-fn mismatched<T>(operation: Operation, written: &Written) -> StoreResult<T> {
+fn mismatched<T>(operation: Operation, written: &WriteResult) -> StoreResult<T> {
     let message = format!("the writer answered {written:?}");
     Err(StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), message))
 }
@@ -122,7 +122,7 @@ impl ShardStore for SqliteStore {
     async fn acquire_shard(&self, shard: ShardId, owner: &str) -> StoreResult<ShardLease> {
         let operation = Operation::AcquireShard;
         match self.write(operation, Write::AcquireShard { shard, owner: owner.to_owned() }).await? {
-            Written::Shard(lease) => Ok(lease),
+            WriteResult::Shard(lease) => Ok(lease),
             other => mismatched(operation, &other),
         }
     }
@@ -181,7 +181,7 @@ impl TaskQueueStore for SqliteStore {
     async fn acquire_queue(&self, key: &QueueKey) -> StoreResult<QueueLease> {
         let operation = Operation::AcquireQueue;
         match self.write(operation, Write::AcquireQueue(key.clone())).await? {
-            Written::Queue(lease) => Ok(lease),
+            WriteResult::Queue(lease) => Ok(lease),
             other => mismatched(operation, &other),
         }
     }
@@ -233,7 +233,7 @@ impl NamespaceStore for SqliteStore {
     async fn update_namespace(&self, row: NamespaceRow) -> StoreResult<i64> {
         let operation = Operation::UpdateNamespace;
         match self.write(operation, Write::UpdateNamespace(row)).await? {
-            Written::Version(version) => Ok(version),
+            WriteResult::Version(version) => Ok(version),
             other => mismatched(operation, &other),
         }
     }
@@ -257,7 +257,7 @@ impl ClusterStore for SqliteStore {
         let operation = Operation::PutClusterRecord;
         let write = Write::PutClusterRecord { name: name.to_owned(), expected, record };
         match self.write(operation, write).await? {
-            Written::Version(version) => Ok(version),
+            WriteResult::Version(version) => Ok(version),
             other => mismatched(operation, &other),
         }
     }
@@ -288,7 +288,7 @@ impl ClusterStore for SqliteStore {
             warn!("closing the database with reads still in flight");
         }
         // An error means that the writer task has already stopped.
-        let _ = self.requests.send(Request::Close).await;
+        let _ = self.requests.send(WriterRequest::Close).await;
         if let Err(error) = handle.await {
             error!(%error, "the writer task failed");
         }

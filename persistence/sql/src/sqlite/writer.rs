@@ -43,13 +43,13 @@ pub(super) enum Write {
     DeleteNamespace(NamespaceId),
     PutClusterRecord { name: String, expected: Option<i64>, record: Bytes },
     DeleteClusterRecord { name: String, expected: i64 },
-    MendRemains(&'static maintain::Kind),
+    MendRemains(&'static maintain::OrphanKind),
     RemoveVisibility(Vec<ExecutionKey>),
 }
 
 /// The result of a write.
 #[derive(Debug)]
-pub(super) enum Written {
+pub(super) enum WriteResult {
     Done,
     Shard(ShardLease),
     Queue(QueueLease),
@@ -58,15 +58,15 @@ pub(super) enum Written {
 
 /// A write and its reply channel.
 #[derive(Debug)]
-pub(super) struct Job {
+pub(super) struct PendingWrite {
     pub(super) write: Write,
-    pub(super) reply: oneshot::Sender<StoreResult<Written>>,
+    pub(super) reply: oneshot::Sender<StoreResult<WriteResult>>,
 }
 
 /// A request to the writer.
 #[derive(Debug)]
-pub(super) enum Request {
-    Write(Job),
+pub(super) enum WriterRequest {
+    Write(PendingWrite),
     /// Stop accepting requests and finish the queued ones.
     Close,
 }
@@ -74,7 +74,7 @@ pub(super) enum Request {
 /// The entity that a write is checked against. It is read once per transaction, so two writes with the same subject
 /// must not share one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Subject<'a> {
+pub(super) enum WriteTarget<'a> {
     Shard(ShardId),
     Queue(&'a QueueKey),
 }
@@ -98,15 +98,15 @@ impl Write {
     }
 }
 
-impl Mergeable for Job {
-    type Subject<'a> = Subject<'a>;
+impl Mergeable for PendingWrite {
+    type Subject<'a> = WriteTarget<'a>;
 
-    fn subject(&self) -> Option<Subject<'_>> {
+    fn subject(&self) -> Option<WriteTarget<'_>> {
         match &self.write {
-            Write::Commit(commit) => Some(Subject::Shard(commit.shard)),
-            Write::AcquireShard { shard, .. } => Some(Subject::Shard(*shard)),
-            Write::Queue(write) => Some(Subject::Queue(&write.key)),
-            Write::AcquireQueue(key) | Write::DeleteQueue(key) => Some(Subject::Queue(key)),
+            Write::Commit(commit) => Some(WriteTarget::Shard(commit.shard)),
+            Write::AcquireShard { shard, .. } => Some(WriteTarget::Shard(*shard)),
+            Write::Queue(write) => Some(WriteTarget::Queue(&write.key)),
+            Write::AcquireQueue(key) | Write::DeleteQueue(key) => Some(WriteTarget::Queue(key)),
             // Checked one by one, in turn.
             Write::CreateNamespace(_)
             | Write::UpdateNamespace(_)
@@ -125,7 +125,7 @@ impl Mergeable for Job {
 
 /// Why a transaction failed, or has an unknown outcome.
 #[derive(Debug)]
-struct Failure {
+struct TransactionError {
     kind: StoreErrorKind,
     message: String,
 }
@@ -134,13 +134,13 @@ struct Failure {
 pub(super) struct Writer {
     connector: Connector,
     conn: Option<SqliteConnection>,
-    requests: mpsc::Receiver<Request>,
-    waiting: VecDeque<Job>,
+    requests: mpsc::Receiver<WriterRequest>,
+    waiting: VecDeque<PendingWrite>,
     runs: RunNumbers,
 }
 
 impl Writer {
-    pub(super) fn new(connector: Connector, conn: SqliteConnection, requests: mpsc::Receiver<Request>) -> Self {
+    pub(super) fn new(connector: Connector, conn: SqliteConnection, requests: mpsc::Receiver<WriterRequest>) -> Self {
         Self { connector, conn: Some(conn), requests, waiting: VecDeque::new(), runs: RunNumbers::default() }
     }
 
@@ -171,14 +171,14 @@ impl Writer {
         }
     }
 
-    fn accept(&mut self, request: Request) {
+    fn accept(&mut self, request: WriterRequest) {
         match request {
-            Request::Write(job) => self.waiting.push_back(job),
-            Request::Close => self.requests.close(),
+            WriterRequest::Write(job) => self.waiting.push_back(job),
+            WriterRequest::Close => self.requests.close(),
         }
     }
 
-    async fn write(&mut self, jobs: Vec<Job>) {
+    async fn write(&mut self, jobs: Vec<PendingWrite>) {
         if jobs.is_empty() {
             return;
         }
@@ -203,17 +203,17 @@ impl Writer {
     }
 
     /// Runs one transaction. Returns a result per write, or a failure of all of them.
-    async fn transact(&mut self, writes: &[Write]) -> Result<Vec<StoreResult<Written>>, Failure> {
+    async fn transact(&mut self, writes: &[Write]) -> Result<Vec<StoreResult<WriteResult>>, TransactionError> {
         let mut conn = match self.conn.take() {
             Some(conn) => conn,
             None => self
                 .connector
                 .writer()
                 .await
-                .map_err(|error| Failure { kind: StoreErrorKind::Unavailable, message: error.to_string() })?,
+                .map_err(|error| TransactionError { kind: StoreErrorKind::Unavailable, message: error.to_string() })?,
         };
         if let Err(error) = sqlx::query("BEGIN IMMEDIATE").execute(&mut conn).await {
-            let failure = Failure::new(kind_without_effect(&error), &error);
+            let failure = TransactionError::new(kind_without_effect(&error), &error);
             self.keep_if_rolled_back(conn).await;
             return Err(failure);
         }
@@ -228,14 +228,14 @@ impl Writer {
                     let kind = kind_at_commit(&error);
                     let confirmed = self.keep_if_rolled_back(conn).await;
                     let kind = if confirmed { kind } else { StoreErrorKind::OutcomeUnknown };
-                    Failure::new(kind, &error)
+                    TransactionError::new(kind, &error)
                 }
             },
             Err(error) => {
                 // Never committed: if the rollback fails too, closing the connection is the rollback.
                 self.runs = RunNumbers::default();
                 self.keep_if_rolled_back(conn).await;
-                Failure::new(kind_without_effect(&error), &error)
+                TransactionError::new(kind_without_effect(&error), &error)
             }
         };
         // The callers report an unavailable database, once for all writes.
@@ -261,7 +261,7 @@ impl Writer {
     }
 }
 
-impl Failure {
+impl TransactionError {
     fn new(kind: StoreErrorKind, error: &sqlx::Error) -> Self {
         match takes_no_writes(error) {
             Some(reason) if kind == StoreErrorKind::Unavailable => {
@@ -271,7 +271,7 @@ impl Failure {
         }
     }
 
-    fn for_all(&self, writes: &[Write]) -> Vec<StoreResult<Written>> {
+    fn for_all(&self, writes: &[Write]) -> Vec<StoreResult<WriteResult>> {
         let answer = |write: &Write| Err(StoreError::new(self.kind, write.operation().name(), self.message.clone()));
         writes.iter().map(answer).collect()
     }
@@ -282,16 +282,16 @@ async fn apply(
     conn: &mut SqliteConnection,
     writes: &[Write],
     runs: &mut RunNumbers,
-) -> sqlx::Result<Vec<StoreResult<Written>>> {
-    let mut answers: Vec<StoreResult<Written>> = Vec::with_capacity(writes.len());
-    answers.resize_with(writes.len(), || Ok(Written::Done));
+) -> sqlx::Result<Vec<StoreResult<WriteResult>>> {
+    let mut answers: Vec<StoreResult<WriteResult>> = Vec::with_capacity(writes.len());
+    answers.resize_with(writes.len(), || Ok(WriteResult::Done));
 
     let commits: Vec<(usize, &ShardCommit)> = indexed(writes, |write| match write {
         Write::Commit(commit) => Some(commit),
         _ => None,
     });
     for (index, answer) in commit::apply(conn, &commits, runs).await? {
-        answers[index] = answer.map(|()| Written::Done);
+        answers[index] = answer.map(|()| WriteResult::Done);
     }
 
     let queues: Vec<(usize, &QueueWrite)> = indexed(writes, |write| match write {
@@ -299,32 +299,32 @@ async fn apply(
         _ => None,
     });
     for (index, answer) in queue::apply(conn, &queues).await? {
-        answers[index] = answer.map(|()| Written::Done);
+        answers[index] = answer.map(|()| WriteResult::Done);
     }
 
     for (write, answer) in writes.iter().zip(&mut answers) {
         match write {
             Write::Commit(_) | Write::Queue(_) => {}
             Write::AcquireShard { shard, owner } => {
-                *answer = Ok(Written::Shard(commit::acquire(conn, *shard, owner).await?));
+                *answer = Ok(WriteResult::Shard(commit::acquire(conn, *shard, owner).await?));
             }
-            Write::AcquireQueue(key) => *answer = Ok(Written::Queue(queue::acquire(conn, key).await?)),
+            Write::AcquireQueue(key) => *answer = Ok(WriteResult::Queue(queue::acquire(conn, key).await?)),
             Write::DeleteQueue(key) => queue::delete(conn, key).await?,
             Write::CreateNamespace(row) => {
-                *answer = registry::create_namespace(conn, row).await?.map(|()| Written::Done);
+                *answer = registry::create_namespace(conn, row).await?.map(|()| WriteResult::Done);
             }
             Write::UpdateNamespace(row) => {
-                *answer = registry::update_namespace(conn, row).await?.map(Written::Version);
+                *answer = registry::update_namespace(conn, row).await?.map(WriteResult::Version);
             }
             Write::DeleteNamespace(id) => registry::delete_namespace(conn, id).await?,
             Write::MendRemains(kind) => maintain::repair(conn, kind).await?,
             Write::RemoveVisibility(runs) => visibility::remove(conn, runs).await?,
             Write::PutClusterRecord { name, expected, record } => {
                 let put = registry::put_cluster_record(conn, name, *expected, record).await?;
-                *answer = put.map(Written::Version);
+                *answer = put.map(WriteResult::Version);
             }
             Write::DeleteClusterRecord { name, expected } => {
-                *answer = registry::delete_cluster_record(conn, name, *expected).await?.map(|()| Written::Done);
+                *answer = registry::delete_cluster_record(conn, name, *expected).await?.map(|()| WriteResult::Done);
             }
         }
     }

@@ -7,7 +7,7 @@
 use perdure_visibility::{Comparison, Field, Filter, Kind, Query, Scalar};
 
 use super::{
-    Dialect, Scope,
+    Dialect, DivisionScope,
     attributes::stored_field,
     condition::{bind, compared, condition, keyword_of},
     sql::Sql,
@@ -24,7 +24,7 @@ const ALTERNATIVES_MAX: usize = 64;
 
 /// An access path to the rows that match one predicate.
 #[derive(Clone, Debug)]
-pub(crate) struct Access<'q> {
+pub(crate) struct AccessPath<'q> {
     /// The predicate.
     pub(crate) demand: &'q Filter,
     /// An index of `visibility`, and a condition on `v` that the index serves and the predicate implies. `None` if rows
@@ -42,7 +42,7 @@ pub(crate) struct Access<'q> {
     pub(crate) is_best: bool,
 }
 
-impl Access<'_> {
+impl AccessPath<'_> {
     /// Counts the entries, up to [`PROBE_ENTRIES_MAX`].
     pub(super) fn probe(&self, dialect: Dialect) -> Sql {
         let mut sql = Sql::default();
@@ -75,9 +75,9 @@ fn union(what: &str, entries: &[Sql]) -> Sql {
 }
 
 /// The access paths for a query's predicates within a scope.
-pub(super) fn accesses<'q>(query: &'q Query, division: Option<&str>, scope: &Scope) -> Vec<Access<'q>> {
+pub(super) fn accesses<'q>(query: &'q Query, division: Option<&str>, scope: &DivisionScope) -> Vec<AccessPath<'q>> {
     let demands = demands(query, division);
-    let mut accesses: Vec<Access<'_>> = demands.into_iter().filter_map(|filter| access(filter, scope)).collect();
+    let mut accesses: Vec<AccessPath<'_>> = demands.into_iter().filter_map(|filter| access(filter, scope)).collect();
     if let Some(best) = accesses.iter().position(|access| access.is_best) {
         accesses.swap(0, best);
         accesses.truncate(1);
@@ -183,7 +183,7 @@ fn imply_open(filter: &Filter, sql: &mut Sql) {
 }
 
 /// The access path for a predicate, if any.
-pub(crate) fn access<'q>(demand: &'q Filter, scope: &Scope) -> Option<Access<'q>> {
+pub(crate) fn access<'q>(demand: &'q Filter, scope: &DivisionScope) -> Option<AccessPath<'q>> {
     match demand {
         Filter::Compare { field, comparison: Comparison::Equal, value } => {
             equal(demand, field, std::slice::from_ref(value), scope)
@@ -216,7 +216,7 @@ pub(crate) fn access<'q>(demand: &'q Filter, scope: &Scope) -> Option<Access<'q>
                 }
             })?;
             let is_exact = phrases.iter().all(|phrase| phrase.len() == 1);
-            Some(Access { is_exact, ..access })
+            Some(AccessPath { is_exact, ..access })
         }
         Filter::IsNull { field, negated: true } => by_attribute(demand, field, scope, |sql| {
             sql.push("true");
@@ -234,34 +234,36 @@ pub(crate) fn access<'q>(demand: &'q Filter, scope: &Scope) -> Option<Access<'q>
 }
 
 /// The union of the access paths of all alternatives, if each has one.
-fn alternatives<'q>(demand: &'q Filter, any: &'q [Filter], scope: &Scope) -> Option<Access<'q>> {
+fn alternatives<'q>(demand: &'q Filter, any: &'q [Filter], scope: &DivisionScope) -> Option<AccessPath<'q>> {
     if any.len() > ALTERNATIVES_MAX {
         return None;
     }
     let of_one = |filter: &'q Filter| match filter {
         Filter::All(all) => {
             let access = all.iter().find_map(|filter| access(filter, scope))?;
-            Some(Access { is_exact: false, ..access })
+            Some(AccessPath { is_exact: false, ..access })
         }
         filter => access(filter, scope),
     };
-    let ways: Vec<Access<'_>> = any.iter().map(of_one).collect::<Option<_>>()?;
+    let ways: Vec<AccessPath<'_>> = any.iter().map(of_one).collect::<Option<_>>()?;
     let entries: Vec<Sql> = ways.iter().flat_map(|way| way.entries.clone()).collect();
     if entries.len() > ALTERNATIVES_MAX {
         return None;
     }
     let is_exact = ways.iter().all(|way| way.is_exact);
     let is_best = ways.iter().all(|way| way.is_best);
-    Some(Access { is_exact, is_best, ..by_entries(demand, entries) })
+    Some(AccessPath { is_exact, is_best, ..by_entries(demand, entries) })
 }
 
 /// The access path for `=` and `IN`.
-fn equal<'q>(demand: &'q Filter, field: &Field, values: &[Scalar], scope: &Scope) -> Option<Access<'q>> {
+fn equal<'q>(demand: &'q Filter, field: &Field, values: &[Scalar], scope: &DivisionScope) -> Option<AccessPath<'q>> {
     match (field, values) {
-        (Field::WorkflowId, _) => Some(Access { is_best: true, ..by_column(demand, "visibility_by_workflow", scope) }),
-        (Field::RunId, _) => Some(Access { is_best: true, ..by_column(demand, "visibility_by_run", scope) }),
+        (Field::WorkflowId, _) => {
+            Some(AccessPath { is_best: true, ..by_column(demand, "visibility_by_workflow", scope) })
+        }
+        (Field::RunId, _) => Some(AccessPath { is_best: true, ..by_column(demand, "visibility_by_run", scope) }),
         (Field::WorkflowType, [_]) => {
-            Some(Access { is_sorted: true, ..by_column(demand, "visibility_by_type", scope) })
+            Some(AccessPath { is_sorted: true, ..by_column(demand, "visibility_by_type", scope) })
         }
         (Field::WorkflowType, _) => Some(by_column(demand, "visibility_by_type", scope)),
         (Field::TaskQueue, _) => Some(by_column(demand, "visibility_by_queue", scope)),
@@ -275,14 +277,14 @@ fn equal<'q>(demand: &'q Filter, field: &Field, values: &[Scalar], scope: &Scope
                 sql.push("v.workflow_id IN ").list(values.iter().map(|value| bind(field, value)));
                 sql.push(" AND v.root_workflow_id IS NULL");
             });
-            Some(Access { is_best: true, ..by_entries(demand, vec![below, above]) })
+            Some(AccessPath { is_best: true, ..by_entries(demand, vec![below, above]) })
         }
         (Field::ExecutionStatus, [Scalar::Int(status)]) if ![1, 2, 6].contains(status) => {
             // The redundant second condition lets the planner use the partial index.
             let access = by_condition(demand, "visibility_by_outcome", scope, |sql| {
                 sql.push("v.status = ").int(*status).push(" AND v.status NOT IN (1, 2, 6)");
             });
-            Some(Access { is_sorted: true, ..access })
+            Some(AccessPath { is_sorted: true, ..access })
         }
         (Field::Attribute(_), _) if *field != Field::division() => by_value(demand, field, scope),
         (field, _) => Some(by_column(demand, index_of_spans(field)?, scope)),
@@ -290,7 +292,7 @@ fn equal<'q>(demand: &'q Filter, field: &Field, values: &[Scalar], scope: &Scope
 }
 
 /// The access path for a range predicate on a column or an attribute.
-fn by_span<'q>(demand: &'q Filter, field: &Field, scope: &Scope) -> Option<Access<'q>> {
+fn by_span<'q>(demand: &'q Filter, field: &Field, scope: &DivisionScope) -> Option<AccessPath<'q>> {
     match index_of_spans(field) {
         Some(index) => Some(by_column(demand, index, scope)),
         None => by_value(demand, field, scope),
@@ -298,29 +300,29 @@ fn by_span<'q>(demand: &'q Filter, field: &Field, scope: &Scope) -> Option<Acces
 }
 
 /// The access path through an index of `visibility` that serves the predicate directly.
-fn by_column<'q>(demand: &'q Filter, index: &'static str, scope: &Scope) -> Access<'q> {
+fn by_column<'q>(demand: &'q Filter, index: &'static str, scope: &DivisionScope) -> AccessPath<'q> {
     by_condition(demand, index, scope, |sql| condition(scope.dialect, demand, sql))
 }
 
 fn by_condition<'q>(
     demand: &'q Filter,
     index: &'static str,
-    scope: &Scope,
+    scope: &DivisionScope,
     condition: impl Fn(&mut Sql),
-) -> Access<'q> {
+) -> AccessPath<'q> {
     let entries = vec![scope.entries(index, &condition)];
     let mut on_index = Sql::default();
     condition(&mut on_index);
-    Access { index: Some((index, on_index)), is_single: true, ..by_entries(demand, entries) }
+    AccessPath { index: Some((index, on_index)), is_single: true, ..by_entries(demand, entries) }
 }
 
 /// The access path through several indexes, or through the attribute index.
-fn by_entries(demand: &Filter, entries: Vec<Sql>) -> Access<'_> {
-    Access { demand, index: None, entries, is_exact: true, is_single: false, is_sorted: false, is_best: false }
+fn by_entries(demand: &Filter, entries: Vec<Sql>) -> AccessPath<'_> {
+    AccessPath { demand, index: None, entries, is_exact: true, is_single: false, is_sorted: false, is_best: false }
 }
 
 /// The access path to the attribute values that match the predicate.
-pub(crate) fn by_value<'q>(demand: &'q Filter, field: &Field, scope: &Scope) -> Option<Access<'q>> {
+pub(crate) fn by_value<'q>(demand: &'q Filter, field: &Field, scope: &DivisionScope) -> Option<AccessPath<'q>> {
     let value = |sql: &mut Sql| {
         sql.push("value");
     };
@@ -331,10 +333,10 @@ pub(crate) fn by_value<'q>(demand: &'q Filter, field: &Field, scope: &Scope) -> 
 fn by_attribute<'q>(
     demand: &'q Filter,
     field: &Field,
-    scope: &Scope,
+    scope: &DivisionScope,
     condition: impl Fn(&mut Sql),
-) -> Option<Access<'q>> {
+) -> Option<AccessPath<'q>> {
     let Field::Attribute(attribute) = field else { return None };
     let is_single = !matches!(field.kind(), Kind::KeywordList | Kind::Text);
-    Some(Access { is_single, ..by_entries(demand, vec![scope.values(&stored_field(attribute), condition)]) })
+    Some(AccessPath { is_single, ..by_entries(demand, vec![scope.values(&stored_field(attribute), condition)]) })
 }

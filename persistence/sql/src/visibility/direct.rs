@@ -5,36 +5,40 @@ use perdure_persistence::{Operation, StoreResult};
 use perdure_visibility::{Comparison, Field, Filter, Query};
 
 use super::{
-    Database, Dialect, Scope,
-    access::{Access, access, demands, imply_list_time, index_of_spans},
+    Dialect, DivisionScope, VisibilityDatabase,
+    access::{AccessPath, access, demands, imply_list_time, index_of_spans},
     condition::condition,
-    passing::{Part, Passing, choose},
+    passing::{ReadRange, RowSelection, choose},
     sql::Sql,
 };
 
 /// Builds the statement that counts the matching rows.
-pub(crate) async fn counting<D: Database>(database: &D, namespace: &NamespaceId, query: &Query) -> StoreResult<Sql> {
+pub(crate) async fn counting<D: VisibilityDatabase>(
+    database: &D,
+    namespace: &NamespaceId,
+    query: &Query,
+) -> StoreResult<Sql> {
     let mut sql = Sql::default();
     sql.push("SELECT count(*)");
     let Some(division) = query.division() else {
-        sql.append(Passing::anywhere(D::DIALECT, namespace, query, Part::Counted).unsorted());
+        sql.append(RowSelection::anywhere(D::DIALECT, namespace, query, ReadRange::Counted).unsorted());
         return Ok(sql);
     };
-    let scope = Scope::new(D::DIALECT, namespace, division);
+    let scope = DivisionScope::new(D::DIALECT, namespace, division);
     if let Some(direct) = count(query, division, &scope) {
         return Ok(direct);
     }
-    let access = choose(database, Operation::CountVisibility, query, division, &scope, Part::Counted).await?;
+    let access = choose(database, Operation::CountVisibility, query, division, &scope, ReadRange::Counted).await?;
     let by_attributes = |access| count_by_attributes(D::DIALECT, query, division, access);
     if let Some(direct) = access.as_ref().and_then(by_attributes) {
         return Ok(direct);
     }
-    sql.append(Passing::within(query, division, &scope, Part::Counted, access).unsorted());
+    sql.append(RowSelection::within(query, division, &scope, ReadRange::Counted, access).unsorted());
     Ok(sql)
 }
 
 /// Builds an index-only count. `None` if the indexes do not cover the query.
-fn count(query: &Query, division: Option<&str>, scope: &Scope) -> Option<Sql> {
+fn count(query: &Query, division: Option<&str>, scope: &DivisionScope) -> Option<Sql> {
     let demands = demands(query, division);
     let mut sql = Sql::default();
     sql.push("SELECT count(*)");
@@ -70,7 +74,7 @@ fn count(query: &Query, division: Option<&str>, scope: &Scope) -> Option<Sql> {
 
 /// Builds an index-only count for a query on search attributes alone. It starts from `first`, the access path of one of
 /// the predicates.
-fn count_by_attributes(dialect: Dialect, query: &Query, division: Option<&str>, first: &Access<'_>) -> Option<Sql> {
+fn count_by_attributes(dialect: Dialect, query: &Query, division: Option<&str>, first: &AccessPath<'_>) -> Option<Sql> {
     let demands = demands(query, division);
     if !first.is_exact || !demands.iter().all(|filter| is_of_attributes(filter)) {
         return None;

@@ -6,24 +6,28 @@ use perdure_persistence::{Operation, StoreResult};
 use perdure_proto::api::enums::WorkflowExecutionStatus;
 use perdure_visibility::{Attribute, GroupBy, Kind, evaluate::status_name};
 
-use super::{Columns, Database, Dialect, attributes::stored_field, sql::Sql};
+use super::{Columns, Dialect, VisibilityDatabase, attributes::stored_field, sql::Sql};
 
 /// Runs a statement that returns a single count.
-pub(crate) async fn only<D: Database>(database: &D, operation: Operation, sql: Sql) -> StoreResult<u64> {
+pub(crate) async fn only<D: VisibilityDatabase>(database: &D, operation: Operation, sql: Sql) -> StoreResult<u64> {
     let rows = database.read(operation, sql).await?;
     let count = rows.first().map_or(Ok(0), |row| number(row, 0));
     count.map_err(|error| D::unreadable(operation, error))
 }
 
 /// Counts ` FROM .. WHERE ..` by group, ordered by status number or keyword.
-pub(crate) async fn groups<D: Database>(database: &D, by: &GroupBy, passing: Sql) -> StoreResult<Vec<(String, u64)>> {
+pub(crate) async fn groups<D: VisibilityDatabase>(
+    database: &D,
+    by: &GroupBy,
+    passing: Sql,
+) -> StoreResult<Vec<(String, u64)>> {
     match by {
         GroupBy::ExecutionStatus => by_status(database, passing).await,
         GroupBy::Keyword(name) => by_keyword(database, name, passing).await,
     }
 }
 
-async fn by_status<D: Database>(database: &D, passing: Sql) -> StoreResult<Vec<(String, u64)>> {
+async fn by_status<D: VisibilityDatabase>(database: &D, passing: Sql) -> StoreResult<Vec<(String, u64)>> {
     let operation = Operation::CountVisibilityGroups;
     let unreadable = |error| D::unreadable(operation, error);
     let mut groups: BTreeMap<i32, u64> = BTreeMap::new();
@@ -54,7 +58,7 @@ async fn by_status<D: Database>(database: &D, passing: Sql) -> StoreResult<Vec<(
     Ok(groups.into_iter().filter(|(_, count)| *count > 0).map(|(status, count)| (name(status), count)).collect())
 }
 
-async fn by_keyword<D: Database>(database: &D, name: &str, passing: Sql) -> StoreResult<Vec<(String, u64)>> {
+async fn by_keyword<D: VisibilityDatabase>(database: &D, name: &str, passing: Sql) -> StoreResult<Vec<(String, u64)>> {
     let operation = Operation::CountVisibilityGroups;
     let field = stored_field(&Attribute { name: name.to_owned(), kind: Kind::Keyword });
     let mut sql = Sql::default();

@@ -15,8 +15,8 @@ use perdure_proto::api::enums::WorkflowExecutionStatus::{Paused, Running};
 use perdure_visibility::{Comparison, Field, Filter, Query, Scalar, SortKey};
 
 use super::{
-    Columns, Database, Dialect, Scope,
-    passing::{Part, Passing, passing},
+    Columns, Dialect, DivisionScope, VisibilityDatabase,
+    passing::{ReadRange, RowSelection, passing},
     record::{COLUMN_COUNT, COLUMNS, decode},
     sql::{Bind, Sql},
 };
@@ -29,7 +29,7 @@ const ORDER_OF_OPEN: &str = "v.start_time DESC, ";
 
 /// The closes that a listing saw when it began.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Closes {
+pub(crate) struct CloseSnapshot {
     /// The last close number assigned.
     pub(crate) last: i64,
     /// The numbers up to `last` that were not yet committed, ascending. Empty unless the database numbers closes before
@@ -44,7 +44,7 @@ const IN_FLIGHT: char = '\u{1f}';
 /// An upper bound on closes in flight, since each takes a connection.
 const IN_FLIGHT_MAX: usize = 10_000;
 
-impl Closes {
+impl CloseSnapshot {
     /// Splits a position into the listing's initial closes and the sort key.
     fn of(position: &Position, dialect: Dialect) -> (Self, SortKey) {
         let last = position.snapshot.map_or(0, |snapshot| snapshot.closes.cast_signed());
@@ -91,7 +91,7 @@ impl Closes {
     }
 }
 
-pub(crate) async fn list<D: Database>(
+pub(crate) async fn list<D: VisibilityDatabase>(
     database: &D,
     namespace: &NamespaceId,
     query: &Query,
@@ -100,12 +100,12 @@ pub(crate) async fn list<D: Database>(
 ) -> StoreResult<Page> {
     let listing = Listing { database, namespace, query, of_paused: of_paused(query) };
     let Some(after) = after else { return listing.first(limit).await };
-    let (closes, key) = Closes::of(after, D::DIALECT);
+    let (closes, key) = CloseSnapshot::of(after, D::DIALECT);
     match after.snapshot {
         Some(snapshot) if listing.can_follow(&closes, &key).await? => {
             listing.next(snapshot, &closes, Some(&key), limit).await
         }
-        Some(_) | None => Ok(Page::of(listing.records(Part::All, Some(&key), limit).await?, limit, None)),
+        Some(_) | None => Ok(Page::of(listing.records(ReadRange::All, Some(&key), limit).await?, limit, None)),
     }
 }
 
@@ -127,7 +127,7 @@ fn of_paused(query: &Query) -> Option<Query> {
     Some(Query { filter: Some(Filter::All(demands.collect())), group_by: None })
 }
 
-impl<D: Database> Listing<'_, D> {
+impl<D: VisibilityDatabase> Listing<'_, D> {
     async fn first(&self, limit: usize) -> StoreResult<Page> {
         if self.of_paused.is_some() {
             return self.first_by_sections(limit).await;
@@ -135,7 +135,7 @@ impl<D: Database> Listing<'_, D> {
         let mut sql = Sql::default();
         // Take the snapshot in the statement that reads the rows, so that no close can come between.
         self.select_beginning(sql.push("SELECT ").push(COLUMNS).push(", "));
-        let rows = self.rows(sql, Part::All, None, limit).await?;
+        let rows = self.rows(sql, ReadRange::All, None, limit).await?;
         let Some(row) = rows.first() else { return Ok(Page::default()) };
         let (snapshot, closes) = Self::beginning(row, COLUMN_COUNT)?;
         let mut page = Page::of(self.decoded(&rows)?, limit, Some(snapshot));
@@ -159,7 +159,7 @@ impl<D: Database> Listing<'_, D> {
     }
 
     /// Decodes the snapshot columns, starting at `column`.
-    fn beginning(row: &D::Row, column: usize) -> StoreResult<(Snapshot, Closes)> {
+    fn beginning(row: &D::Row, column: usize) -> StoreResult<(Snapshot, CloseSnapshot)> {
         let unreadable = |error| D::unreadable(OPERATION, error);
         let closes = D::closes(row, column).map_err(unreadable)?;
         let newest_close = row.int(column + 1).map_err(unreadable)?;
@@ -171,7 +171,7 @@ impl<D: Database> Listing<'_, D> {
     fn newest_close(&self, sql: &mut Sql) {
         match self.query.division() {
             Some(division) => {
-                let scope = Scope::new(D::DIALECT, self.namespace, division);
+                let scope = DivisionScope::new(D::DIALECT, self.namespace, division);
                 // MySQL cannot use a descending index for `max`.
                 sql.push("(SELECT v.list_time").append(scope.entries("visibility_by_time", |sql| {
                     sql.push("v.list_time < ").int(i64::MAX);
@@ -185,7 +185,7 @@ impl<D: Database> Listing<'_, D> {
     }
 
     /// True if few enough runs closed after the listing began to scan them for each page.
-    async fn can_follow(&self, closes: &Closes, key: &SortKey) -> StoreResult<bool> {
+    async fn can_follow(&self, closes: &CloseSnapshot, key: &SortKey) -> StoreResult<bool> {
         if !key.is_open() {
             return Ok(true);
         }
@@ -197,19 +197,19 @@ impl<D: Database> Listing<'_, D> {
             let mut sql = Sql::default();
             sql.push("SELECT ").push(D::CLOSES);
             let rows = self.database.read(OPERATION, sql).await?;
-            let now = rows.first().map_or(Ok(Closes::default()), |row| D::closes(row, 0)).map_err(unreadable)?;
+            let now = rows.first().map_or(Ok(CloseSnapshot::default()), |row| D::closes(row, 0)).map_err(unreadable)?;
             if now.last.saturating_sub(closes.last) <= max || division.is_none() {
                 return Ok(now.last.saturating_sub(closes.last) <= max);
             }
         }
-        let since = Part::ClosedSince(closes);
+        let since = ReadRange::ClosedSince(closes);
         let everything = Query { filter: None, group_by: None };
         let passing = match division {
             Some(division) => {
-                let scope = Scope::new(D::DIALECT, self.namespace, division);
-                Passing::within(&everything, division, &scope, since, None)
+                let scope = DivisionScope::new(D::DIALECT, self.namespace, division);
+                RowSelection::within(&everything, division, &scope, since, None)
             }
-            None => Passing::anywhere(D::DIALECT, self.namespace, &everything, since),
+            None => RowSelection::anywhere(D::DIALECT, self.namespace, &everything, since),
         };
         let mut sql = Sql::default();
         sql.push("SELECT count(*) FROM (SELECT 1").append(passing.unsorted());
@@ -222,19 +222,19 @@ impl<D: Database> Listing<'_, D> {
     async fn next(
         &self,
         snapshot: Snapshot,
-        closes: &Closes,
+        closes: &CloseSnapshot,
         key: Option<&SortKey>,
         limit: usize,
     ) -> StoreResult<Page> {
         let mut open = Vec::new();
         if key.is_none_or(SortKey::is_open) {
-            open = self.records(Part::Open, key, limit).await?;
-            open = open_section(open, self.records(Part::ClosedSince(closes), key, limit).await?, limit);
+            open = self.records(ReadRange::Open, key, limit).await?;
+            open = open_section(open, self.records(ReadRange::ClosedSince(closes), key, limit).await?, limit);
         }
         let mut closed = Vec::new();
         if open.len() < limit {
             let key = key.filter(|key| !key.is_open());
-            let part = Part::ClosedBefore(closes, snapshot.newest_close.as_nanos());
+            let part = ReadRange::ClosedBefore(closes, snapshot.newest_close.as_nanos());
             closed = self.records(part, key, limit - open.len()).await?;
         }
         let mut page = Page::of_sections(open, closed, limit, snapshot);
@@ -244,7 +244,7 @@ impl<D: Database> Listing<'_, D> {
 
     async fn records(
         &self,
-        part: Part<'_>,
+        part: ReadRange<'_>,
         after: Option<&SortKey>,
         limit: usize,
     ) -> StoreResult<Vec<VisibilityRecord>> {
@@ -261,18 +261,18 @@ impl<D: Database> Listing<'_, D> {
     async fn rows(
         &self,
         mut sql: Sql,
-        part: Part<'_>,
+        part: ReadRange<'_>,
         after: Option<&SortKey>,
         limit: usize,
     ) -> StoreResult<Vec<D::Row>> {
-        let query = self.of_paused.as_ref().filter(|_| part == Part::Open).unwrap_or(self.query);
+        let query = self.of_paused.as_ref().filter(|_| part == ReadRange::Open).unwrap_or(self.query);
         let mut passing = passing(self.database, OPERATION, self.namespace, query, part).await?;
         if let Some(after) = after {
             behind(D::DIALECT, part, after, &mut passing.served);
         }
         let order = match part {
-            Part::All | Part::Counted | Part::ClosedBefore(..) => ORDER,
-            Part::Open | Part::ClosedSince(_) => ORDER_OF_OPEN,
+            ReadRange::All | ReadRange::Counted | ReadRange::ClosedBefore(..) => ORDER,
+            ReadRange::Open | ReadRange::ClosedSince(_) => ORDER_OF_OPEN,
         };
         sql.append(passing.sorted(&format!("{order}{}", D::DIALECT.by_run_id()), limit));
         self.database.read(OPERATION, sql).await
@@ -280,15 +280,15 @@ impl<D: Database> Listing<'_, D> {
 }
 
 /// Appends the index range after `key`, excluding rows with the same times that were already returned.
-fn behind(dialect: Dialect, part: Part<'_>, key: &SortKey, sql: &mut Sql) {
+fn behind(dialect: Dialect, part: ReadRange<'_>, key: &SortKey, sql: &mut Sql) {
     let SortKey { close_time: Reverse(list_time), start_time: Reverse(start_time), run_id } = key;
     let (list_time, start_time) = (list_time.as_nanos(), start_time.as_nanos());
     match part {
-        Part::All | Part::Counted | Part::ClosedBefore(..) => {
+        ReadRange::All | ReadRange::Counted | ReadRange::ClosedBefore(..) => {
             dialect.at_or_behind(list_time, start_time, sql);
             sql.push(" AND NOT (v.list_time = ").int(list_time).push(" AND v.start_time = ").int(start_time);
         }
-        Part::Open | Part::ClosedSince(_) => {
+        ReadRange::Open | ReadRange::ClosedSince(_) => {
             sql.push(" AND v.start_time <= ").int(start_time).push(" AND NOT (v.start_time = ").int(start_time);
         }
     }

@@ -25,13 +25,13 @@ use perdure_persistence::{Operation, StoreError, StoreResult};
 use perdure_visibility::Filter;
 
 use condition::condition;
-pub(crate) use list::{Closes, list};
+pub(crate) use list::{CloseSnapshot, list};
 pub(crate) use record::Columns;
 pub(crate) use rows::{load, scan};
 use sql::{Bind, Sql};
 
 /// A database that serves visibility queries.
-pub(crate) trait Database: Sync {
+pub(crate) trait VisibilityDatabase: Sync {
     type Row: Columns;
 
     const DIALECT: Dialect;
@@ -42,8 +42,8 @@ pub(crate) trait Database: Sync {
     /// Runs a statement and returns its rows.
     fn read(&self, operation: Operation, sql: Sql) -> impl Future<Output = StoreResult<Vec<Self::Row>>> + Send;
 
-    /// Decodes the value of [`Database::CLOSES`].
-    fn closes(row: &Self::Row, column: usize) -> sqlx::Result<Closes>;
+    /// Decodes the value of [`VisibilityDatabase::CLOSES`].
+    fn closes(row: &Self::Row, column: usize) -> sqlx::Result<CloseSnapshot>;
 
     /// The error for a column that cannot be decoded.
     fn unreadable(operation: Operation, error: sqlx::Error) -> StoreError;
@@ -164,12 +164,12 @@ impl Dialect {
 
 /// A division of a namespace in a database.
 #[derive(Clone, Debug)]
-pub(crate) struct Scope {
+pub(crate) struct DivisionScope {
     dialect: Dialect,
     key: Vec<u8>,
 }
 
-impl Scope {
+impl DivisionScope {
     pub(crate) fn new(dialect: Dialect, namespace: &NamespaceId, division: Option<&str>) -> Self {
         Self { dialect, key: record::scope(namespace, division) }
     }

@@ -5,15 +5,15 @@ use perdure_persistence::{Operation, StoreResult};
 use perdure_visibility::{Field, Filter, Query};
 
 use super::{
-    Closes, Columns, Database, Dialect, Scope,
-    access::{self, Access, PROBE_ENTRIES_MAX},
+    CloseSnapshot, Columns, Dialect, DivisionScope, VisibilityDatabase,
+    access::{self, AccessPath, PROBE_ENTRIES_MAX},
     sql::Sql,
 };
 use crate::key;
 
 /// Which rows a read covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Part<'a> {
+pub(crate) enum ReadRange<'a> {
     /// All rows, in list order.
     All,
     /// All rows, in any order.
@@ -21,13 +21,13 @@ pub(crate) enum Part<'a> {
     /// Open runs.
     Open,
     /// Runs that closed after the listing began.
-    ClosedSince(&'a Closes),
+    ClosedSince(&'a CloseSnapshot),
     /// Runs that closed before the listing began, at this time or earlier.
-    ClosedBefore(&'a Closes, i64),
+    ClosedBefore(&'a CloseSnapshot, i64),
 }
 
-impl Part<'_> {
-    fn condition(self, passing: &mut Passing) {
+impl ReadRange<'_> {
+    fn condition(self, passing: &mut RowSelection) {
         match self {
             Self::All | Self::Counted => {}
             Self::Open => {
@@ -60,7 +60,7 @@ fn telling(demands: &[&Filter]) -> Option<&'static str> {
 
 /// The clauses that select a query's matching rows.
 #[derive(Clone, Debug)]
-pub(crate) struct Passing {
+pub(crate) struct RowSelection {
     dialect: Dialect,
     /// The `FROM` clause. It includes `visibility AS v`, with an index hint if the database takes one.
     from: Sql,
@@ -72,14 +72,14 @@ pub(crate) struct Passing {
     is_in_order: bool,
 }
 
-impl Passing {
+impl RowSelection {
     /// Selects the rows of one division through the chosen access path. `None` scans in list order.
     pub(crate) fn within(
         query: &Query,
         division: Option<&str>,
-        scope: &Scope,
-        part: Part<'_>,
-        access: Option<Access<'_>>,
+        scope: &DivisionScope,
+        part: ReadRange<'_>,
+        access: Option<AccessPath<'_>>,
     ) -> Self {
         let dialect = scope.dialect;
         let mut from = Sql::default();
@@ -87,18 +87,18 @@ impl Passing {
         served.push("v.scope = ").blob(&scope.key);
         let is_in_order = match &access {
             Some(access) => access.is_sorted,
-            None => !matches!(part, Part::ClosedSince(_)),
+            None => !matches!(part, ReadRange::ClosedSince(_)),
         };
         let settled = access.as_ref().filter(|access| access.is_exact).map(|access| access.demand);
         match access {
             None => {
-                let counted = dialect == Dialect::Mysql && part == Part::Counted;
+                let counted = dialect == Dialect::Mysql && part == ReadRange::Counted;
                 let telling = if counted { telling(&access::demands(query, division)) } else { None };
                 dialect.indexed_by(telling.unwrap_or(part.index()), from.push("visibility AS v"));
             }
             // PostgreSQL takes no index hints. It picks the index in list order itself, and reaches the others through
             // their entries.
-            Some(Access { index: Some((index, condition)), .. }) if dialect != Dialect::Postgres || is_in_order => {
+            Some(AccessPath { index: Some((index, condition)), .. }) if dialect != Dialect::Postgres || is_in_order => {
                 dialect.indexed_by(index, from.push("visibility AS v"));
                 served.push(" AND ").append(condition);
             }
@@ -119,7 +119,7 @@ impl Passing {
     }
 
     /// Selects the rows of all divisions of a namespace.
-    pub(crate) fn anywhere(dialect: Dialect, namespace: &NamespaceId, query: &Query, part: Part<'_>) -> Self {
+    pub(crate) fn anywhere(dialect: Dialect, namespace: &NamespaceId, query: &Query, part: ReadRange<'_>) -> Self {
         let first = key::queue_prefix(namespace);
         let (mut from, mut served, mut others) = (Sql::default(), Sql::default(), Sql::default());
         dialect.indexed_by(part.index(), from.push("visibility AS v"));
@@ -168,36 +168,36 @@ impl Passing {
 }
 
 /// Selects the matching rows of a part through the best access path.
-pub(crate) async fn passing<D: Database>(
+pub(crate) async fn passing<D: VisibilityDatabase>(
     database: &D,
     operation: Operation,
     namespace: &NamespaceId,
     query: &Query,
-    part: Part<'_>,
-) -> StoreResult<Passing> {
+    part: ReadRange<'_>,
+) -> StoreResult<RowSelection> {
     let Some(division) = query.division() else {
-        return Ok(Passing::anywhere(D::DIALECT, namespace, query, part));
+        return Ok(RowSelection::anywhere(D::DIALECT, namespace, query, part));
     };
-    let scope = Scope::new(D::DIALECT, namespace, division);
+    let scope = DivisionScope::new(D::DIALECT, namespace, division);
     // Few runs close while a client pages, so they are scanned.
     let access = match part {
-        Part::ClosedSince(_) => None,
-        Part::All | Part::Counted | Part::Open | Part::ClosedBefore(..) => {
+        ReadRange::ClosedSince(_) => None,
+        ReadRange::All | ReadRange::Counted | ReadRange::Open | ReadRange::ClosedBefore(..) => {
             choose(database, operation, query, division, &scope, part).await?
         }
     };
-    Ok(Passing::within(query, division, &scope, part, access))
+    Ok(RowSelection::within(query, division, &scope, part, access))
 }
 
 /// Chooses the access path. `None` means a scan in list order.
-pub(crate) async fn choose<'q, D: Database>(
+pub(crate) async fn choose<'q, D: VisibilityDatabase>(
     database: &D,
     operation: Operation,
     query: &'q Query,
     division: Option<&str>,
-    scope: &Scope,
-    part: Part<'_>,
-) -> StoreResult<Option<Access<'q>>> {
+    scope: &DivisionScope,
+    part: ReadRange<'_>,
+) -> StoreResult<Option<AccessPath<'q>>> {
     let accesses = access::accesses(query, division, scope);
     if accesses.is_empty() || accesses[0].is_best {
         return Ok(accesses.into_iter().next());
@@ -209,8 +209,8 @@ pub(crate) async fn choose<'q, D: Database>(
     let rows = database.read(operation, probes).await?;
     // A count reads every match, so even an unselective index beats a full scan, unless times bound the scan.
     let bounded = || access::demands(query, division).into_iter().any(access::bounds_list_time);
-    let any_will_do = part == Part::Counted && !bounded();
-    let mut least: Option<(i64, Access<'_>)> = None;
+    let any_will_do = part == ReadRange::Counted && !bounded();
+    let mut least: Option<(i64, AccessPath<'_>)> = None;
     for (column, access) in accesses.into_iter().enumerate() {
         let entries = rows.first().map_or(Ok(None), |row| row.int(column));
         let entries = entries.map_err(|error| D::unreadable(operation, error))?.unwrap_or(i64::MAX);

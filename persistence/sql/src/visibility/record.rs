@@ -11,7 +11,7 @@ use perdure_proto::api::enums::WorkflowExecutionStatus;
 use perdure_visibility::attributes::{self, Value};
 use prost::Message;
 
-use super::{Database, value};
+use super::{VisibilityDatabase, value};
 use crate::key;
 
 /// The columns that [`decode`] reads.
@@ -104,7 +104,7 @@ pub(crate) fn numbers(record: &VisibilityRecord) -> [(&'static str, Option<i64>)
 }
 
 /// Decodes a record of a known namespace.
-pub(super) fn decode<D: Database>(
+pub(super) fn decode<D: VisibilityDatabase>(
     operation: Operation,
     namespace: &NamespaceId,
     row: &D::Row,
@@ -113,7 +113,7 @@ pub(super) fn decode<D: Database>(
 }
 
 /// Decodes a record of any namespace. The scope column follows [`COLUMNS`].
-pub(super) fn decode_any<D: Database>(operation: Operation, row: &D::Row) -> StoreResult<VisibilityRecord> {
+pub(super) fn decode_any<D: VisibilityDatabase>(operation: Operation, row: &D::Row) -> StoreResult<VisibilityRecord> {
     let scope = row.blob(COLUMN_COUNT).map_err(|error| D::unreadable(operation, error))?;
     let namespace = scope.as_deref().and_then(key::namespace_of).ok_or_else(|| corrupt(operation))?;
     decode::<D>(operation, &namespace, row)

@@ -7,13 +7,13 @@ use perdure_persistence::{Operation, StoreResult};
 use perdure_visibility::Scalar;
 
 use super::{
-    Database,
+    VisibilityDatabase,
     record::{COLUMNS, decode_any},
     sql::{Bind, Sql},
 };
 
 /// Every row, in the order of run ids.
-pub(crate) async fn scan<D: Database>(
+pub(crate) async fn scan<D: VisibilityDatabase>(
     database: &D,
     after: Option<&ExecutionKey>,
     limit: i64,
@@ -31,7 +31,7 @@ pub(crate) async fn scan<D: Database>(
 }
 
 /// The rows of these runs, in their order.
-pub(crate) async fn load<D: Database>(
+pub(crate) async fn load<D: VisibilityDatabase>(
     database: &D,
     runs: &[ExecutionKey],
 ) -> StoreResult<Vec<Option<VisibilityRecord>>> {

@@ -42,11 +42,11 @@ fn compare(field: &Field, comparison: Comparison, value: &Scalar) -> Filter {
     use Comparison::{Equal, Greater, GreaterOrEqual, Less, LessOrEqual, NotEqual};
     let own = own(field, value);
     let (comparison, value) = match (comparison, &own) {
-        (_, Own::As(value)) => (comparison, Some(value.clone())),
-        (Less | LessOrEqual, Own::Amid { .. }) => (LessOrEqual, own.greatest()),
-        (Greater | GreaterOrEqual, Own::Amid { .. }) => (GreaterOrEqual, own.least()),
-        (Equal, Own::Amid { .. }) => return nothing(field, false),
-        (NotEqual, Own::Amid { .. }) => return nothing(field, true),
+        (_, NumberPosition::As(value)) => (comparison, Some(value.clone())),
+        (Less | LessOrEqual, NumberPosition::Amid { .. }) => (LessOrEqual, own.greatest()),
+        (Greater | GreaterOrEqual, NumberPosition::Amid { .. }) => (GreaterOrEqual, own.least()),
+        (Equal, NumberPosition::Amid { .. }) => return nothing(field, false),
+        (NotEqual, NumberPosition::Amid { .. }) => return nothing(field, true),
     };
     match value {
         Some(value) => Filter::Compare { field: field.clone(), comparison, value },
@@ -64,14 +64,14 @@ fn nothing(field: &Field, negated: bool) -> Filter {
 }
 
 /// A number's position among the values of a field's type.
-enum Own {
+enum NumberPosition {
     /// The number is exactly representable.
     As(Scalar),
     /// The number is not representable. These are its neighbours, if any.
     Amid { below: Option<Scalar>, above: Option<Scalar> },
 }
 
-impl Own {
+impl NumberPosition {
     fn exact(self) -> Option<Scalar> {
         match self {
             Self::As(value) => Some(value),
@@ -100,12 +100,12 @@ fn is_double(field: &Field) -> bool {
     field.kind() == Kind::Double
 }
 
-fn own(field: &Field, value: &Scalar) -> Own {
+fn own(field: &Field, value: &Scalar) -> NumberPosition {
     match value {
         Scalar::Int(int) if is_double(field) => {
             let near = *int as f64;
             match (near as i128).cmp(&i128::from(*int)) {
-                Ordering::Equal => Own::As(Scalar::Double(near)),
+                Ordering::Equal => NumberPosition::As(Scalar::Double(near)),
                 Ordering::Less => amid(Some(near), Some(near.next_up()), Scalar::Double),
                 Ordering::Greater => amid(Some(near.next_down()), Some(near), Scalar::Double),
             }
@@ -113,19 +113,19 @@ fn own(field: &Field, value: &Scalar) -> Own {
         Scalar::Double(double) if !is_double(field) => {
             let (below, above) = (double.floor() as i128, double.ceil() as i128);
             match i64::try_from(below) {
-                Ok(int) if below == above => Own::As(Scalar::Int(int)),
+                Ok(int) if below == above => NumberPosition::As(Scalar::Int(int)),
                 Ok(below) => amid(Some(below), i64::try_from(above).ok(), Scalar::Int),
                 // The number is out of range, so all values are below it or all are above it.
                 Err(_) if below > 0 => amid(Some(i64::MAX), None, Scalar::Int),
                 Err(_) => amid(None, Some(i64::MIN), Scalar::Int),
             }
         }
-        Scalar::Keyword(_) | Scalar::Int(_) | Scalar::Double(_) | Scalar::Bool(_) => Own::As(value.clone()),
+        Scalar::Keyword(_) | Scalar::Int(_) | Scalar::Double(_) | Scalar::Bool(_) => NumberPosition::As(value.clone()),
     }
 }
 
-fn amid<T>(below: Option<T>, above: Option<T>, scalar: fn(T) -> Scalar) -> Own {
-    Own::Amid { below: below.map(scalar), above: above.map(scalar) }
+fn amid<T>(below: Option<T>, above: Option<T>, scalar: fn(T) -> Scalar) -> NumberPosition {
+    NumberPosition::Amid { below: below.map(scalar), above: above.map(scalar) }
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use perdure_kernel::{NamespaceId, Timestamp, VisibilityRecord};
 use perdure_visibility::{GroupBy, Query, SortKey, evaluate};
 
-use super::{Enough, Part, RECORDS_AT_ONCE};
+use super::{Enough, RECORDS_AT_ONCE, ReadRange};
 use crate::{
     Operation, StoreResult,
     memory::{MemoryStore, lock},
@@ -50,7 +50,7 @@ impl MemoryStore {
         &self,
         namespace: &NamespaceId,
         query: &Query,
-        part: Part,
+        part: ReadRange,
         after: Option<&SortKey>,
         limit: usize,
     ) -> Vec<Arc<VisibilityRecord>> {
@@ -113,14 +113,15 @@ impl MemoryStore {
     ) -> Option<Page> {
         let mut open = Vec::new();
         if key.is_open() {
-            open = self.sorted(namespace, query, Part::Open, Some(key), limit);
+            open = self.sorted(namespace, query, ReadRange::Open, Some(key), limit);
             open = open_section(open, self.closed_since(namespace, query, snapshot.closes, key)?, limit);
         }
         let mut closed = Vec::new();
         if open.len() < limit {
             let first = start_of(snapshot.newest_close);
             let key = if key.is_open() { &first } else { key };
-            closed = self.sorted(namespace, query, Part::ClosedUpTo(snapshot.closes), Some(key), limit - open.len());
+            closed =
+                self.sorted(namespace, query, ReadRange::ClosedUpTo(snapshot.closes), Some(key), limit - open.len());
         }
         Some(Page::of_sections(owned(open), owned(closed), limit, snapshot))
     }
@@ -153,7 +154,7 @@ impl VisibilityStore for MemoryStore {
             Some(Position { snapshot: None, .. }) => None,
         };
         Ok(page.unwrap_or_else(|| {
-            let records = self.sorted(namespace, query, Part::All, after.map(|after| &after.key), limit);
+            let records = self.sorted(namespace, query, ReadRange::All, after.map(|after| &after.key), limit);
             Page::of(owned(records), limit, None)
         }))
     }
@@ -161,7 +162,7 @@ impl VisibilityStore for MemoryStore {
     async fn count_visibility(&self, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {
         self.check_open(Operation::CountVisibility)?;
         let mut count = 0;
-        self.each_record(namespace, query, Part::All, None, |_, _| {
+        self.each_record(namespace, query, ReadRange::All, None, |_, _| {
             count += 1;
             Enough::No
         });
@@ -176,7 +177,7 @@ impl VisibilityStore for MemoryStore {
     ) -> StoreResult<Vec<(String, u64)>> {
         self.check_open(Operation::CountVisibilityGroups)?;
         let mut groups: BTreeMap<(i32, String), u64> = BTreeMap::new();
-        self.each_record(namespace, query, Part::All, None, |_, record| {
+        self.each_record(namespace, query, ReadRange::All, None, |_, record| {
             let rank = match by {
                 GroupBy::ExecutionStatus => i32::from(record.status),
                 GroupBy::Keyword(_) => 0,

@@ -23,7 +23,7 @@ use crate::shard::{ExecutionOp, ShardCommit};
 const RECORDS_AT_ONCE: usize = 1024;
 
 /// A record's position within its namespace: division, then list order.
-type Place = (Option<String>, SortKey, Arc<str>);
+type RecordKey = (Option<String>, SortKey, Arc<str>);
 
 #[derive(Debug, Default)]
 pub(super) struct Visibility {
@@ -34,26 +34,26 @@ pub(super) struct Visibility {
 
 #[derive(Debug, Default)]
 struct Records {
-    sorted: BTreeMap<Place, Shown>,
-    places: BTreeMap<ExecutionKey, Place>,
+    sorted: BTreeMap<RecordKey, StoredRecord>,
+    places: BTreeMap<ExecutionKey, RecordKey>,
     /// Closed runs by the number of their close.
     closes: BTreeMap<u64, ExecutionKey>,
 }
 
 /// A record and, once it is closed, the number of its close.
 #[derive(Clone, Debug)]
-struct Shown {
+struct StoredRecord {
     record: Arc<VisibilityRecord>,
     close: Option<u64>,
 }
 
 impl Records {
-    fn get(&self, key: &ExecutionKey) -> Option<&Shown> {
+    fn get(&self, key: &ExecutionKey) -> Option<&StoredRecord> {
         self.sorted.get(self.places.get(key)?)
     }
 }
 
-fn place(record: &VisibilityRecord) -> Place {
+fn place(record: &VisibilityRecord) -> RecordKey {
     let division = record.search_attributes.indexed_fields.get(NAMESPACE_DIVISION).and_then(attributes::decode);
     let division = match division {
         Some((_, Value::Keyword(division))) => Some(division),
@@ -74,7 +74,7 @@ impl Visibility {
             records.closes.insert(self.closes, key.clone());
         }
         records.places.insert(key, place.clone());
-        records.sorted.insert(place, Shown { record, close });
+        records.sorted.insert(place, StoredRecord { record, close });
     }
 
     pub(super) fn remove(&mut self, key: &ExecutionKey) {
@@ -108,13 +108,13 @@ impl Visibility {
 }
 
 /// The position after every record of a division.
-fn last_of(division: Option<String>) -> Place {
+fn last_of(division: Option<String>) -> RecordKey {
     let end = Reverse(Timestamp::from_nanos(i64::MIN));
     (division, SortKey { close_time: end, start_time: end, run_id: "\u{10ffff}".repeat(64) }, Arc::from("\u{10ffff}"))
 }
 
 /// A position before every record of a division.
-fn before(division: Option<String>) -> Option<Place> {
+fn before(division: Option<String>) -> Option<RecordKey> {
     let start = Reverse(Timestamp::MAX);
     division.as_ref()?;
     Some((division, SortKey { close_time: start, start_time: start, run_id: String::new() }, Arc::from("")))
@@ -122,7 +122,7 @@ fn before(division: Option<String>) -> Option<Place> {
 
 /// Which records a read covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Part {
+enum ReadRange {
     All,
     /// Open runs.
     Open,
@@ -136,9 +136,9 @@ enum Enough {
     No,
 }
 
-impl Part {
+impl ReadRange {
     /// Whether a record is in this part. `None` if no later record of the division can be.
-    fn has(self, shown: &Shown) -> Option<bool> {
+    fn has(self, shown: &StoredRecord) -> Option<bool> {
         match self {
             Self::All => Some(true),
             Self::Open => shown.record.closed.is_none().then_some(true),
@@ -164,11 +164,11 @@ impl MemoryStore {
     }
 
     /// Up to [`RECORDS_AT_ONCE`] records of a namespace after a position.
-    fn some_records(&self, namespace: &NamespaceId, after: Option<&Place>) -> Vec<(Place, Shown)> {
+    fn some_records(&self, namespace: &NamespaceId, after: Option<&RecordKey>) -> Vec<(RecordKey, StoredRecord)> {
         let visibility = lock(&self.visibility);
         let Some(records) = visibility.namespaces.get(namespace) else { return Vec::new() };
         let start = after.map_or(Unbounded, Excluded);
-        let found = records.sorted.range::<Place, _>((start, Unbounded)).take(RECORDS_AT_ONCE);
+        let found = records.sorted.range::<RecordKey, _>((start, Unbounded)).take(RECORDS_AT_ONCE);
         found.map(|(place, shown)| (place.clone(), shown.clone())).collect()
     }
 
@@ -178,9 +178,9 @@ impl MemoryStore {
         &self,
         namespace: &NamespaceId,
         query: &Query,
-        part: Part,
+        part: ReadRange,
         after: Option<&SortKey>,
-        mut with: impl FnMut(Place, Arc<VisibilityRecord>) -> Enough,
+        mut with: impl FnMut(RecordKey, Arc<VisibilityRecord>) -> Enough,
     ) {
         let only = query.division().map(|division| division.map(str::to_owned));
         let start = |division: Option<String>| after.map(|after| (division, after.clone(), Arc::from("\u{10ffff}")));

@@ -18,7 +18,7 @@ use crate::shard::{
     listed::listed,
     memory::{
         archetype_run::ArchetypeRun,
-        executions::{Current, Executions},
+        executions::{CurrentRun, Executions},
     },
 };
 
@@ -63,7 +63,7 @@ impl Shard {
         let NewRun { run_id, transition: Transition { state, items, tasks, shown } } = new;
         let run_key = ExecutionKey { business: key.clone(), run_id: run_id.into() };
         let expected = executions.current.run_id();
-        executions.current = Current::Run(Arc::clone(&run_key.run_id));
+        executions.current = CurrentRun::Run(Arc::clone(&run_key.run_id));
         let pointer = CurrentRunWrite { expected, run_id: executions.current.run_id() };
         executions.archetype_runs.push(ArchetypeRun::new(run_key, state));
         let (index, staged) = (executions.archetype_runs.len() - 1, Staged::new(key, after));

@@ -23,7 +23,7 @@ use super::{
     Shard,
     calls::reads::LONG_POLL_TAIL,
     commit::AfterCommit,
-    dispatch::Place,
+    dispatch::CallContext,
     listed::listed,
     memory::{executions::Executions, job::ActAsk},
 };
@@ -32,8 +32,14 @@ pub(super) use self::waits::Waits;
 
 impl Shard {
     /// Runs an execution's state machine and applies the verdict. `until` is the wait deadline of a retried request.
-    pub(in crate::shard) fn act(&mut self, at: Place<'_>, ask: ActAsk, until: Option<Timestamp>, ctx: &Ctx<Self>) {
-        let Place { key, executions, found, .. } = at;
+    pub(in crate::shard) fn act(
+        &mut self,
+        at: CallContext<'_>,
+        ask: ActAsk,
+        until: Option<Timestamp>,
+        ctx: &Ctx<Self>,
+    ) {
+        let CallContext { key, executions, found, .. } = at;
         let Some(machine) = self.machine(key) else { return ask.refuse(unregistered(key)) };
         let namespace = Arc::clone(&ask.caller.namespace);
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };

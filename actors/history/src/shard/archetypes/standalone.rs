@@ -11,11 +11,11 @@ use perdure_rpc::{
 };
 use perdure_runtime::Ctx;
 
-use crate::shard::{Shard, calls::outcome_of, dispatch::Place, memory::job::ActAsk};
+use crate::shard::{Shard, calls::outcome_of, dispatch::CallContext, memory::job::ActAsk};
 
 impl Shard {
     /// Passes a call to the activity's state machine.
-    pub(in crate::shard) fn ask_activity(&mut self, at: Place<'_>, call: HistoryCall, ctx: &Ctx<Self>) {
+    pub(in crate::shard) fn ask_activity(&mut self, at: CallContext<'_>, call: HistoryCall, ctx: &Ctx<Self>) {
         let ask = match call {
             HistoryCall::StartActivityTask(ask) => as_act(ask, |start, caller| {
                 let sdk_name = caller.client_name.clone();

@@ -8,7 +8,7 @@ use perdure_rpc::history::Acted;
 
 use crate::shard::memory::{
     Memory,
-    archetype_run::{ArchetypeRun, Waiting},
+    archetype_run::{ArchetypeRun, WaitingRequest},
     executions::Executions,
     job::{ActAsk, Job, Selector},
 };
@@ -32,7 +32,7 @@ impl Waits {
     ) {
         self.next += 1;
         self.due.insert((until, self.next), key.clone());
-        run.waiting.push(Waiting { id: self.next, until, ask, otherwise });
+        run.waiting.push(WaitingRequest { id: self.next, until, ask, otherwise });
     }
 
     /// The earliest wait deadline.
@@ -45,7 +45,7 @@ impl Waits {
         let Executions { archetype_runs, waiting: jobs, .. } = executions;
         for run in archetype_runs {
             for waiting in run.waiting.drain(..) {
-                let Waiting { id, until, ask, otherwise: _ } = waiting;
+                let WaitingRequest { id, until, ask, otherwise: _ } = waiting;
                 self.due.remove(&(until, id));
                 jobs.push_back((Selector::Run(Arc::clone(&run.run_id)), Job::Again { ask, until }));
             }
@@ -56,7 +56,7 @@ impl Waits {
     pub(in crate::shard) fn take_all(&mut self, executions: &mut Executions) -> Vec<(Arc<str>, ActAsk)> {
         let mut asks = Vec::new();
         for run in &mut executions.archetype_runs {
-            for Waiting { id, until, ask, .. } in run.waiting.drain(..) {
+            for WaitingRequest { id, until, ask, .. } in run.waiting.drain(..) {
                 self.due.remove(&(until, id));
                 asks.push((Arc::clone(&run.run_id), ask));
             }
@@ -71,7 +71,7 @@ impl Waits {
             let Some(executions) = memory.get_mut(&key) else { continue };
             for run in &mut executions.archetype_runs {
                 let ended = run.waiting.iter().position(|waiting| waiting.id == id);
-                if let Some(Waiting { ask, otherwise, .. }) = ended.map(|index| run.waiting.swap_remove(index)) {
+                if let Some(WaitingRequest { ask, otherwise, .. }) = ended.map(|index| run.waiting.swap_remove(index)) {
                     ask.reply.send(Ok(Acted(otherwise)));
                 }
             }

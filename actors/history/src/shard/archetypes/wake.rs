@@ -6,15 +6,20 @@ use perdure_execution::{Env, archetype::Verdict};
 use perdure_kernel::{ServiceResult, Timestamp};
 use perdure_runtime::Ctx;
 
-use crate::shard::{Shard, commit::AfterCommit, dispatch::Place, timers::UNKNOWN_NAMESPACE_DELAY};
+use crate::shard::{Shard, commit::AfterCommit, dispatch::CallContext, timers::UNKNOWN_NAMESPACE_DELAY};
 
 /// Delay before a run is woken again if it was due but did nothing.
 const IDLE_WAKE_DELAY: Duration = Duration::from_secs(1);
 
 impl Shard {
     /// Lets the run's state machine process what is due.
-    pub(in crate::shard) fn wake_archetype_run(&mut self, at: Place<'_>, entry: (Timestamp, i64), ctx: &Ctx<Self>) {
-        let Place { key, executions, found, .. } = at;
+    pub(in crate::shard) fn wake_archetype_run(
+        &mut self,
+        at: CallContext<'_>,
+        entry: (Timestamp, i64),
+        ctx: &Ctx<Self>,
+    ) {
+        let CallContext { key, executions, found, .. } = at;
         let expected = found.filter(|index| executions.archetype_runs[*index].wake.1 == entry.1);
         let (Some(index), Some(machine)) = (expected, self.machine(key)) else {
             // The run was deleted, or this timer was superseded.

@@ -28,36 +28,36 @@ const ROWS_LOW: usize = 500;
 const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A timer's position: its fire time and id.
-type Entry = (Timestamp, i64);
+type TimerKey = (Timestamp, i64);
 
 /// Later than every entry.
-const END: Entry = (Timestamp::MAX, i64::MAX);
+const END: TimerKey = (Timestamp::MAX, i64::MAX);
 
 /// Timers in memory.
 pub(in crate::shard) struct TimerQueue {
-    entries: BTreeMap<Entry, Pending>,
+    entries: BTreeMap<TimerKey, PendingTimer>,
     /// All stored rows before this position are in memory.
-    horizon: Entry,
+    horizon: TimerKey,
     /// Stored rows that have fired and are being processed.
-    firing: BTreeSet<Entry>,
+    firing: BTreeSet<TimerKey>,
     /// Rows whose commit is not durable yet.
-    staged: BTreeSet<Entry>,
+    staged: BTreeSet<TimerKey>,
     finished: usize,
     reading: bool,
     /// The earliest time for the next page read. It is in the future after a store error.
     read_at: Timestamp,
 }
 
-struct Pending {
+struct PendingTimer {
     key: ExecutionKey,
     stored: bool,
     /// The original entry, if this one retries a timer that could not be processed.
-    again: Option<Entry>,
+    again: Option<TimerKey>,
     /// True if the run has a newer timer, so that this one wakes nothing.
     void: bool,
 }
 
-impl Pending {
+impl PendingTimer {
     fn stored(key: ExecutionKey) -> Self {
         Self { key, stored: true, again: None, void: false }
     }
@@ -96,14 +96,14 @@ impl TimerQueue {
         let execution = records::WakeTask::decode(row.task).ok().and_then(|task| task.execution);
         match execution {
             Some(execution) => {
-                self.entries.insert((row.fire_at, row.id), Pending::stored(execution_key(&execution)));
+                self.entries.insert((row.fire_at, row.id), PendingTimer::stored(execution_key(&execution)));
             }
             None => tracing::error!(id = row.id, "timer row is damaged"),
         }
     }
 
     /// Records a row that is being written. No range delete may cover it until it is known to be stored.
-    pub(in crate::shard) fn stage(&mut self, entry: Entry) {
+    pub(in crate::shard) fn stage(&mut self, entry: TimerKey) {
         self.staged.insert(entry);
     }
 
@@ -114,7 +114,7 @@ impl TimerQueue {
         if (fire_at, id) >= self.horizon && !self.reading {
             return;
         }
-        self.entries.insert((fire_at, id), Pending::stored(key));
+        self.entries.insert((fire_at, id), PendingTimer::stored(key));
         if self.entries.len() > ROWS_MAX && !self.reading {
             let latest = self.entries.iter().rev().find(|(_, pending)| pending.stored).map(|(entry, _)| *entry);
             if let Some(entry) = latest {
@@ -125,24 +125,24 @@ impl TimerQueue {
     }
 
     /// Adds a timer that is in memory only.
-    pub(in crate::shard) fn insert_volatile(&mut self, entry: Entry, key: ExecutionKey) {
-        self.entries.insert(entry, Pending { key, stored: false, again: None, void: false });
+    pub(in crate::shard) fn insert_volatile(&mut self, entry: TimerKey, key: ExecutionKey) {
+        self.entries.insert(entry, PendingTimer { key, stored: false, again: None, void: false });
     }
 
     /// Reschedules a timer that fired but could not be processed. Its row, if any, stays.
-    pub(in crate::shard) fn postpone(&mut self, entry: Entry, until: Timestamp, key: ExecutionKey) {
-        self.entries.insert((until, entry.1), Pending { key, stored: false, again: Some(entry), void: false });
+    pub(in crate::shard) fn postpone(&mut self, entry: TimerKey, until: Timestamp, key: ExecutionKey) {
+        self.entries.insert((until, entry.1), PendingTimer { key, stored: false, again: Some(entry), void: false });
     }
 
     /// Removes a timer.
-    pub(in crate::shard) fn remove(&mut self, entry: Entry) {
+    pub(in crate::shard) fn remove(&mut self, entry: TimerKey) {
         if self.entries.remove(&entry).is_some_and(|pending| pending.stored) {
             self.finished += 1;
         }
     }
 
     /// Marks a timer as superseded. When it is due it wakes nothing, and its row is deleted with the others.
-    pub(in crate::shard) fn make_void(&mut self, entry: Entry) {
+    pub(in crate::shard) fn make_void(&mut self, entry: TimerKey) {
         if let Some(pending) = self.entries.get_mut(&entry) {
             pending.void = true;
         }
@@ -150,7 +150,7 @@ impl TimerQueue {
 
     /// Whether the row that a run refers to as its next wake-up exists and is in the future. A row that was due by a
     /// previous owner's clock may have fired without effect and been deleted, even if this owner's clock is behind.
-    pub(in crate::shard) fn will_wake(&self, entry: Entry, now: Timestamp) -> bool {
+    pub(in crate::shard) fn will_wake(&self, entry: TimerKey, now: Timestamp) -> bool {
         entry.0 > now && (entry >= self.horizon || self.entries.contains_key(&entry) || self.staged.contains(&entry))
     }
 
@@ -187,7 +187,7 @@ impl TimerQueue {
     }
 
     /// Pops a due timer, with the run that it wakes.
-    pub(in crate::shard) fn pop_due(&mut self, now: Timestamp) -> Option<(Entry, ExecutionKey)> {
+    pub(in crate::shard) fn pop_due(&mut self, now: Timestamp) -> Option<(TimerKey, ExecutionKey)> {
         let (entry, pending) = loop {
             if self.first_due().is_none_or(|at| at > now) {
                 return None;
@@ -206,7 +206,7 @@ impl TimerQueue {
     }
 
     /// Marks a fired timer as processed, so that its row can be deleted.
-    pub(in crate::shard) fn finish(&mut self, entry: Entry) {
+    pub(in crate::shard) fn finish(&mut self, entry: TimerKey) {
         if self.firing.remove(&entry) {
             self.finished += 1;
         }
@@ -217,7 +217,7 @@ impl TimerQueue {
     }
 
     /// Starts a page read if one is due. Returns the entry to read after.
-    pub(in crate::shard) fn begin_page(&mut self, now: Timestamp) -> Option<Entry> {
+    pub(in crate::shard) fn begin_page(&mut self, now: Timestamp) -> Option<TimerKey> {
         if !self.wants_page() || self.read_at > now {
             return None;
         }

@@ -32,7 +32,7 @@ const RETRY_JITTER: f64 = 0.2;
 pub(in crate::shard) struct VisibilityQueue {
     pub(in crate::shard) writer: Option<Arc<dyn VisibilityWriter>>,
     /// Tasks in memory whose commits are durable.
-    held: HashMap<i64, Held>,
+    held: HashMap<i64, QueuedChange>,
     /// The capacity. Further tasks are spilled: they stay only in the store and are reloaded when there is space.
     held_max: usize,
     /// Tasks that wait to be processed, in order.
@@ -58,7 +58,7 @@ pub(in crate::shard) struct VisibilityQueue {
     pub(in crate::shard) stopping: StopSignal,
 }
 
-struct Held {
+struct QueuedChange {
     key: ExecutionKey,
     /// When the task's commit became durable, or when this shard owner loaded the task.
     since: Timestamp,
@@ -66,7 +66,7 @@ struct Held {
 
 /// The result of enqueuing a due task.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::shard) enum Due {
+pub(in crate::shard) enum Enqueued {
     /// The task was queued.
     Held,
     /// The task is unnecessary: an earlier task of its run is waiting, or there is no separate store.
@@ -126,20 +126,20 @@ impl VisibilityQueue {
     }
 
     /// Enqueues a task whose commit is durable, or a task that is being retried.
-    pub(in crate::shard) fn due(&mut self, id: i64, key: ExecutionKey, now: Timestamp) -> Due {
+    pub(in crate::shard) fn due(&mut self, id: i64, key: ExecutionKey, now: Timestamp) -> Enqueued {
         if !self.wants_task(&key) {
             self.held.remove(&id);
-            return Due::Needless;
+            return Enqueued::Needless;
         }
         // A page read in flight may miss this task.
         if !self.held.contains_key(&id) && !self.reading && (self.left.is_some() || !self.has_capacity()) {
             self.left = Some(self.left.map_or(id, |left| left.min(id)));
-            return Due::Left;
+            return Enqueued::Left;
         }
-        self.held.entry(id).or_insert_with(|| Held { key: key.clone(), since: now });
+        self.held.entry(id).or_insert_with(|| QueuedChange { key: key.clone(), since: now });
         self.waiting.push_back(id);
         self.expected.insert(key);
-        Due::Held
+        Enqueued::Held
     }
 
     pub(in crate::shard) fn has_capacity(&self) -> bool {
@@ -309,13 +309,13 @@ mod tests {
     fn a_waiting_task_covers_later_changes_to_its_run() {
         let mut queue = queue(10);
         assert!(queue.wants_task(&key("a")));
-        assert_eq!(queue.due(1, key("a"), NOW), Due::Held);
+        assert_eq!(queue.due(1, key("a"), NOW), Enqueued::Held);
         assert!(!queue.wants_task(&key("a")) && queue.wants_task(&key("b")));
-        assert_eq!(queue.due(2, key("a"), NOW), Due::Needless);
+        assert_eq!(queue.due(2, key("a"), NOW), Enqueued::Needless);
         // Once the record was requested, a later change needs a new task.
         assert_eq!(turn(&mut queue, NOW), Some(vec![1]));
         assert!(queue.wants_task(&key("a")));
-        assert_eq!(queue.due(3, key("a"), NOW), Due::Held);
+        assert_eq!(queue.due(3, key("a"), NOW), Enqueued::Held);
         // The later task of the run covers the write that failed.
         assert_eq!(queue.failed(NOW, &mut SplitMix::new(1)), [1]);
         assert_eq!(turn(&mut queue, NOW + RETRY_MAX), Some(vec![3]));
@@ -359,7 +359,7 @@ mod tests {
     fn a_rejected_record_is_isolated() {
         const ROWS: i64 = 1000;
         let mut queue = queue(2000);
-        (0..ROWS).for_each(|id| assert_eq!(queue.due(id, key(&id.to_string()), NOW), Due::Held));
+        (0..ROWS).for_each(|id| assert_eq!(queue.due(id, key(&id.to_string()), NOW), Enqueued::Held));
         let (mut now, mut writes) = (NOW, 0);
         while queue.len() > 1 {
             let Some(ids) = turn(&mut queue, now) else { panic!("the queue makes no progress") };
@@ -380,19 +380,19 @@ mod tests {
     fn tasks_beyond_the_capacity_are_spilled_until_there_is_space() {
         let mut queue = queue(2);
         let due = |queue: &mut VisibilityQueue, id: i64| queue.due(id, key(&id.to_string()), NOW);
-        let outcomes: Vec<Due> = (1..=4).map(|id| due(&mut queue, id)).collect();
-        assert_eq!(outcomes, [Due::Held, Due::Held, Due::Left, Due::Left]);
+        let outcomes: Vec<Enqueued> = (1..=4).map(|id| due(&mut queue, id)).collect();
+        assert_eq!(outcomes, [Enqueued::Held, Enqueued::Held, Enqueued::Left, Enqueued::Left]);
         assert_eq!((queue.left(), queue.begin_reading()), (Some(3), None));
         turn(&mut queue, NOW);
         queue.written();
         // Free space is not enough: spilled tasks come first.
-        assert_eq!(due(&mut queue, 5), Due::Left);
+        assert_eq!(due(&mut queue, 5), Enqueued::Left);
         assert_eq!((queue.begin_reading(), queue.begin_reading()), (Some(3), None));
         // A page read in flight may miss this task.
-        assert_eq!(due(&mut queue, 6), Due::Held);
-        assert_eq!(due(&mut queue, 3), Due::Held);
+        assert_eq!(due(&mut queue, 6), Enqueued::Held);
+        assert_eq!(due(&mut queue, 3), Enqueued::Held);
         queue.end_reading(Some(4));
-        assert_eq!(due(&mut queue, 7), Due::Left);
+        assert_eq!(due(&mut queue, 7), Enqueued::Left);
         assert_eq!(queue.left(), Some(4));
         // A retried task is not spilled.
         turn(&mut queue, NOW);
@@ -400,6 +400,6 @@ mod tests {
         assert!(queue.can_go_on(NOW + RETRY_MAX));
         let (id, _) = queue.ask_next().unwrap();
         queue.no_answer(id);
-        assert_eq!(due(&mut queue, id), Due::Held);
+        assert_eq!(due(&mut queue, id), Enqueued::Held);
     }
 }

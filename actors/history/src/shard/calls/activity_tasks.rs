@@ -19,19 +19,19 @@ use super::poll_response::activity_answer;
 use crate::shard::{
     Shard,
     commit::AfterCommit,
-    dispatch::{Place, Target},
+    dispatch::{CallContext, RunContext},
 };
 
 impl Shard {
     /// Starts an activity task for a poller.
     pub(super) fn start_activity(
         &mut self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         ask: Ask<Box<ActivityTaskStart>, Box<ws::PollActivityTaskQueueResponse>>,
         ctx: &Ctx<Self>,
     ) {
         let Some((target, Ask { caller, request, reply, .. })) = at.run_for(ask) else { return };
-        let Target { key, executions, index, .. } = target;
+        let RunContext { key, executions, index, .. } = target;
         // The poll may have waited a long time, and the namespace's rules may have changed.
         let namespace = self.parts.namespaces.by_id(&key.namespace_id).unwrap_or(caller.namespace);
         let ActivityTaskStart { task, request_id, poll, .. } = *request;
@@ -49,8 +49,10 @@ impl Shard {
             return reply.send(answer.map(Box::new).ok_or_else(ended));
         };
         let answer = match outcome {
-            start_activity::Answer::Started => activity_answer(&transition.state, task.scheduled_event_id, &namespace),
-            start_activity::Answer::Paused => None,
+            start_activity::StartResult::Started => {
+                activity_answer(&transition.state, task.scheduled_event_id, &namespace)
+            }
+            start_activity::StartResult::Paused => None,
         };
         let after: AfterCommit = Box::new(move |_, result, _| {
             reply.send(result.and_then(|()| answer.map(Box::new).ok_or_else(ended)));
@@ -73,21 +75,22 @@ pub(super) fn decide_outcome(
 /// Converts a request to the state machine's outcome and reporter.
 pub(in crate::shard) fn outcome_of(
     request: ActivityOutcome,
-) -> (activity_outcome::Outcome, activity_outcome::Reporter) {
+) -> (activity_outcome::AttemptOutcome, activity_outcome::Reporter) {
     let reporter = |identity, worker_version| activity_outcome::Reporter { identity, worker_version };
     match request {
-        ActivityOutcome::Completed(done) => {
-            (activity_outcome::Outcome::Completed { result: done.result }, reporter(done.identity, done.worker_version))
-        }
+        ActivityOutcome::Completed(done) => (
+            activity_outcome::AttemptOutcome::Completed { result: done.result },
+            reporter(done.identity, done.worker_version),
+        ),
         ActivityOutcome::Failed(failed) => (
-            activity_outcome::Outcome::Failed {
+            activity_outcome::AttemptOutcome::Failed {
                 failure: failed.failure.map(Box::new),
                 last_heartbeat_details: failed.last_heartbeat_details,
             },
             reporter(failed.identity, failed.worker_version),
         ),
         ActivityOutcome::Canceled(canceled) => (
-            activity_outcome::Outcome::Canceled { details: canceled.details },
+            activity_outcome::AttemptOutcome::Canceled { details: canceled.details },
             reporter(canceled.identity, canceled.worker_version),
         ),
     }

@@ -19,7 +19,7 @@ use super::links;
 use crate::shard::{
     Shard,
     commit::AfterCommit,
-    dispatch::{Place, Target},
+    dispatch::{CallContext, RunContext},
     handover::SavedRequest,
 };
 
@@ -36,7 +36,7 @@ impl Shard {
     /// Runs the state machine on a request whose response is empty.
     pub(super) fn order<Q, R>(
         &mut self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         ask: Ask<Q, R>,
         decide: impl FnOnce(&WorkflowState, Q, &mut Env<'_>) -> ServiceResult<Decision<()>>,
         ctx: &Ctx<Self>,
@@ -51,7 +51,7 @@ impl Shard {
     /// Runs the state machine on a request and responds with its result.
     pub(super) fn change<Q, R>(
         &mut self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         ask: Ask<Q, R>,
         decide: impl FnOnce(&WorkflowState, Q, &mut Env<'_>) -> ServiceResult<Decision<R>>,
         ctx: &Ctx<Self>,
@@ -66,7 +66,7 @@ impl Shard {
     /// Adds a signal. The response links to the signal's event.
     pub(super) fn signal(
         &mut self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         ask: Ask<Box<ws::SignalWorkflowExecutionRequest>, ws::SignalWorkflowExecutionResponse>,
         ctx: &Ctx<Self>,
     ) {
@@ -86,7 +86,7 @@ impl Shard {
     /// Runs the state machine on a request and applies the decision.
     fn change_with<Q, R, A>(
         &mut self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         ask: Ask<Q, R>,
         decide: impl FnOnce(&WorkflowState, Q, &mut Env<'_>) -> ServiceResult<Decision<A>>,
         answer: impl FnOnce(A) -> R + 'static,
@@ -110,7 +110,7 @@ impl Shard {
     /// the run is terminated instead.
     pub(super) fn conclude<Q, R, A>(
         &mut self,
-        target: Target<'_>,
+        target: RunContext<'_>,
         decision: ServiceResult<Decision<A>>,
         decided: Decided<Q, R>,
         answer: impl FnOnce(A) -> R + 'static,
@@ -132,7 +132,7 @@ impl Shard {
             let refused = ServiceError::invalid_argument(reason);
             return self.force_end(target, reason, refused, &namespace, reply, ctx);
         }
-        let Target { key, executions, index, .. } = target;
+        let RunContext { key, executions, index, .. } = target;
         match decision.transition {
             None => self.respond_after_lease_check(reply, answer(decision.answer)),
             Some(transition) if transition.durability == Durability::InMemory => {
@@ -157,14 +157,14 @@ impl Shard {
     /// Terminates a run that would exceed its limits. The caller gets the error `refused`.
     pub(super) fn force_end<R: Send + 'static>(
         &mut self,
-        target: Target<'_>,
+        target: RunContext<'_>,
         reason: &'static str,
         refused: ServiceError,
         namespace: &Namespace,
         reply: Reply<ServiceResult<R>>,
         ctx: &Ctx<Self>,
     ) {
-        let Target { key, executions, index, .. } = target;
+        let RunContext { key, executions, index, .. } = target;
         let mut env = Env { now: ctx.time_of_day(), namespace, random: &mut self.random };
         let transition = terminate::by_server(&executions.runs[index].state, reason, &mut env);
         let after: AfterCommit = Box::new(move |_, result, _| reply.send(result.and(Err(refused))));

@@ -14,12 +14,12 @@ use super::change::Decided;
 use crate::shard::{
     Shard,
     commit::AfterCommit,
-    dispatch::{Place, Target},
+    dispatch::{CallContext, RunContext},
 };
 
 impl Shard {
     /// Deletes a run. A workflow is deleted as if its retention had expired; an open one is terminated first.
-    pub(in crate::shard) fn remove_run(&mut self, at: Place<'_>, ask: Ask<RemoveRun, bool>, ctx: &Ctx<Self>) {
+    pub(in crate::shard) fn remove_run(&mut self, at: CallContext<'_>, ask: Ask<RemoveRun, bool>, ctx: &Ctx<Self>) {
         let Some(target) = at.run() else { return ask.reply.send(Ok(false)) };
         if target.key.archetype != Archetype::WORKFLOW {
             let after: AfterCommit = Box::new(move |_, result, _| ask.reply.send(result.map(|()| true)));
@@ -34,8 +34,8 @@ impl Shard {
     }
 
     /// Rewrites a run's visibility record, its timer and its undelivered tasks. Of two copies of a task only one can start.
-    pub(in crate::shard) fn repair_run(&mut self, at: Place<'_>, ask: Ask<RepairRun, ()>) {
-        let Some((Target { key, executions, index, .. }, ask)) = at.run_for(ask) else { return };
+    pub(in crate::shard) fn repair_run(&mut self, at: CallContext<'_>, ask: Ask<RepairRun, ()>) {
+        let Some((RunContext { key, executions, index, .. }, ask)) = at.run_for(ask) else { return };
         let after: AfterCommit = Box::new(move |_, result: ServiceResult<()>, _| ask.reply.send(result));
         if key.archetype != Archetype::WORKFLOW {
             return self.repair_archetype_run(key, executions, index, after);

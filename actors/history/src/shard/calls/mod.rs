@@ -26,11 +26,11 @@ use perdure_rpc::{HistoryCall, TaskType};
 use perdure_runtime::Ctx;
 
 pub(super) use self::activity_tasks::outcome_of;
-use super::{Shard, dispatch::Place};
+use super::{Shard, dispatch::CallContext};
 
 impl Shard {
     /// Dispatches a call to its handler.
-    pub(super) fn handle_call(&mut self, at: Place<'_>, call: HistoryCall, ctx: &mut Ctx<Self>) {
+    pub(super) fn handle_call(&mut self, at: CallContext<'_>, call: HistoryCall, ctx: &mut Ctx<Self>) {
         use HistoryCall as C;
         match call {
             // From the server itself.

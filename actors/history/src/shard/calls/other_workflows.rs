@@ -23,7 +23,7 @@ use perdure_runtime::Ctx;
 
 use crate::shard::{
     Shard,
-    dispatch::Place,
+    dispatch::CallContext,
     memory::job::{Job, Selector},
 };
 
@@ -31,11 +31,11 @@ impl Shard {
     /// Starts a child, idempotently per request. The child's first workflow task waits for the parent.
     pub(in crate::shard) fn start_child_run(
         &mut self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         ask: Ask<Box<ChildStart>, String>,
         ctx: &Ctx<Self>,
     ) {
-        let Place { key, executions, found, .. } = at;
+        let CallContext { key, executions, found, .. } = at;
         let Ask { caller, request, reply, permit } = ask;
         let namespace = Arc::clone(&caller.namespace);
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
@@ -86,7 +86,7 @@ impl Shard {
     }
 
     /// Records that a child has closed with no successor run. If the parent was reset, the new run gets the call.
-    pub(super) fn child_closed(&mut self, at: Place<'_>, ask: Ask<Box<ChildClosed>, ()>, ctx: &Ctx<Self>) {
+    pub(super) fn child_closed(&mut self, at: CallContext<'_>, ask: Ask<Box<ChildClosed>, ()>, ctx: &Ctx<Self>) {
         match at.found.and_then(|index| successor_by_reset(&at.executions.runs[index].state)) {
             Some(run_id) => {
                 let job = Job::Call(HistoryCall::ChildClosed(ask));

@@ -27,7 +27,7 @@ pub(in crate::shard) struct TaskAnswer {
 
 /// How much of the history a worker needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::shard) enum Needs {
+pub(in crate::shard) enum HistoryScope {
     /// The full history.
     Everything,
     /// The events since the worker's last task. It has the rest in its cache.
@@ -39,7 +39,7 @@ impl TaskAnswer {
     /// same task.
     pub(in crate::shard) fn of_task(
         run: &Run,
-        needs: Needs,
+        needs: HistoryScope,
         messages: Vec<Message>,
         page_max: usize,
         namespace_id: &str,
@@ -70,7 +70,7 @@ impl TaskAnswer {
             messages,
             ..about_run(state)
         };
-        let first = if needs == Needs::ClockReport { previous + 1 } else { 1 };
+        let first = if needs == HistoryScope::ClockReport { previous + 1 } else { 1 };
         let (events, tail) = first_page(run, first, page_max, &mut response);
         for query in &run.queries {
             let asked = query.ask.request.query.clone().unwrap_or_default();
@@ -81,11 +81,11 @@ impl TaskAnswer {
 
     /// Builds the poll response for a direct query. It has no started event id: workers wait for all events up to that
     /// id, and a worker that has the run cached gets no events.
-    pub(in crate::shard) fn of_query(run: &Run, needs: Needs, page_max: usize) -> Self {
+    pub(in crate::shard) fn of_query(run: &Run, needs: HistoryScope, page_max: usize) -> Self {
         let previous = run.state.record.last_completed_started_event_id;
         let mut response =
             PollWorkflowTaskQueueResponse { previous_started_event_id: previous, attempt: 1, ..about_run(&run.state) };
-        let first = if needs == Needs::ClockReport { run.durable_end() } else { 1 };
+        let first = if needs == HistoryScope::ClockReport { run.durable_end() } else { 1 };
         let (events, tail) = first_page(run, first, page_max, &mut response);
         Self { response: Box::new(response), events, tail }
     }

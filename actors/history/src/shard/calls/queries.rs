@@ -17,7 +17,7 @@ use perdure_runtime::{Ctx, Gone};
 
 use crate::shard::{
     Shard,
-    dispatch::Place,
+    dispatch::CallContext,
     memory::{
         job::{Job, Selector},
         run::{BufferedQuery, QueryAsk, Run},
@@ -26,7 +26,7 @@ use crate::shard::{
 };
 
 impl Shard {
-    pub(in crate::shard) fn query(&mut self, at: Place<'_>, ask: QueryAsk, ctx: &Ctx<Self>) {
+    pub(in crate::shard) fn query(&mut self, at: CallContext<'_>, ask: QueryAsk, ctx: &Ctx<Self>) {
         let Some((target, ask)) = at.run_for(ask) else { return };
         let (run, asked) = (&mut target.executions.runs[target.index], target.asked.clone());
         run.queries.retain(|query| !query.ask.reply.is_closed());
@@ -131,9 +131,9 @@ impl Shard {
 }
 
 /// Queries that were sent with a workflow task, and the worker's results.
-pub(super) struct Answered(Vec<(BufferedQuery, WorkflowQueryResult)>);
+pub(super) struct QueryResults(Vec<(BufferedQuery, WorkflowQueryResult)>);
 
-impl Answered {
+impl QueryResults {
     /// Removes the answered queries from the run, so that its next task does not carry them.
     pub(super) fn take_from(run: &mut Run, mut results: BTreeMap<String, WorkflowQueryResult>) -> Self {
         let mut answered = Vec::new();

@@ -15,10 +15,10 @@ use perdure_rpc::{Ask, Caller, history::WithToken};
 use perdure_runtime::Ctx;
 use prost::Message;
 
-use super::watch::Watching;
+use super::watch::PollCondition;
 use crate::shard::{
     Shard,
-    dispatch::{Place, Target},
+    dispatch::{CallContext, RunContext},
     events::read_stored,
     load::unreadable_history,
     memory::run::Run,
@@ -41,7 +41,7 @@ pub(in crate::shard) type ReverseAsk = Ask<
 const CLIENTS_WITHOUT_TAIL: [&str; 2] = ["temporal-cli", "temporal-ui"];
 
 /// The events to read for one response.
-struct Page {
+struct PageRead {
     first: i64,
     end: i64,
     token: Option<tokens::HistoryPage>,
@@ -52,7 +52,7 @@ impl Shard {
     /// Describes a run.
     pub(super) fn describe_workflow(
         &self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         ask: Ask<ws::DescribeWorkflowExecutionRequest, ws::DescribeWorkflowExecutionResponse>,
         ctx: &Ctx<Self>,
     ) {
@@ -66,19 +66,19 @@ impl Shard {
         ask.reply.send(Ok(description));
     }
 
-    pub(in crate::shard) fn read_history(&mut self, at: Place<'_>, ask: HistoryAsk, ctx: &mut Ctx<Self>) {
-        let Some((Target { key, executions, index, .. }, ask)) = at.run_for(ask) else { return };
+    pub(in crate::shard) fn read_history(&mut self, at: CallContext<'_>, ask: HistoryAsk, ctx: &mut Ctx<Self>) {
+        let Some((RunContext { key, executions, index, .. }, ask)) = at.run_for(ask) else { return };
         let run = &executions.runs[index];
         if must_wait(run, &ask) {
             let now = ctx.now();
             let until = end_of_wait(&ask.caller, now);
-            return self.watchers.add(key, executions, index, until, Watching::History(ask));
+            return self.watchers.add(key, executions, index, until, PollCondition::History(ask));
         }
         let page = page_of(run, &ask);
         self.answer_page(run, page, ask, ctx);
     }
 
-    fn answer_page(&self, run: &Run, page: Page, ask: HistoryAsk, ctx: &mut Ctx<Self>) {
+    fn answer_page(&self, run: &Run, page: PageRead, ask: HistoryAsk, ctx: &mut Ctx<Self>) {
         let range = run.events(page.first, page.end);
         if let Some(events) = range.ready() {
             return ask.reply.send(Ok(response(events, page.tail, page.token)));
@@ -95,7 +95,7 @@ impl Shard {
         );
     }
 
-    pub(in crate::shard) fn read_history_reverse(&self, at: Place<'_>, ask: ReverseAsk, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn read_history_reverse(&self, at: CallContext<'_>, ask: ReverseAsk, ctx: &mut Ctx<Self>) {
         let Some((target, ask)) = at.run_for(ask) else { return };
         let run = &target.executions.runs[target.index];
         let token = ask.request.token.clone();
@@ -181,7 +181,7 @@ fn first_event(ask: &HistoryAsk) -> i64 {
 }
 
 /// Selects the events to read.
-fn page_of(run: &Run, ask: &HistoryAsk) -> Page {
+fn page_of(run: &Run, ask: &HistoryAsk) -> PageRead {
     let request = &ask.request.request;
     let end = run.durable_end();
     let open = run.state.is_open();
@@ -189,7 +189,7 @@ fn page_of(run: &Run, ask: &HistoryAsk) -> Page {
         // A caller that wants only the close event gets it, or a token to poll with.
         let token = (open && request.wait_new_event).then(|| token_at(run, first_event(ask), true));
         let first = if open { end } else { end - 1 };
-        return Page { first, end, token, tail: Vec::new() };
+        return PageRead { first, end, token, tail: Vec::new() };
     }
     let first = first_event(ask);
     // A worker that lost its cache reads up to the start of its task, stored or not, because it would treat a shorter
@@ -209,7 +209,7 @@ fn page_of(run: &Run, ask: &HistoryAsk) -> Page {
     let wants_tail =
         last && open && !request.wait_new_event && !CLIENTS_WITHOUT_TAIL.contains(&&*ask.caller.client_name);
     let tail = if wants_tail { run.state.transient_tail() } else { Vec::new() };
-    Page { first, end: page_end, token, tail }
+    PageRead { first, end: page_end, token, tail }
 }
 
 fn token_at(run: &Run, next_event_id: i64, open: bool) -> tokens::HistoryPage {

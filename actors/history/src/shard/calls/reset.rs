@@ -21,11 +21,11 @@ use prost::Message;
 
 use crate::shard::{
     Shard,
-    dispatch::{Place, Target},
+    dispatch::{CallContext, RunContext},
     events::{EventRange, read_stored},
     load::unreadable,
     memory::{
-        executions::{Current, Executions},
+        executions::{CurrentRun, Executions},
         job::{Job, ResetAsk, ResetStage, Selector},
     },
     message::{ResetRead, ShardMsg},
@@ -39,7 +39,7 @@ const CHAIN_MAX: usize = 10_000;
 
 impl Shard {
     /// Starts a reset.
-    pub(super) fn begin_reset(&mut self, at: Place<'_>, ask: ResetAsk, ctx: &mut Ctx<Self>) {
+    pub(super) fn begin_reset(&mut self, at: CallContext<'_>, ask: ResetAsk, ctx: &mut Ctx<Self>) {
         if let Some((target, ask)) = at.run_for(ask) {
             self.reset(target, ask, None, ctx);
         }
@@ -48,12 +48,12 @@ impl Shard {
     /// Continues a reset from `stage`.
     pub(in crate::shard) fn reset(
         &mut self,
-        target: Target<'_>,
+        target: RunContext<'_>,
         ask: ResetAsk,
         stage: Option<ResetStage>,
         ctx: &mut Ctx<Self>,
     ) {
-        let Target { key, executions, index, .. } = target;
+        let RunContext { key, executions, index, .. } = target;
         let base = &executions.runs[index];
         let looked = match stage {
             Some(ResetStage::Read(fork)) => return self.finish_reset(key, executions, index, ask, *fork, ctx),
@@ -63,7 +63,7 @@ impl Shard {
         if let Err(error) = reset::check(&base.state, &ask.request) {
             return ask.refuse(error);
         }
-        if executions.current != Current::Absent && executions.current_position().is_none() && !looked {
+        if executions.current != CurrentRun::Absent && executions.current_position().is_none() && !looked {
             let selector = Selector::Run(Arc::clone(&base.run_id));
             executions.waiting.push_front((selector, Job::Reset { ask, stage: ResetStage::CurrentLookedFor }));
             return self.load(key, executions, Selector::Current, ctx);
@@ -74,7 +74,7 @@ impl Shard {
             return self.respond_after_lease_check(ask.reply, ws::ResetWorkflowExecutionResponse { run_id });
         }
         let point = ask.request.workflow_task_finish_event_id;
-        let reading = Reading {
+        let reading = ResetReads {
             store: self.parts.store.clone(),
             shard: self.parts.id,
             base: base.state.key.clone(),
@@ -147,7 +147,7 @@ impl Shard {
 }
 
 /// The reads that a reset needs.
-struct Reading {
+struct ResetReads {
     store: SharedStore,
     shard: ShardId,
     base: ExecutionKey,
@@ -163,7 +163,7 @@ struct Reading {
     nothing_later: bool,
 }
 
-impl Reading {
+impl ResetReads {
     async fn fork(self) -> Result<Fork, StoreError> {
         let Self { store, shard, base, events, later, later_in_memory, next, current, nothing_later } = self;
         let events = events.read(&store, shard, &base).await?.into_iter().map(Arc::new).collect();

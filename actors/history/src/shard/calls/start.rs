@@ -26,12 +26,12 @@ use perdure_runtime::Ctx;
 use super::{
     change::Decided,
     links,
-    poll_response::{Needs, TaskAnswer},
+    poll_response::{HistoryScope, TaskAnswer},
 };
 use crate::shard::{
     Shard,
     commit::AfterCommit,
-    dispatch::{Place, Target},
+    dispatch::{CallContext, RunContext},
     memory::{executions::Executions, run::Run},
 };
 
@@ -40,8 +40,8 @@ type SignalWithStartAsk =
     Ask<Box<ws::SignalWithStartWorkflowExecutionRequest>, ws::SignalWithStartWorkflowExecutionResponse>;
 
 impl Shard {
-    pub(in crate::shard) fn start_workflow(&mut self, at: Place<'_>, ask: StartAsk, ctx: &mut Ctx<Self>) {
-        let Place { key, executions, found, asked } = at;
+    pub(in crate::shard) fn start_workflow(&mut self, at: CallContext<'_>, ask: StartAsk, ctx: &mut Ctx<Self>) {
+        let CallContext { key, executions, found, asked } = at;
         let Ask { caller, request, reply, permit } = ask;
         let namespace = Arc::clone(&caller.namespace);
         let current = found.map(|index| &executions.runs[index].state);
@@ -97,7 +97,7 @@ impl Shard {
                 let answer = if options.attach_request_id { attached() } else { existing(false) };
                 let attachment = attachment(*request, options);
                 let decision = attach::decide(&executions.runs[index].state, attachment, &mut env);
-                let target = Target { key, executions, index, asked };
+                let target = RunContext { key, executions, index, asked };
                 let decided = Decided { namespace: Arc::clone(&namespace), saved_request, reply, permit };
                 return self.conclude(target, decision, decided, move |()| answer, ctx);
             }
@@ -153,8 +153,13 @@ impl Shard {
         }
     }
 
-    pub(in crate::shard) fn signal_with_start(&mut self, at: Place<'_>, ask: SignalWithStartAsk, ctx: &Ctx<Self>) {
-        let Place { key, executions, found, asked } = at;
+    pub(in crate::shard) fn signal_with_start(
+        &mut self,
+        at: CallContext<'_>,
+        ask: SignalWithStartAsk,
+        ctx: &Ctx<Self>,
+    ) {
+        let CallContext { key, executions, found, asked } = at;
         let Ask { caller, request, reply, permit } = ask;
         let saved_request = self.saved_request(key, asked, &caller, &request);
         let namespace = Arc::clone(&caller.namespace);
@@ -186,7 +191,7 @@ impl Shard {
                 let state = &executions.runs[index].state;
                 let answer = response(state.run_id(), state.first_run_id(), false);
                 let decision = signal::decide(state, signal, true, &mut env);
-                let target = Target { key, executions, index, asked };
+                let target = RunContext { key, executions, index, asked };
                 let decided = Decided { namespace: Arc::clone(&namespace), saved_request, reply, permit };
                 return self.conclude(target, decision, decided, move |()| answer, ctx);
             }
@@ -222,7 +227,7 @@ fn has_first_task(state: &WorkflowState) -> bool {
 /// A run's first workflow task, for an eager start. `given` goes into its token.
 fn eager_task(run: &Run, namespace: &Namespace, given: u64) -> Option<TaskAnswer> {
     let page_max = namespace.limits.history_page_size_max;
-    TaskAnswer::of_task(run, Needs::Everything, Vec::new(), page_max, namespace.id.as_str(), given)
+    TaskAnswer::of_task(run, HistoryScope::Everything, Vec::new(), page_max, namespace.id.as_str(), given)
 }
 
 /// The response to a duplicate start that created this run, or the earlier run `run_id` of its chain.

@@ -16,7 +16,7 @@ use perdure_rpc::{
 use crate::shard::memory::job::Selector;
 
 pub(in crate::shard) type UpdateAsk = Ask<Box<UpdateWorkflow>, ws::UpdateWorkflowExecutionResponse>;
-pub(in crate::shard) type PollAsk =
+pub(in crate::shard) type UpdatePollAsk =
     Ask<Box<ws::PollWorkflowExecutionUpdateRequest>, ws::PollWorkflowExecutionUpdateResponse>;
 pub(in crate::shard) type WithStartAsk = Ask<Box<UpdateWithStart>, ws::ExecuteMultiOperationResponse>;
 
@@ -24,7 +24,7 @@ pub(in crate::shard) type WithStartAsk = Ask<Box<UpdateWithStart>, ws::ExecuteMu
 const RENEWALS_MAX: u32 = 10;
 
 /// A caller of an update.
-pub(in crate::shard) enum Asked {
+pub(in crate::shard) enum UpdateCaller {
     /// Requests the update.
     Update {
         /// The request.
@@ -35,7 +35,7 @@ pub(in crate::shard) enum Asked {
     /// Polls for an update that was requested earlier.
     Poll {
         /// The request.
-        ask: PollAsk,
+        ask: UpdatePollAsk,
         /// The target run.
         of: Selector,
     },
@@ -49,11 +49,11 @@ pub(in crate::shard) enum Asked {
 }
 
 /// A request to retry, and its target run.
-pub(in crate::shard) type Again = (Selector, HistoryCall);
+pub(in crate::shard) type RetriedCall = (Selector, HistoryCall);
 
 /// An update's lifecycle stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::shard) enum Stage {
+pub(in crate::shard) enum UpdateStage {
     /// The update was requested.
     Admitted,
     /// The workflow accepted the update.
@@ -62,7 +62,7 @@ pub(in crate::shard) enum Stage {
     Completed,
 }
 
-impl Stage {
+impl UpdateStage {
     fn of(policy: Option<&WaitPolicy>) -> Self {
         match policy.map(WaitPolicy::lifecycle_stage).unwrap_or_default() {
             ApiStage::Unspecified | ApiStage::Admitted => Self::Admitted,
@@ -82,15 +82,15 @@ impl Stage {
 }
 
 /// An update's stage and outcome.
-pub(in crate::shard) struct Status {
-    pub(in crate::shard) stage: Stage,
+pub(in crate::shard) struct UpdateState {
+    pub(in crate::shard) stage: UpdateStage,
     pub(in crate::shard) outcome: Option<Outcome>,
 }
 
 /// The status or error that a caller gets.
-pub(in crate::shard) type Told = ServiceResult<Status>;
+pub(in crate::shard) type UpdateResponse = ServiceResult<UpdateState>;
 
-impl Asked {
+impl UpdateCaller {
     pub(in crate::shard) fn caller(&self) -> &Caller {
         match self {
             Self::Update { ask, .. } => &ask.caller,
@@ -108,8 +108,8 @@ impl Asked {
     }
 
     /// The stage that the caller waits for.
-    pub(in crate::shard) fn stage(&self) -> Stage {
-        Stage::of(match self {
+    pub(in crate::shard) fn stage(&self) -> UpdateStage {
+        UpdateStage::of(match self {
             Self::Update { ask, .. } => ask.request.request.wait_policy.as_ref(),
             Self::Poll { ask, .. } => ask.request.wait_policy.as_ref(),
             Self::WithStart { ask, .. } => ask.request.update.wait_policy.as_ref(),
@@ -126,7 +126,7 @@ impl Asked {
     }
 
     /// Responds to the caller.
-    pub(in crate::shard) fn answer(self, run: &ExecutionKey, told: Told) {
+    pub(in crate::shard) fn answer(self, run: &ExecutionKey, told: UpdateResponse) {
         let status = match told {
             Ok(status) => status,
             Err(error) => return self.refuse(error),
@@ -159,7 +159,7 @@ impl Asked {
     }
 
     /// Fails the caller's request, or returns it to be retried on another run.
-    pub(in crate::shard) fn fail(self, error: ServiceError) -> Option<Again> {
+    pub(in crate::shard) fn fail(self, error: ServiceError) -> Option<RetriedCall> {
         match self {
             // Unlike a plain update, this request can start a run. Retry it once, transparently.
             Self::WithStart { mut ask, start } if !start.started && error.kind == ErrorKind::NotFound => {
@@ -187,7 +187,7 @@ impl Asked {
     }
 
     /// Returns the request for a retry, unless the retry limit is reached or the caller is gone.
-    pub(in crate::shard) fn again(self) -> Option<Again> {
+    pub(in crate::shard) fn again(self) -> Option<RetriedCall> {
         if self.is_closed() {
             return None;
         }
@@ -212,7 +212,7 @@ impl Asked {
 fn response(
     request: &ws::UpdateWorkflowExecutionRequest,
     run: &ExecutionKey,
-    status: Status,
+    status: UpdateState,
 ) -> ws::UpdateWorkflowExecutionResponse {
     ws::UpdateWorkflowExecutionResponse {
         update_ref: Some(update_ref(run, id_of(request))),
@@ -230,19 +230,19 @@ fn update_ref(run: &ExecutionKey, update_id: &str) -> UpdateRef {
 
 /// Links to the accepted event, by the id of the accepted request. A failed update links to the workflow instead,
 /// because Temporal treats it as rejected.
-fn link_to(request: &ws::UpdateWorkflowExecutionRequest, run: &ExecutionKey, status: &Status) -> Option<Link> {
+fn link_to(request: &ws::UpdateWorkflowExecutionRequest, run: &ExecutionKey, status: &UpdateState) -> Option<Link> {
     let (workflow_id, run_id) = (run.business.business_id.to_string(), run.run_id.to_string());
     let namespace = request.namespace.clone();
     let failed = matches!(&status.outcome, Some(Outcome { value: Some(outcome::Value::Failure(_)) }));
     let variant = match status.stage {
-        Stage::Admitted => return None,
-        Stage::Completed if failed => link::Variant::Workflow(link::Workflow {
+        UpdateStage::Admitted => return None,
+        UpdateStage::Completed if failed => link::Variant::Workflow(link::Workflow {
             namespace,
             workflow_id,
             run_id,
             reason: "Update rejected".to_owned(),
         }),
-        Stage::Accepted | Stage::Completed => {
+        UpdateStage::Accepted | UpdateStage::Completed => {
             let request_id = request.request.as_ref().map(|request| request.request_id.clone()).unwrap_or_default();
             let event_type = EventType::WorkflowExecutionUpdateAccepted.into();
             let reference = link::workflow_event::RequestIdReference { request_id, event_type };

@@ -21,10 +21,10 @@ use perdure_proto::api::{
 use perdure_rpc::Address;
 use perdure_runtime::Ctx;
 
-use super::update_callers::{Again, Asked, PollAsk, Stage, Status, UpdateAsk};
+use super::update_callers::{RetriedCall, UpdateAsk, UpdateCaller, UpdatePollAsk, UpdateStage, UpdateState};
 use crate::shard::{
     Shard,
-    dispatch::{Place, Target},
+    dispatch::{CallContext, RunContext},
     events::read_stored,
     load::unreadable,
     memory::{executions::Executions, job::Job, run::Run},
@@ -42,15 +42,15 @@ pub(in crate::shard) struct UpdateWaiters {
 struct Waiter {
     run: ExecutionKey,
     until: Timestamp,
-    asked: Asked,
+    asked: UpdateCaller,
 }
 
 /// What to do with a waiting caller.
-enum Verdict {
+enum WaiterAction {
     /// Keep waiting.
     Wait,
     /// The update reached this stage.
-    Reached(Status),
+    Reached(UpdateState),
     /// This event holds the update's outcome.
     Answered(i64),
     /// The update failed.
@@ -60,7 +60,7 @@ enum Verdict {
 }
 
 impl UpdateWaiters {
-    fn add(&mut self, run: &mut Run, until: Timestamp, asked: Asked) {
+    fn add(&mut self, run: &mut Run, until: Timestamp, asked: UpdateCaller) {
         self.next += 1;
         self.put(self.next, run, Waiter { run: run.state.key.clone(), until, asked });
     }
@@ -83,36 +83,36 @@ impl UpdateWaiters {
     }
 
     /// Removes and returns all requests for a retry, after the shard has lost its in-memory state.
-    pub(in crate::shard) fn drain(&mut self) -> Vec<(BusinessKey, Asked)> {
+    pub(in crate::shard) fn drain(&mut self) -> Vec<(BusinessKey, UpdateCaller)> {
         self.due.clear();
         std::mem::take(&mut self.waiting).into_values().map(|waiter| (waiter.run.business, waiter.asked)).collect()
     }
 }
 
 impl Shard {
-    pub(in crate::shard) fn update_workflow(&mut self, at: Place<'_>, ask: UpdateAsk, ctx: &mut Ctx<Self>) {
-        let Some((Target { key, executions, index, asked }, ask)) = at.run_for(ask) else { return };
+    pub(in crate::shard) fn update_workflow(&mut self, at: CallContext<'_>, ask: UpdateAsk, ctx: &mut Ctx<Self>) {
+        let Some((RunContext { key, executions, index, asked }, ask)) = at.run_for(ask) else { return };
         let of = asked.clone();
         let namespace = ask.caller.namespace.clone();
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         match update::decide(&executions.runs[index].state, &ask.request.request, &mut env) {
             Ok(decision) => {
                 self.admit(key, executions, index, decision.transition, ctx);
-                self.await_update(executions, index, Asked::Update { ask, of }, ctx);
+                self.await_update(executions, index, UpdateCaller::Update { ask, of }, ctx);
             }
             Err(error) => ask.refuse(error),
         }
     }
 
-    pub(in crate::shard) fn poll_update(&mut self, at: Place<'_>, ask: PollAsk, ctx: &mut Ctx<Self>) {
-        let Some((Target { executions, index, asked, .. }, ask)) = at.run_for(ask) else { return };
+    pub(in crate::shard) fn poll_update(&mut self, at: CallContext<'_>, ask: UpdatePollAsk, ctx: &mut Ctx<Self>) {
+        let Some((RunContext { executions, index, asked, .. }, ask)) = at.run_for(ask) else { return };
         let of = asked.clone();
         let id = ask.request.update_ref.as_ref().map_or("", |update| &update.update_id);
         if executions.runs[index].state.find_update(id) == UpdateStatus::Unknown {
             let error = ServiceError::not_found(format!("update {id:?} not found"));
             return ask.refuse(error);
         }
-        self.await_update(executions, index, Asked::Poll { ask, of }, ctx);
+        self.await_update(executions, index, UpdateCaller::Poll { ask, of }, ctx);
     }
 
     /// Applies the result of admitting an update.
@@ -152,7 +152,7 @@ impl Shard {
         &mut self,
         executions: &mut Executions,
         index: usize,
-        asked: Asked,
+        asked: UpdateCaller,
         ctx: &mut Ctx<Self>,
     ) {
         let now = ctx.now();
@@ -161,9 +161,9 @@ impl Shard {
         let until = caller.deadline.map_or(until, |deadline| deadline.min(until));
         let run = &mut executions.runs[index];
         // Uncommitted state is not reported until it is durable.
-        let verdict = if executions.uncommitted { Verdict::Wait } else { judge(&run.state, &[], &asked, None) };
+        let verdict = if executions.uncommitted { WaiterAction::Wait } else { judge(&run.state, &[], &asked, None) };
         match verdict {
-            Verdict::Wait => self.update_waiters.add(run, until, asked),
+            WaiterAction::Wait => self.update_waiters.add(run, until, asked),
             verdict => {
                 if let Some((selector, call)) = self.tell(run, asked, verdict, ctx) {
                     executions.waiting.push_back((selector, Job::Call(call)));
@@ -184,7 +184,7 @@ impl Shard {
                 }
                 let expired = Some(ctx.now()).filter(|now| waiter.until <= *now);
                 match judge(&run.state, &ended, &waiter.asked, expired) {
-                    Verdict::Wait => self.update_waiters.put(id, run, waiter),
+                    WaiterAction::Wait => self.update_waiters.put(id, run, waiter),
                     verdict => again.extend(self.tell(run, waiter.asked, verdict, ctx)),
                 }
             }
@@ -194,25 +194,25 @@ impl Shard {
     }
 
     /// Responds to a caller. Returns the request if it must be retried.
-    fn tell(&self, run: &Run, asked: Asked, verdict: Verdict, ctx: &mut Ctx<Self>) -> Option<Again> {
+    fn tell(&self, run: &Run, asked: UpdateCaller, verdict: WaiterAction, ctx: &mut Ctx<Self>) -> Option<RetriedCall> {
         match verdict {
-            Verdict::Wait => {}
-            Verdict::Reached(status) => asked.answer(&run.state.key, Ok(status)),
-            Verdict::Answered(event_id) => self.tell_outcome(run, asked, event_id, ctx),
-            Verdict::Failed(error) => return asked.fail(error),
-            Verdict::Again => return asked.again(),
+            WaiterAction::Wait => {}
+            WaiterAction::Reached(status) => asked.answer(&run.state.key, Ok(status)),
+            WaiterAction::Answered(event_id) => self.tell_outcome(run, asked, event_id, ctx),
+            WaiterAction::Failed(error) => return asked.fail(error),
+            WaiterAction::Again => return asked.again(),
         }
         None
     }
 
     /// Responds with the outcome in an event, which is taken from memory or read from the store.
-    fn tell_outcome(&self, run: &Run, asked: Asked, event_id: i64, ctx: &mut Ctx<Self>) {
+    fn tell_outcome(&self, run: &Run, asked: UpdateCaller, event_id: i64, ctx: &mut Ctx<Self>) {
         let key = run.state.key.clone();
         let outcome = |event: &HistoryEvent| match &event.attributes {
             Some(Attributes::WorkflowExecutionUpdateCompletedEventAttributes(completed)) => completed.outcome.clone(),
             _ => None,
         };
-        let status = |outcome: Option<Outcome>| Status { stage: Stage::Completed, outcome };
+        let status = |outcome: Option<Outcome>| UpdateState { stage: UpdateStage::Completed, outcome };
         if let Some(event) = run.tail.range(event_id, event_id + 1).and_then(|events| events.into_iter().next()) {
             return asked.answer(&key, Ok(status(outcome(&event))));
         }
@@ -259,7 +259,7 @@ impl Shard {
     /// and find the updates that were accepted.
     pub(in crate::shard) fn renew_updates(&mut self, ctx: &mut Ctx<Self>) {
         for (key, asked) in self.update_waiters.drain() {
-            let in_time = |(_, call): &Again| call.caller().deadline.is_none_or(|at| at > ctx.now());
+            let in_time = |(_, call): &RetriedCall| call.caller().deadline.is_none_or(|at| at > ctx.now());
             if let Some((selector, call)) = asked.again().filter(in_time) {
                 self.accept(Address { key, run_id: selector.into_run_id() }, Job::Call(call), ctx);
             }
@@ -275,32 +275,38 @@ impl Run {
 }
 
 /// Decides what to do with a waiting caller. `expired` is the current time if the wait has expired.
-fn judge(state: &WorkflowState, ended: &[UpdateNotice], asked: &Asked, expired: Option<Timestamp>) -> Verdict {
-    let completed = |outcome| Verdict::Reached(Status { stage: Stage::Completed, outcome: Some(outcome) });
+fn judge(
+    state: &WorkflowState,
+    ended: &[UpdateNotice],
+    asked: &UpdateCaller,
+    expired: Option<Timestamp>,
+) -> WaiterAction {
+    let completed =
+        |outcome| WaiterAction::Reached(UpdateState { stage: UpdateStage::Completed, outcome: Some(outcome) });
     let id = asked.update_id();
     if let Some(notice) = ended.iter().rev().find(|notice| notice.id == id) {
         return match &notice.end {
             UpdateEnd::Rejected(failure) => completed(failed((**failure).clone())),
-            UpdateEnd::Refused(error) => Verdict::Failed(error.clone()),
+            UpdateEnd::Refused(error) => WaiterAction::Failed(error.clone()),
         };
     }
     let stage = match state.find_update(id) {
-        UpdateStatus::Completed { event_id } => return Verdict::Answered(event_id),
+        UpdateStatus::Completed { event_id } => return WaiterAction::Answered(event_id),
         UpdateStatus::Rejected(failure) => return completed(failed(*failure)),
         UpdateStatus::Accepted if !state.is_open() => return completed(abandoned()),
-        UpdateStatus::Aborted => return Verdict::Failed(aborted_by_closing()),
-        UpdateStatus::Unknown if state.is_open() => return Verdict::Again,
-        UpdateStatus::Unknown if state.is_continued() => return Verdict::Failed(workflow_is_closing()),
-        UpdateStatus::Unknown => return Verdict::Failed(aborted_by_closing()),
-        UpdateStatus::Accepted => Stage::Accepted,
-        UpdateStatus::Admitted => Stage::Admitted,
+        UpdateStatus::Aborted => return WaiterAction::Failed(aborted_by_closing()),
+        UpdateStatus::Unknown if state.is_open() => return WaiterAction::Again,
+        UpdateStatus::Unknown if state.is_continued() => return WaiterAction::Failed(workflow_is_closing()),
+        UpdateStatus::Unknown => return WaiterAction::Failed(aborted_by_closing()),
+        UpdateStatus::Accepted => UpdateStage::Accepted,
+        UpdateStatus::Admitted => UpdateStage::Admitted,
     };
     match expired {
-        _ if asked.stage() <= stage => Verdict::Reached(Status { stage, outcome: None }),
+        _ if asked.stage() <= stage => WaiterAction::Reached(UpdateState { stage, outcome: None }),
         Some(now) if asked.caller().deadline.is_some_and(|deadline| deadline <= now) => {
-            Verdict::Failed(ServiceError::new(ErrorKind::DeadlineExceeded, "context deadline exceeded"))
+            WaiterAction::Failed(ServiceError::new(ErrorKind::DeadlineExceeded, "context deadline exceeded"))
         }
-        Some(_) => Verdict::Reached(Status { stage, outcome: None }),
-        None => Verdict::Wait,
+        Some(_) => WaiterAction::Reached(UpdateState { stage, outcome: None }),
+        None => WaiterAction::Wait,
     }
 }

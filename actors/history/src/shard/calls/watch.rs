@@ -13,14 +13,14 @@ use crate::shard::memory::{Memory, executions::Executions, run::Run};
 
 /// What a long poll waits for.
 #[expect(clippy::large_enum_variant, reason = "nearly all are of the large kind")]
-pub(in crate::shard) enum Watching {
+pub(in crate::shard) enum PollCondition {
     /// Events.
     History(HistoryAsk),
     /// The end of a fast-forward.
     FastForward(Box<FastForwardWait>),
 }
 
-impl Watching {
+impl PollCondition {
     /// Whether the poll moves on to this run's successor.
     fn moves_on(&self, run: &Run) -> bool {
         match self {
@@ -64,7 +64,7 @@ pub(in crate::shard) struct Watchers {
 struct Watcher {
     key: BusinessKey,
     until: Timestamp,
-    ask: Watching,
+    ask: PollCondition,
 }
 
 impl Watchers {
@@ -75,7 +75,7 @@ impl Watchers {
         executions: &mut Executions,
         index: usize,
         until: Timestamp,
-        ask: Watching,
+        ask: PollCondition,
     ) {
         self.next += 1;
         executions.runs[index].watchers.push(self.next);

@@ -19,13 +19,13 @@ use perdure_runtime::Ctx;
 
 use super::{
     links,
-    update_callers::{Asked, WithStartAsk},
+    update_callers::{UpdateCaller, WithStartAsk},
 };
-use crate::shard::{Shard, dispatch::Place, memory::executions::Executions};
+use crate::shard::{Shard, dispatch::CallContext, memory::executions::Executions};
 
 impl Shard {
-    pub(in crate::shard) fn update_with_start(&mut self, at: Place<'_>, ask: WithStartAsk, ctx: &mut Ctx<Self>) {
-        let Place { key, executions, found, .. } = at;
+    pub(in crate::shard) fn update_with_start(&mut self, at: CallContext<'_>, ask: WithStartAsk, ctx: &mut Ctx<Self>) {
+        let CallContext { key, executions, found, .. } = at;
         let namespace = Arc::clone(&ask.caller.namespace);
         let request = &ask.request;
         let policies = IdPolicies::normalised(
@@ -48,7 +48,7 @@ impl Shard {
                     link: (!answered).then(|| links::to_start(&namespace.name, state.workflow_id(), state.run_id())),
                     ..Default::default()
                 });
-                return self.update_existing(key, executions, index, Asked::WithStart { ask, start }, ctx);
+                return self.update_existing(key, executions, index, UpdateCaller::WithStart { ask, start }, ctx);
             }
         }
         let start_failed = |ask: WithStartAsk, error: ServiceError| {
@@ -80,7 +80,7 @@ impl Shard {
         });
         self.begin(key, executions, replaces, new_run, &namespace, ctx);
         if let Some(index) = executions.current_position() {
-            self.await_update(executions, index, Asked::WithStart { ask, start }, ctx);
+            self.await_update(executions, index, UpdateCaller::WithStart { ask, start }, ctx);
         }
     }
 
@@ -89,10 +89,10 @@ impl Shard {
         key: &BusinessKey,
         executions: &mut Executions,
         index: usize,
-        asked: Asked,
+        asked: UpdateCaller,
         ctx: &mut Ctx<Self>,
     ) {
-        if let Asked::WithStart { ask, .. } = &asked
+        if let UpdateCaller::WithStart { ask, .. } = &asked
             && executions.runs[index].state.is_open()
         {
             let namespace = Arc::clone(&ask.caller.namespace);

@@ -7,7 +7,7 @@ use perdure_execution::{
     workflow::{
         Decision, Durability,
         calls::{self, start_task::Match, task_completed},
-        commands::Neighbours,
+        commands::TargetNamespaces,
         limits,
     },
 };
@@ -23,12 +23,12 @@ use perdure_rpc::{
 use perdure_runtime::Ctx;
 
 use super::{
-    poll_response::{Needs, TaskAnswer, activity_answer},
-    queries::Answered,
+    poll_response::{HistoryScope, TaskAnswer, activity_answer},
+    queries::QueryResults,
 };
 use crate::shard::{
     Shard,
-    dispatch::{Place, Target},
+    dispatch::{CallContext, RunContext},
 };
 
 type CompletedAsk = Ask<
@@ -38,10 +38,10 @@ type CompletedAsk = Ask<
 
 impl Shard {
     /// Completes a workflow task with the worker's commands.
-    pub(in crate::shard) fn complete_task(&mut self, at: Place<'_>, ask: CompletedAsk, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn complete_task(&mut self, at: CallContext<'_>, ask: CompletedAsk, ctx: &mut Ctx<Self>) {
         let Some((target, Ask { caller, request, reply, permit })) = at.run_for(ask) else { return };
         let namespace = Arc::clone(&caller.namespace);
-        let Target { key, executions, index, asked } = target;
+        let RunContext { key, executions, index, asked } = target;
         let saved_request = self.saved_request(key, asked, &caller, &request);
         let WithToken { token, request: mut completed } = *request;
         let query_results = std::mem::take(&mut completed.query_results);
@@ -49,7 +49,7 @@ impl Shard {
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let namespaces = Arc::clone(&self.parts.namespaces);
         let find = |name: &str| namespaces.by_name(name);
-        let neighbours = Neighbours::of(&completed.commands, &namespace.name, find);
+        let neighbours = TargetNamespaces::of(&completed.commands, &namespace.name, find);
         let commands: Vec<CommandType> = completed.commands.iter().map(Command::command_type).collect();
         let decision = task_completed::decide(&executions.runs[index].state, &token, completed, &neighbours, &mut env);
         let Decision { transition, mut answer } = match decision {
@@ -58,7 +58,7 @@ impl Shard {
         };
         let state = &executions.runs[index].state;
         if let Some(reason) = transition.as_ref().and_then(|to| limits::exceeded(state, to, &namespace.limits)) {
-            let target = Target { key, executions, index, asked };
+            let target = RunContext { key, executions, index, asked };
             let refused = ServiceError::invalid_argument(reason);
             return self.force_end(target, reason, refused, &namespace, reply, ctx);
         }
@@ -69,7 +69,7 @@ impl Shard {
             None => {}
         }
         let run = &mut executions.runs[index];
-        let answered = Answered::take_from(run, query_results);
+        let answered = QueryResults::take_from(run, query_results);
         let eager = answer.eager_activities.iter().filter_map(|id| activity_answer(&run.state, *id, &namespace));
         let response = ws::RespondWorkflowTaskCompletedResponse {
             activity_tasks: eager.collect(),
@@ -82,7 +82,7 @@ impl Shard {
             // The responding worker still has the workflow in memory, whether or not it keeps a cache.
             TaskAnswer::of_task(
                 run,
-                Needs::ClockReport,
+                HistoryScope::ClockReport,
                 messages,
                 page_max,
                 namespace.id.as_str(),
@@ -132,12 +132,12 @@ impl Shard {
     /// Starts a workflow task for a poller.
     pub(in crate::shard) fn start_task(
         &mut self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         ask: Ask<Box<WorkflowTaskStart>, Box<ws::PollWorkflowTaskQueueResponse>>,
         ctx: &mut Ctx<Self>,
     ) {
         let Some((target, Ask { caller, request, reply, .. })) = at.run_for(ask) else { return };
-        let Target { key, executions, index, asked } = target;
+        let RunContext { key, executions, index, asked } = target;
         let namespace = Arc::clone(&caller.namespace);
         let sticky_queue = (request.queue.kind == QueueKind::Sticky).then_some(&*request.queue.name);
         let state = &executions.runs[index].state;
@@ -156,7 +156,7 @@ impl Shard {
         };
         let outgrown = |transition| limits::exceeded(&executions.runs[index].state, transition, &namespace.limits);
         if let Some(reason) = decision.transition.as_ref().and_then(outgrown) {
-            let target = Target { key, executions, index, asked };
+            let target = RunContext { key, executions, index, asked };
             return self.force_end(target, reason, task_has_ended(), &namespace, reply, ctx);
         }
         // Another shard owner may have offered the task, and that owner forgets it as soon as it starts.
@@ -186,7 +186,7 @@ impl Shard {
             }
             None => {}
         }
-        let needs = if sticky_queue.is_some() { Needs::ClockReport } else { Needs::Everything };
+        let needs = if sticky_queue.is_some() { HistoryScope::ClockReport } else { HistoryScope::Everything };
         let page_max = namespace.limits.history_page_size_max;
         let run = &mut executions.runs[index];
         let run_key = run.state.key.clone();
@@ -209,13 +209,13 @@ impl Shard {
     /// Starts a direct query for a poller.
     pub(super) fn start_query(
         &self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         ask: Ask<QueryTaskStart, Box<ws::PollWorkflowTaskQueueResponse>>,
         ctx: &mut Ctx<Self>,
     ) {
         let Some((target, Ask { caller, request, reply, .. })) = at.run_for(ask) else { return };
         let run = &target.executions.runs[target.index];
-        let needs = if request.sticky { Needs::ClockReport } else { Needs::Everything };
+        let needs = if request.sticky { HistoryScope::ClockReport } else { HistoryScope::Everything };
         let answer = TaskAnswer::of_query(run, needs, caller.namespace.limits.history_page_size_max);
         answer.send(self, &run.state.key, ctx, move |answer| reply.send(answer));
     }

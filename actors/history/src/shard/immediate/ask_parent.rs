@@ -54,7 +54,7 @@ impl Shard {
         };
         let namespace = NamespaceId::from(state.start.parent_workflow_namespace_id.as_str());
         let Some(caller) = self.internal_caller(&namespace) else { return self.end_unwanted(at, ctx) };
-        let asked = Asked {
+        let asked = CheckedChild {
             workflow_id: state.key.business.business_id.to_string(),
             run_id: state.key.run_id.to_string(),
             initiated_event_id: state.start.parent_initiated_event_id,
@@ -72,7 +72,7 @@ impl Shard {
 }
 
 /// The child being checked.
-struct Asked {
+struct CheckedChild {
     workflow_id: String,
     run_id: String,
     initiated_event_id: i64,
@@ -80,7 +80,7 @@ struct Asked {
     takes_place: bool,
 }
 
-impl Asked {
+impl CheckedChild {
     /// Interprets the parent's description: it waits, it does not wait, or another run must be checked.
     fn answered(self, answer: ServiceResult<DescribeWorkflowExecutionResponse>) -> TaskResult {
         let parent = match answer {

@@ -14,7 +14,7 @@ use perdure_execution::{
     activity::ActivityState,
     archetype::Transition,
     completion::Completion,
-    workflow::{CallbackId, WorkflowState, callbacks::Delivery, calls::callback_tried},
+    workflow::{CallbackId, WorkflowState, callbacks::CallbackResult, calls::callback_tried},
 };
 use perdure_kernel::{BusinessKey, CallbackUrl, ShardId};
 use perdure_outbound::{CallbackRequest, Undelivered};
@@ -31,7 +31,7 @@ use perdure_runtime::{Ctx, StopSignal};
 
 use super::TaskContext;
 use crate::{
-    destinations::{Admission, Destination},
+    destinations::{CallAdmission, CallbackDestination},
     shard::{
         Shard,
         events::EventRange,
@@ -49,7 +49,7 @@ const AGAIN_DELAY: Duration = Duration::from_millis(500);
 /// This shard's deliveries in flight.
 #[derive(Default)]
 pub(in crate::shard) struct Deliveries {
-    destination_queues: BTreeMap<Destination, DestinationQueue>,
+    destination_queues: BTreeMap<CallbackDestination, DestinationQueue>,
     /// Signals that the shard is stopping, which cancels calls in flight.
     stopping: StopSignal,
 }
@@ -63,13 +63,13 @@ struct DestinationQueue {
 }
 
 /// The source of a callback's completion.
-enum Report {
+enum CompletionSource {
     /// A workflow's closing event, which may have to be read from the store.
     Workflow(Box<WorkflowState>, EventRange),
     Ready(Box<Completion>),
 }
 
-impl Report {
+impl CompletionSource {
     async fn read(self, id: &CallbackId, namespace: &str, store: &SharedStore, shard: ShardId) -> Option<Completion> {
         let (state, close) = match self {
             Self::Ready(completion) => return Some(*completion),
@@ -99,13 +99,13 @@ impl TaskContext<'_> {
         }
     }
 
-    fn report(&self, namespace: &str) -> Option<Report> {
+    fn report(&self, namespace: &str) -> Option<CompletionSource> {
         if let Some(activity) = self.activity() {
-            return Some(Report::Ready(Box::new(activity.completion(namespace)?)));
+            return Some(CompletionSource::Ready(Box::new(activity.completion(namespace)?)));
         }
         let run = self.executions.runs.get(self.index)?;
         let close_event = run.state.record.close_event_id;
-        Some(Report::Workflow(Box::new(run.state.clone()), run.events(close_event, close_event + 1)))
+        Some(CompletionSource::Workflow(Box::new(run.state.clone()), run.events(close_event, close_event + 1)))
     }
 }
 
@@ -121,7 +121,7 @@ impl Deliveries {
     }
 
     /// Records the end of a call. Returns the next task that waits for its slot.
-    fn end(&mut self, destination: &Destination) -> Option<i64> {
+    fn end(&mut self, destination: &CallbackDestination) -> Option<i64> {
         let destination_queue = self.destination_queues.get_mut(destination)?;
         destination_queue.calls = destination_queue.calls.saturating_sub(1);
         let next = destination_queue.waiting.pop_front();
@@ -177,12 +177,12 @@ impl Shard {
         let Some(report) = at.report(&namespace.name) else { return self.batcher.immediate.finish(task) };
         let destination = destination_of(key, &nexus.url);
         let ticket = match self.parts.destinations.enter(&destination, ctx.now()) {
-            Admission::Go(ticket) => ticket,
-            Admission::Blocked(until) => {
+            CallAdmission::Go(ticket) => ticket,
+            CallAdmission::Blocked(until) => {
                 let later = ctx.now() + AGAIN_DELAY;
                 return self.batcher.immediate.retry_at(task, until.unwrap_or(later));
             }
-            Admission::Full => {
+            CallAdmission::Full => {
                 match self.deliveries.destination_queues.get_mut(&destination) {
                     Some(destination_queue) => destination_queue.waiting.push_back(task),
                     // Other shards use all of the destination's slots.
@@ -230,9 +230,9 @@ impl Shard {
         }
         let delivery = match outcome {
             None => return self.batcher.immediate.retry_at(task, ctx.now() + AGAIN_DELAY),
-            Some(Ok(())) => Delivery::Succeeded,
-            Some(Err(Undelivered { text, retryable: true })) => Delivery::Retry(text),
-            Some(Err(Undelivered { text, retryable: false })) => Delivery::Failed(text),
+            Some(Ok(())) => CallbackResult::Succeeded,
+            Some(Err(Undelivered { text, retryable: true })) => CallbackResult::Retry(text),
+            Some(Err(Undelivered { text, retryable: false })) => CallbackResult::Failed(text),
         };
         self.submit_task(task, Some(TaskResult::Delivered(delivery)), ctx);
     }
@@ -256,7 +256,7 @@ impl Shard {
     }
 }
 
-fn destination_of(key: &BusinessKey, url: &str) -> Destination {
+fn destination_of(key: &BusinessKey, url: &str) -> CallbackDestination {
     // Invalid URLs are rejected on input. If one gets here anyway, it is its own destination.
     let place = CallbackUrl::parse(url).map_or_else(|_| url.to_owned(), |url| url.destination());
     (key.namespace_id.clone(), place)

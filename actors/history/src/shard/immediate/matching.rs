@@ -18,7 +18,7 @@ use super::TaskContext;
 use crate::shard::{
     Shard,
     batcher::immediate::{execution_key, stored_task},
-    dispatch::{Place, Target},
+    dispatch::{CallContext, RunContext},
     memory::{executions::Executions, job::TaskResult},
     message::ShardMsg,
 };
@@ -60,7 +60,7 @@ impl Shard {
     /// Responds whether a task in matching's backlog still has to be delivered to a worker.
     pub(in crate::shard) fn tell_whether_awaited(
         &self,
-        at: Place<'_>,
+        at: CallContext<'_>,
         request: &AwaitsWorker,
         reply: Reply<ServiceResult<bool>>,
     ) {
@@ -165,9 +165,9 @@ impl Shard {
 
     /// Offers a started task that reached no worker again, with its existing start, and responds true. If this shard
     /// owner still has the task on offer, responds false: the queue's rejection of that offer causes the retry.
-    pub(in crate::shard) fn task_returned(&self, at: Place<'_>, ask: Ask<Box<ReturnTask>, bool>) {
+    pub(in crate::shard) fn task_returned(&self, at: CallContext<'_>, ask: Ask<Box<ReturnTask>, bool>) {
         let Some((target, Ask { caller, request, reply, .. })) = at.run_for(ask) else { return };
-        let Target { key, executions, index, .. } = target;
+        let RunContext { key, executions, index, .. } = target;
         if key.archetype != Archetype::WORKFLOW {
             return reply.send(Ok(false));
         }

@@ -35,7 +35,7 @@ use super::{
     Shard,
     batcher::immediate::execution_key,
     commit::AfterCommit,
-    dispatch::Target,
+    dispatch::RunContext,
     handover::Ownership,
     memory::{
         executions::Executions,
@@ -140,11 +140,11 @@ impl Shard {
     pub(in crate::shard) fn work_task(
         &mut self,
         id: i64,
-        run: Target<'_>,
+        run: RunContext<'_>,
         task_result: Option<TaskResult>,
         ctx: &mut Ctx<Self>,
     ) {
-        let Target { key, executions, index, .. } = run;
+        let RunContext { key, executions, index, .. } = run;
         let at = TaskContext { id, key, executions, index };
         let Some(Some(task)) = self.batcher.immediate.get(at.id).map(|task| task.task.clone()) else { return };
         match task {

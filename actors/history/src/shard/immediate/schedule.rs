@@ -6,8 +6,8 @@ use bytes::Bytes;
 use perdure_execution::{
     Env,
     archetype::Transition,
-    schedule::{Input, Outcome, ScheduleRequest, ScheduleState, closing, refusal},
-    workflow::callbacks::Delivery,
+    schedule::{Input, RequestOutcome, ScheduleRequest, ScheduleState, closing, refusal},
+    workflow::callbacks::CallbackResult,
 };
 use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, Timestamp, error::Retry};
 use perdure_proto::{
@@ -43,7 +43,7 @@ impl Shard {
         let Some(schedule) = run else { return self.batcher.immediate.finish(id) };
         let outcome = match task_result {
             None => match schedule.next_request(task, &namespace, ctx.time_of_day()) {
-                Some(ScheduleRequest::Late) => Some(Outcome::Late),
+                Some(ScheduleRequest::Late) => Some(RequestOutcome::Late),
                 Some(schedule_request) => return self.send_schedule_request(id, schedule_request, caller, ctx),
                 None => None,
             },
@@ -52,7 +52,9 @@ impl Shard {
                 None => return self.retry_task(id, ctx),
             },
             Some(TaskResult::Told(Err(error))) if error.kind.retry() == Retry::Yes => return self.retry_task(id, ctx),
-            Some(TaskResult::Told(Err(_))) if task.kind() == records::ScheduleTaskKind::Check => Some(Outcome::Gone),
+            Some(TaskResult::Told(Err(_))) if task.kind() == records::ScheduleTaskKind::Check => {
+                Some(RequestOutcome::Gone)
+            }
             // A workflow that has already closed sends its own notification.
             Some(TaskResult::Told(_) | TaskResult::Delivered(_)) => None,
         };
@@ -119,10 +121,10 @@ impl Shard {
         let work = async move {
             let events = match close.read(&store, shard, &key).await {
                 Ok(events) => events,
-                Err(error) => return told(Delivery::Retry(error.to_string())),
+                Err(error) => return told(CallbackResult::Retry(error.to_string())),
             };
             let Some(closed) = events.first().and_then(|close| closing(&watch, &first_run_id, close)) else {
-                return told(Delivery::Failed("the run has no end".to_owned()));
+                return told(CallbackResult::Failed("the run has no end".to_owned()));
             };
             let act = Act { input: Box::new(Input::Closed(Box::new(closed))) };
             let ask = Ask::with_callback(caller, Box::new(act), move |result: ServiceResult<Acted>| {
@@ -134,11 +136,11 @@ impl Shard {
     }
 }
 
-fn delivery(result: ServiceResult<()>) -> Delivery {
+fn delivery(result: ServiceResult<()>) -> CallbackResult {
     match result {
-        Err(error) if error.kind.retry() == Retry::Yes => Delivery::Retry(error.message.into_owned()),
+        Err(error) if error.kind.retry() == Retry::Yes => CallbackResult::Retry(error.message.into_owned()),
         // A deleted schedule needs no notification.
-        Ok(()) | Err(_) => Delivery::Succeeded,
+        Ok(()) | Err(_) => CallbackResult::Succeeded,
     }
 }
 

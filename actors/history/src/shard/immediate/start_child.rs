@@ -1,7 +1,7 @@
 //! A parent starts a child in three idempotent steps: it creates the child without a first workflow task, records the
 //! start, and has the child schedule that task.
 
-use perdure_execution::workflow::calls::child_start::{self, Outcome};
+use perdure_execution::workflow::calls::child_start::{self, ChildStartOutcome};
 use perdure_kernel::{ErrorKind, NamespaceId, ServiceResult, error::Retry};
 use perdure_proto::{
     api::{
@@ -33,7 +33,7 @@ impl Shard {
         let started = !child.started_run_id.is_empty();
         match task_result {
             Some(TaskResult::Started(Ok(run_id))) if open && !started => {
-                let outcome = Outcome::Started(run_id);
+                let outcome = ChildStartOutcome::Started(run_id);
                 // Run the task again to schedule the child's first workflow task.
                 let again = |shard: &mut Self, id, ctx: &mut Ctx<Self>| shard.begin_task(id, ctx);
                 return self.record_task_result(
@@ -133,7 +133,7 @@ impl Shard {
     }
 
     fn record_failure(&mut self, at: TaskContext<'_>, event_id: i64, cause: Cause, ctx: &Ctx<Self>) {
-        let outcome = Outcome::Failed(cause);
+        let outcome = ChildStartOutcome::Failed(cause);
         let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.batcher.immediate.finish(id);
         self.record_task_result(at, |state, env| child_start::decide(state, event_id, outcome, env), done, ctx);
     }

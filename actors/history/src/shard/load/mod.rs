@@ -16,11 +16,11 @@ use super::{
     Shard,
     batcher::timers::TimerQueue,
     memory::{
-        executions::{Current, Executions},
+        executions::{CurrentRun, Executions},
         job::{Job, Selector},
         run::Run,
     },
-    message::{Loaded, LoadedRun, ShardMsg},
+    message::{LoadResult, LoadedRun, ShardMsg},
 };
 
 /// Delay before a wake-up is retried if its run could not be loaded.
@@ -31,22 +31,22 @@ impl Shard {
     pub(super) fn load(&self, key: &BusinessKey, executions: &mut Executions, selector: Selector, ctx: &mut Ctx<Self>) {
         executions.loading = true;
         let asked = match (&selector, &executions.current) {
-            (Selector::Run(run_id), _) | (Selector::Current, Current::Run(run_id)) => Some(Arc::clone(run_id)),
-            (Selector::Current, Current::Unknown | Current::Absent) => None,
+            (Selector::Run(run_id), _) | (Selector::Current, CurrentRun::Run(run_id)) => Some(Arc::clone(run_id)),
+            (Selector::Current, CurrentRun::Unknown | CurrentRun::Absent) => None,
         };
         let known = executions.current.clone();
         let (store, shard, key, epoch) = (self.parts.store.clone(), self.parts.id, key.clone(), self.epoch);
         ctx.spawn_io(
             async move {
                 let result = read(&store, shard, &key, asked, known).await;
-                Loaded { key, epoch, result }
+                LoadResult { key, epoch, result }
             },
             |loaded| ShardMsg::Loaded(Box::new(loaded)),
         );
     }
 
     /// Handles the result of a load and resumes the waiting jobs.
-    pub(super) fn loaded(&mut self, loaded: Loaded, ctx: &mut Ctx<Self>) {
+    pub(super) fn loaded(&mut self, loaded: LoadResult, ctx: &mut Ctx<Self>) {
         let Some(executions) = self.memory.get_mut(&loaded.key) else { return };
         if !executions.loading {
             return;
@@ -157,18 +157,20 @@ async fn read(
     shard: ShardId,
     key: &BusinessKey,
     asked: Option<Arc<str>>,
-    known: Current,
+    known: CurrentRun,
 ) -> Result<LoadedRun, StoreError> {
     // Read the current-run pointer even if a specific run is requested. If that run gets a successor or is deleted, the
     // pointer moves, and that write is conditional on the pointer's present value.
     let current = match known {
-        Current::Unknown => store.current_run(shard, key).await?.map_or(Current::Absent, |id| Current::Run(id.into())),
-        known @ (Current::Absent | Current::Run(_)) => known,
+        CurrentRun::Unknown => {
+            store.current_run(shard, key).await?.map_or(CurrentRun::Absent, |id| CurrentRun::Run(id.into()))
+        }
+        known @ (CurrentRun::Absent | CurrentRun::Run(_)) => known,
     };
     let run_id = match (asked, &current) {
         (Some(run_id), _) => run_id,
-        (None, Current::Run(run_id)) => Arc::clone(run_id),
-        (None, Current::Unknown | Current::Absent) => return Ok(LoadedRun { current, run: None }),
+        (None, CurrentRun::Run(run_id)) => Arc::clone(run_id),
+        (None, CurrentRun::Unknown | CurrentRun::Absent) => return Ok(LoadedRun { current, run: None }),
     };
     let execution = ExecutionKey { business: key.clone(), run_id: Arc::clone(&run_id) };
     let stored = store.load_execution(shard, &execution).await?;

@@ -21,11 +21,11 @@ pub(in crate::shard) struct ArchetypeRun {
     pub(in crate::shard) wake: (Timestamp, i64),
     /// Size of the state in bytes, as last reported by the state machine.
     pub(in crate::shard) state_bytes: usize,
-    pub(in crate::shard) waiting: Vec<Waiting>,
+    pub(in crate::shard) waiting: Vec<WaitingRequest>,
 }
 
 /// A request that waits for the run to change.
-pub(in crate::shard) struct Waiting {
+pub(in crate::shard) struct WaitingRequest {
     pub(in crate::shard) id: u64,
     pub(in crate::shard) until: Timestamp,
     pub(in crate::shard) ask: ActAsk,

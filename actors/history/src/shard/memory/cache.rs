@@ -12,7 +12,7 @@ use super::executions::Executions;
 use crate::budget::Budget;
 
 /// LRU order and bytes used. Bounded by the node's memory budget.
-pub(in crate::shard) struct Cache {
+pub(in crate::shard) struct ExecutionCache {
     budget: Arc<Budget>,
     bytes: usize,
     ticks: u64,
@@ -23,7 +23,7 @@ pub(in crate::shard) struct Cache {
     lazy_flush: Duration,
 }
 
-impl Cache {
+impl ExecutionCache {
     pub(in crate::shard) fn new(budget: Arc<Budget>, lazy_flush: Duration) -> Self {
         budget.join();
         Self { budget, bytes: 0, ticks: 0, order: BTreeMap::new(), lazy: VecDeque::new(), lazy_flush }
@@ -87,7 +87,7 @@ impl Cache {
     }
 }
 
-impl Drop for Cache {
+impl Drop for ExecutionCache {
     fn drop(&mut self) {
         self.budget.leave(self.bytes);
     }

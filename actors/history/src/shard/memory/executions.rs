@@ -22,7 +22,7 @@ const RUNS_MAX: usize = 8;
 #[derive(Default)]
 pub(in crate::shard) struct Executions {
     /// The id's current run.
-    pub(in crate::shard) current: Current,
+    pub(in crate::shard) current: CurrentRun,
     /// Runs of a workflow id.
     pub(in crate::shard) runs: Vec<Run>,
     /// Runs of a non-workflow id. An id has runs of one kind only.
@@ -43,7 +43,7 @@ pub(in crate::shard) struct Executions {
 
 /// What is known of an id's current run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::shard) enum Current {
+pub(in crate::shard) enum CurrentRun {
     /// Not loaded yet.
     #[default]
     Unknown,
@@ -53,7 +53,7 @@ pub(in crate::shard) enum Current {
     Run(Arc<str>),
 }
 
-impl Current {
+impl CurrentRun {
     /// The run id in its stored form.
     pub(in crate::shard) fn run_id(&self) -> Option<String> {
         match self {
@@ -78,8 +78,8 @@ impl Executions {
     /// Position of the current run, when it is known and in memory.
     pub(in crate::shard) fn current_position(&self) -> Option<usize> {
         match &self.current {
-            Current::Run(run_id) => self.position(run_id),
-            Current::Unknown | Current::Absent => None,
+            CurrentRun::Run(run_id) => self.position(run_id),
+            CurrentRun::Unknown | CurrentRun::Absent => None,
         }
     }
 
@@ -102,7 +102,7 @@ impl Executions {
     /// Clears the current-run pointer if it points to a deleted run. Returns the write that clears it in the store.
     pub(in crate::shard) fn forget_current(&mut self, run_id: &str) -> Option<CurrentRunWrite> {
         let expected = self.current.run_id().filter(|current| current == run_id)?;
-        self.current = Current::Absent;
+        self.current = CurrentRun::Absent;
         Some(CurrentRunWrite { expected: Some(expected), run_id: None })
     }
 
@@ -110,12 +110,13 @@ impl Executions {
     /// position.
     pub(in crate::shard) fn trim(&mut self) {
         while self.runs.len() > RUNS_MAX {
-            let current = |run: &Run| matches!(&self.current, Current::Run(run_id) if *run_id == run.run_id);
+            let current = |run: &Run| matches!(&self.current, CurrentRun::Run(run_id) if *run_id == run.run_id);
             let Some(index) = self.runs.iter().position(|run| !current(run) && run.is_quiet()) else { break };
             self.runs.remove(index);
         }
         while self.archetype_runs.len() > RUNS_MAX {
-            let current = |run: &ArchetypeRun| matches!(&self.current, Current::Run(run_id) if *run_id == run.run_id);
+            let current =
+                |run: &ArchetypeRun| matches!(&self.current, CurrentRun::Run(run_id) if *run_id == run.run_id);
             let Some(index) = self.archetype_runs.iter().position(|run| !current(run) && run.is_quiet()) else { break };
             self.archetype_runs.remove(index);
         }

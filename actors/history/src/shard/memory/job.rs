@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use perdure_execution::workflow::{callbacks::Delivery, calls::reset::Fork};
+use perdure_execution::workflow::{callbacks::CallbackResult, calls::reset::Fork};
 use perdure_kernel::{ExecutionKey, ServiceError, ServiceResult, Timestamp};
 use perdure_proto::api::workflowservice as ws;
 use perdure_rpc::{
@@ -70,7 +70,7 @@ pub(crate) enum TaskResult {
     /// The result of a child's start, with its run id.
     Started(ServiceResult<String>),
     /// The outcome of an attempt to deliver a completion callback.
-    Delivered(Delivery),
+    Delivered(CallbackResult),
 }
 
 /// A job's target run.

@@ -8,7 +8,7 @@ use perdure_proto::{
 };
 
 use super::{
-    cron::{self, When},
+    cron::{self, ParsedCron},
     fields, zone,
 };
 
@@ -25,8 +25,8 @@ pub fn canonical(mut spec: ScheduleSpec) -> Result<ScheduleSpec, String> {
     for text in std::mem::take(&mut spec.cron_string) {
         let cron = cron::read(&text)?;
         match cron.when {
-            When::Calendar(calendar) => spec.structured_calendar.push(fields::read(&calendar)?),
-            When::Every(interval) => spec.interval.push(interval),
+            ParsedCron::Calendar(calendar) => spec.structured_calendar.push(fields::read(&calendar)?),
+            ParsedCron::Every(interval) => spec.interval.push(interval),
         }
         zones.insert(cron.zone);
     }

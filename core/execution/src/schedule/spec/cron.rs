@@ -7,10 +7,10 @@ use perdure_proto::api::schedule::{CalendarSpec, IntervalSpec};
 pub(super) struct Cron {
     /// The time zone that it names; empty for none.
     pub(super) zone: String,
-    pub(super) when: When,
+    pub(super) when: ParsedCron,
 }
 
-pub(super) enum When {
+pub(super) enum ParsedCron {
     Calendar(CalendarSpec),
     Every(IntervalSpec),
 }
@@ -38,7 +38,7 @@ pub(super) fn read(text: &str) -> Result<Cron, String> {
     }
     if let Some(rest) = text.strip_prefix("@every") {
         // Intervals have no zone.
-        return Ok(Cron { zone: String::new(), when: When::Every(every(rest)?) });
+        return Ok(Cron { zone: String::new(), when: ParsedCron::Every(every(rest)?) });
     }
     let named = NAMED.iter().find(|(name, _)| *name == text);
     let fields: Vec<&str> = named.map_or(text, |(_, meant)| meant).split_whitespace().collect();
@@ -58,7 +58,7 @@ pub(super) fn read(text: &str) -> Result<Cron, String> {
         year: field(5),
         comment: comment.trim().to_owned(),
     };
-    Ok(Cron { zone: zone.to_owned(), when: When::Calendar(calendar) })
+    Ok(Cron { zone: zone.to_owned(), when: ParsedCron::Calendar(calendar) })
 }
 
 /// Parses `<interval>` or `<interval>/<phase>` after a space.

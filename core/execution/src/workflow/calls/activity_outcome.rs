@@ -23,13 +23,13 @@ use crate::{
         Decision, WorkflowState,
         change::Durability,
         draft::{Draft, EventExtras},
-        task::Delivery,
+        task::TaskScheduling,
     },
 };
 
 /// An attempt's outcome, independent of the RPC that reported it.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Outcome {
+pub enum AttemptOutcome {
     /// It succeeded.
     Completed {
         /// Its result.
@@ -89,7 +89,7 @@ pub(crate) fn task_not_found() -> ServiceError {
 pub fn decide(
     state: &WorkflowState,
     token: &tokens::ActivityTask,
-    outcome: Outcome,
+    outcome: AttemptOutcome,
     reporter: Reporter,
     env: &mut Env<'_>,
 ) -> ServiceResult<Decision<()>> {
@@ -97,15 +97,15 @@ pub fn decide(
     let by_id = token.scheduled_event_id == 0;
     let started = attempt.started_time != 0;
     // A by-id request may complete an activity that no worker has started.
-    let completes = matches!(outcome, Outcome::Completed { .. });
+    let completes = matches!(outcome, AttemptOutcome::Completed { .. });
     let may_report = started || (by_id && completes);
     if !may_report {
         return Err(task_not_found());
     }
     let mut draft = Draft::new(state, env);
     match outcome {
-        Outcome::Completed { result } => draft.complete_activity(id, result, reporter),
-        Outcome::Failed { failure, last_heartbeat_details } => {
+        AttemptOutcome::Completed { result } => draft.complete_activity(id, result, reporter),
+        AttemptOutcome::Failed { failure, last_heartbeat_details } => {
             if last_heartbeat_details.is_some() {
                 let mut next = (*attempt).clone();
                 next.heartbeat_details = last_heartbeat_details;
@@ -118,7 +118,7 @@ pub fn decide(
                 return Ok(Decision::change(draft.finish(Durability::BeforeReply), ()));
             }
         }
-        Outcome::Canceled { details } => {
+        AttemptOutcome::Canceled { details } => {
             if !attempt.cancel_requested {
                 let text = "unable to mark activity as canceled without activity being request canceled first";
                 return Err(ServiceError::invalid_argument(text));
@@ -126,7 +126,7 @@ pub fn decide(
             draft.cancel_activity(id, &attempt, details, reporter);
         }
     }
-    draft.schedule_task(Delivery::Dispatch);
+    draft.schedule_task(TaskScheduling::Dispatch);
     draft.force_close_on_overflow();
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }

@@ -4,7 +4,7 @@ use crate::{
     Env,
     workflow::{
         Decision, WorkflowState,
-        callbacks::{CallbackId, Delivery},
+        callbacks::{CallbackId, CallbackResult},
         change::Durability,
         draft::Draft,
     },
@@ -16,7 +16,7 @@ pub fn decide(
     state: &WorkflowState,
     id: &CallbackId,
     attempt: i32,
-    delivery: Delivery,
+    delivery: CallbackResult,
     env: &mut Env<'_>,
 ) -> Decision<()> {
     if state.callback_to_deliver(id, attempt).is_none() {

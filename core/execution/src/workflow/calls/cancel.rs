@@ -14,7 +14,7 @@ use crate::{
         Decision, WorkflowState,
         change::Durability,
         draft::{Draft, EventExtras},
-        task::Delivery,
+        task::TaskScheduling,
     },
 };
 
@@ -72,7 +72,7 @@ fn record(
     let extras = EventExtras { links, ..Default::default() };
     draft.state.volatile.run.cancel_buffered = draft.state.buffers_events();
     draft.emit_or_buffer(Attributes::WorkflowExecutionCancelRequestedEventAttributes(attributes), extras);
-    draft.schedule_task(Delivery::Dispatch);
+    draft.schedule_task(TaskScheduling::Dispatch);
     draft.force_close_on_overflow();
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }

@@ -20,7 +20,7 @@ use crate::{
         Decision, WorkflowState,
         change::Durability,
         draft::{Draft, EventExtras},
-        task::Delivery,
+        task::TaskScheduling,
     },
 };
 
@@ -53,7 +53,7 @@ pub fn decide(
     let attributes = close_event.attributes.as_ref().and_then(|close| told(close, &pending, child));
     let attributes = attributes.ok_or_else(|| ServiceError::internal("a child closed by an unknown event"))?;
     draft.emit_or_buffer(attributes, EventExtras::default());
-    draft.schedule_task(Delivery::Dispatch);
+    draft.schedule_task(TaskScheduling::Dispatch);
     draft.force_close_on_overflow();
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }

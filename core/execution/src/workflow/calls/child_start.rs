@@ -17,13 +17,13 @@ use crate::{
         Decision, WorkflowState,
         change::Durability,
         draft::{Draft, EventExtras},
-        task::Delivery,
+        task::TaskScheduling,
     },
 };
 
 /// The outcome of the start.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Outcome {
+pub enum ChildStartOutcome {
     /// The child started with this run id.
     Started(String),
     /// The start failed with this cause.
@@ -34,7 +34,7 @@ pub enum Outcome {
 pub fn decide(
     state: &WorkflowState,
     initiated_event_id: i64,
-    outcome: Outcome,
+    outcome: ChildStartOutcome,
     env: &mut Env<'_>,
 ) -> ServiceResult<Decision<()>> {
     require_open(state)?;
@@ -44,10 +44,10 @@ pub fn decide(
     }
     let mut draft = Draft::new(state, env);
     match outcome {
-        Outcome::Started(run_id) => draft.record_child_start(initiated_event_id, run_id),
-        Outcome::Failed(cause) => draft.record_child_failure(initiated_event_id, cause),
+        ChildStartOutcome::Started(run_id) => draft.record_child_start(initiated_event_id, run_id),
+        ChildStartOutcome::Failed(cause) => draft.record_child_failure(initiated_event_id, cause),
     }
-    draft.schedule_task(Delivery::Dispatch);
+    draft.schedule_task(TaskScheduling::Dispatch);
     draft.force_close_on_overflow();
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }

@@ -16,7 +16,7 @@ use crate::{
         Decision, WorkflowState,
         change::Durability,
         draft::{Draft, EventExtras},
-        task::Delivery,
+        task::TaskScheduling,
     },
 };
 
@@ -56,7 +56,7 @@ pub fn decide(
     };
     let mut draft = Draft::new(state, env);
     draft.emit_or_buffer(attributes, EventExtras::default());
-    draft.schedule_task(Delivery::Dispatch);
+    draft.schedule_task(TaskScheduling::Dispatch);
     draft.force_close_on_overflow();
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }

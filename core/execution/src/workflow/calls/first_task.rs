@@ -5,7 +5,7 @@ use perdure_kernel::{ServiceResult, time::span};
 use super::require_open;
 use crate::{
     Env,
-    workflow::{Decision, WorkflowState, change::Durability, draft::Draft, task::Delivery},
+    workflow::{Decision, WorkflowState, change::Durability, draft::Draft, task::TaskScheduling},
 };
 
 /// Schedules the first workflow task, or starts its backoff. Does nothing if the task is no longer held.
@@ -20,7 +20,7 @@ pub fn decide(state: &WorkflowState, env: &mut Env<'_>) -> ServiceResult<Decisio
     // A signal or cancellation may already have scheduled the task.
     if !state.record.first_task_scheduled {
         if span(state.start.first_workflow_task_backoff.as_ref()).is_zero() {
-            draft.schedule_task(Delivery::Dispatch);
+            draft.schedule_task(TaskScheduling::Dispatch);
         } else {
             draft.state.volatile.run.first_task_at = state.record.execution_time;
         }

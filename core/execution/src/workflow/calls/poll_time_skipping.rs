@@ -9,7 +9,7 @@ use crate::workflow::WorkflowState;
 
 /// The result of a poll.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Answer {
+pub enum PollResult {
     /// The fast-forward has ended, or never will.
     Over(Box<PollWorkflowExecutionTimeSkippingResponse>),
     /// The fast-forward is in progress.
@@ -17,7 +17,11 @@ pub enum Answer {
 }
 
 /// Evaluates a poll for the end of this fast-forward. `awaited` is the fast-forward's state when the poll began.
-pub fn decide(state: &WorkflowState, fast_forward_id: &str, awaited: Option<&TimeSkippingFastForwardInfo>) -> Answer {
+pub fn decide(
+    state: &WorkflowState,
+    fast_forward_id: &str,
+    awaited: Option<&TimeSkippingFastForwardInfo>,
+) -> PollResult {
     let present = state.fast_forward_info();
     // SDKs look for parts of these texts.
     let why = match &present {
@@ -31,7 +35,7 @@ pub fn decide(state: &WorkflowState, fast_forward_id: &str, awaited: Option<&Tim
             } else if !state.skips_time() {
                 "time skipping was disabled before the fast-forward completed"
             } else {
-                return Answer::Pending(forward.clone());
+                return PollResult::Pending(forward.clone());
             }
         }
         Some(_) | None => "the requested fast_forward_id does not match the execution's current fast-forward",
@@ -48,8 +52,8 @@ pub fn not_yet(awaited: TimeSkippingFastForwardInfo) -> PollWorkflowExecutionTim
     }
 }
 
-fn over(result: Polled, why: &str, present: Option<TimeSkippingFastForwardInfo>) -> Answer {
-    Answer::Over(Box::new(PollWorkflowExecutionTimeSkippingResponse {
+fn over(result: Polled, why: &str, present: Option<TimeSkippingFastForwardInfo>) -> PollResult {
+    PollResult::Over(Box::new(PollWorkflowExecutionTimeSkippingResponse {
         fast_forward_polling_result: result.into(),
         failed_reason: why.to_owned(),
         fast_forward_info: present,

@@ -19,7 +19,7 @@ use crate::{
         draft::Draft,
         options::check_override,
         reset::pending_task,
-        task::{Delivery, ResetRuns},
+        task::{ResetRuns, TaskScheduling},
     },
 };
 
@@ -160,7 +160,7 @@ fn make(
         draft.operate(operation)?;
     }
     draft.begin_again(&fork.events);
-    draft.schedule_task(Delivery::Dispatch);
+    draft.schedule_task(TaskScheduling::Dispatch);
     Ok(draft.finish(Durability::BeforeReply))
 }
 

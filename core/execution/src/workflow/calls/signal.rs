@@ -11,7 +11,7 @@ use perdure_proto::api::{
 use super::{require_child, require_open};
 use crate::{
     Env,
-    workflow::{Decision, Signal, WorkflowState, change::Durability, draft::Draft, task::Delivery},
+    workflow::{Decision, Signal, WorkflowState, change::Durability, draft::Draft, task::TaskScheduling},
 };
 
 /// Builds a signal from a request.
@@ -52,7 +52,7 @@ pub fn decide(state: &WorkflowState, signal: Signal, hasty: bool, env: &mut Env<
     let mut draft = Draft::new(state, env);
     draft.record_signal(signal);
     if state.volatile.run.first_task_at == 0 || hasty {
-        draft.schedule_task(Delivery::Dispatch);
+        draft.schedule_task(TaskScheduling::Dispatch);
     }
     draft.force_close_on_overflow();
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))

@@ -10,7 +10,7 @@ use crate::{
 
 /// The result of starting the task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum StartResult {
     /// The task goes to the worker.
     Started,
     /// A rule paused the activity. The worker gets no task, and the pause must be durable first.
@@ -25,7 +25,7 @@ pub fn decide(
     request_id: &str,
     poll: &PollActivityTaskQueueRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Decision<Answer>> {
+) -> ServiceResult<Decision<StartResult>> {
     let stale = |why: &'static str| Err(ServiceError::new(ErrorKind::StaleTask, why));
     if !state.is_open() {
         return stale("the workflow is closed");
@@ -37,7 +37,7 @@ pub fn decide(
     if attempt.started_time != 0 {
         let repeated = attempt.request_id == request_id;
         return if repeated {
-            Ok(Decision::nothing(Answer::Started))
+            Ok(Decision::nothing(StartResult::Started))
         } else {
             stale("another worker has the activity")
         };
@@ -49,12 +49,12 @@ pub fn decide(
     let mut draft = Draft::new(state, env);
     // For later attempts, rules were evaluated before dispatch.
     if next.attempt <= 1 && draft.pause_by_rule(task.scheduled_event_id) {
-        return Ok(Decision::change(draft.finish(Durability::BeforeReply), Answer::Paused));
+        return Ok(Decision::change(draft.finish(Durability::BeforeReply), StartResult::Paused));
     }
     next.started_time = draft.now().as_nanos();
     next.request_id = request_id.to_owned();
     next.identity.clone_from(&poll.identity);
     next.waits_for_retry = false;
     draft.set_attempt(task.scheduled_event_id, next);
-    Ok(Decision::change(draft.finish(Durability::BeforeReply), Answer::Started))
+    Ok(Decision::change(draft.finish(Durability::BeforeReply), StartResult::Started))
 }

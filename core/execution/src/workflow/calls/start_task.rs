@@ -5,7 +5,7 @@ use perdure_proto::api::{protocol::Message, workflowservice::PollWorkflowTaskQue
 
 use crate::{
     Env,
-    workflow::{Decision, WorkflowState, change::Durability, draft::Draft, task::TaskStart},
+    workflow::{Decision, WorkflowState, change::Durability, draft::Draft, task::WorkflowTaskStart},
 };
 
 /// What matching knows about the match.
@@ -61,7 +61,7 @@ pub fn decide(
         // The task came from the normal queue. Clear stickiness until a worker requests it again.
         draft.clear_sticky();
     }
-    draft.start_task(TaskStart {
+    draft.start_task(WorkflowTaskStart {
         identity: poll.identity.clone(),
         request_id: matched.request_id.to_owned(),
         worker_version: stamp(poll),

@@ -18,9 +18,9 @@ use crate::{
         Decision, Transition, WorkflowState,
         change::Durability,
         close::SERVER_IDENTITY,
-        commands::{CommandFailure, Commands, Neighbours},
+        commands::{CommandFailure, Commands, TargetNamespaces},
         draft::Draft,
-        task::{Delivery, TaskFailure, TaskStart, as_nanos, is_unwritten},
+        task::{TaskFailure, TaskScheduling, WorkflowTaskStart, as_nanos, is_unwritten},
     },
 };
 
@@ -29,7 +29,7 @@ const INLINE_REQUEST_ID: &str = "request-from-RespondWorkflowTaskCompleted";
 
 /// The response to the worker.
 #[derive(Clone, Debug, Default)]
-pub struct Answer {
+pub struct CompletionResponse {
     /// The next workflow task is started and goes into the response.
     pub new_task: bool,
     /// Messages that go with the next workflow task.
@@ -58,7 +58,7 @@ pub fn require_task(state: &WorkflowState, token: &tokens::WorkflowTask) -> Serv
 /// Rebuilds the response for a retried completion. A retry means that the first response was lost, and without it the
 /// eager activities and inline task would wait for their timeouts. A different worker that was given the same task gets
 /// `None`: its completion is too late, and the response belongs to the first worker.
-fn retried_response(state: &WorkflowState, token: &tokens::WorkflowTask) -> Option<Answer> {
+fn retried_response(state: &WorkflowState, token: &tokens::WorkflowTask) -> Option<CompletionResponse> {
     let completed = state.record.last_completed_started_event_id;
     let same_task = token.started_event_id != 0 && token.started_event_id == completed;
     if !state.is_open() || !same_task || token.given != state.volatile.run.told {
@@ -70,7 +70,7 @@ fn retried_response(state: &WorkflowState, token: &tokens::WorkflowTask) -> Opti
         return None;
     }
     let messages = if new_task { state.update_messages(true) } else { Vec::new() };
-    Some(Answer { new_task, messages, eager_activities, ..Answer::default() })
+    Some(CompletionResponse { new_task, messages, eager_activities, ..CompletionResponse::default() })
 }
 
 /// Executes the commands atomically. An invalid command fails the workflow task on its first attempt. On later attempts
@@ -79,9 +79,9 @@ pub fn decide(
     state: &WorkflowState,
     token: &tokens::WorkflowTask,
     mut request: RespondWorkflowTaskCompletedRequest,
-    neighbours: &Neighbours,
+    neighbours: &TargetNamespaces,
     env: &mut Env<'_>,
-) -> ServiceResult<Decision<Answer>> {
+) -> ServiceResult<Decision<CompletionResponse>> {
     if let Err(error) = require_task(state, token) {
         return retried_response(state, token).map(Decision::nothing).ok_or(error);
     }
@@ -116,7 +116,7 @@ pub fn decide(
     }
     let (eager_activities, wake) = run.finish();
 
-    let mut answer = Answer { eager_activities, ..Answer::default() };
+    let mut answer = CompletionResponse { eager_activities, ..CompletionResponse::default() };
     if leaves_no_trace {
         answer.reset_history_event_id = state.record.last_completed_started_event_id;
     }
@@ -126,18 +126,18 @@ pub fn decide(
         if !forced {
             draft.reject_unprocessed_updates();
         }
-        let delivery = if request.return_new_workflow_task { Delivery::Inline } else { Delivery::Dispatch };
+        let delivery = if request.return_new_workflow_task { TaskScheduling::Inline } else { TaskScheduling::Dispatch };
         if forced || wake {
             let since = if heartbeat { chain_since } else { draft.now() };
             draft.schedule_task_since(delivery, since);
         } else if draft.state.has_outgoing_updates() && !draft.state.is_paused() {
             match delivery {
-                Delivery::Inline => draft.schedule_speculative_task(delivery),
-                Delivery::Dispatch => draft.schedule_task(delivery),
+                TaskScheduling::Inline => draft.schedule_speculative_task(delivery),
+                TaskScheduling::Dispatch => draft.schedule_task(delivery),
             }
         }
-        if delivery == Delivery::Inline && draft.state.task().is_some() {
-            draft.start_task(TaskStart {
+        if delivery == TaskScheduling::Inline && draft.state.task().is_some() {
+            draft.start_task(WorkflowTaskStart {
                 identity: request.identity,
                 request_id: INLINE_REQUEST_ID.to_owned(),
                 worker_version: request.worker_version_stamp,
@@ -207,18 +207,21 @@ impl Draft<'_, '_> {
             return;
         }
         self.fail_task(TaskFailure::by_server(WorkflowTaskFailedCause::ForceCloseCommand));
-        self.schedule_task(Delivery::Dispatch);
+        self.schedule_task(TaskScheduling::Dispatch);
     }
 }
 
 /// Times out a workflow task that has been heartbeating for too long.
-fn end_heartbeats(state: &WorkflowState, env: &mut Env<'_>) -> Decision<Answer> {
+fn end_heartbeats(state: &WorkflowState, env: &mut Env<'_>) -> Decision<CompletionResponse> {
     let mut draft = Draft::new(state, env);
     draft.time_out_task();
     draft.clear_sticky();
-    draft.schedule_task(Delivery::Dispatch);
+    draft.schedule_task(TaskScheduling::Dispatch);
     let refused = Some(ServiceError::not_found("workflow task heartbeat timeout"));
-    Decision::change(draft.finish(Durability::BeforeReply), Answer { refused, ..Answer::default() })
+    Decision::change(
+        draft.finish(Durability::BeforeReply),
+        CompletionResponse { refused, ..CompletionResponse::default() },
+    )
 }
 
 /// Handles a command failure. None of the commands take effect.
@@ -228,12 +231,12 @@ fn refuse(
     request: &RespondWorkflowTaskCompletedRequest,
     failure: CommandFailure,
     env: &mut Env<'_>,
-) -> ServiceResult<Decision<Answer>> {
+) -> ServiceResult<Decision<CompletionResponse>> {
     let (cause, text, terminates) = match failure {
         CommandFailure::Reject(error) if task.speculative => {
             let mut draft = Draft::new(state, env);
             draft.renew_speculative_task();
-            let answer = Answer { refused: Some(error), ..Answer::default() };
+            let answer = CompletionResponse { refused: Some(error), ..CompletionResponse::default() };
             return Ok(Decision::change(draft.finish(Durability::InMemory), answer));
         }
         CommandFailure::Reject(error) => return Err(error),
@@ -249,10 +252,13 @@ fn refuse(
         let mut draft = Draft::new(state, env);
         draft.refuse_updates_of_failed_task();
         let transition = draft.finish(Durability::InMemory);
-        return Ok(Decision::change(transition, Answer { refused: Some(error), ..Answer::default() }));
+        return Ok(Decision::change(
+            transition,
+            CompletionResponse { refused: Some(error), ..CompletionResponse::default() },
+        ));
     }
     let transition = failed(state, request, cause, &message, terminates, env);
-    Ok(Decision::change(transition, Answer { refused: Some(error), ..Answer::default() }))
+    Ok(Decision::change(transition, CompletionResponse { refused: Some(error), ..CompletionResponse::default() }))
 }
 
 fn failed(
@@ -279,7 +285,7 @@ fn failed(
     if terminates {
         draft.terminate(message, None, SERVER_IDENTITY, Vec::new());
     } else {
-        draft.schedule_task(Delivery::Dispatch);
+        draft.schedule_task(TaskScheduling::Dispatch);
     }
     draft.finish(Durability::BeforeReply)
 }

@@ -14,7 +14,7 @@ use crate::{
         change::Durability,
         close::SERVER_IDENTITY,
         draft::Draft,
-        task::{Delivery, TaskFailure},
+        task::{TaskFailure, TaskScheduling},
     },
 };
 
@@ -39,7 +39,7 @@ pub fn decide(
     if cause == WorkflowTaskFailedCause::GrpcMessageTooLarge {
         draft.terminate("GrpcMessageTooLarge", None, SERVER_IDENTITY, Vec::new());
     } else {
-        draft.schedule_task(Delivery::Dispatch);
+        draft.schedule_task(TaskScheduling::Dispatch);
     }
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }

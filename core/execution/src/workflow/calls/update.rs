@@ -15,7 +15,7 @@ use crate::{
         Decision, UpdateStatus, WorkflowState,
         change::Durability,
         draft::Draft,
-        task::Delivery,
+        task::TaskScheduling,
         updates::{FAILING_ATTEMPT, PendingStage, PendingUpdate, task_keeps_failing, workflow_is_closing},
     },
 };
@@ -62,10 +62,10 @@ pub fn decide(
         return Ok(Decision::change(draft.finish(Durability::InMemory), ()));
     }
     if state.task_attempt() > 1 {
-        draft.schedule_task(Delivery::Dispatch);
+        draft.schedule_task(TaskScheduling::Dispatch);
         return Ok(Decision::change(draft.finish(Durability::BeforeReply), ()));
     }
-    draft.schedule_speculative_task(Delivery::Dispatch);
+    draft.schedule_speculative_task(TaskScheduling::Dispatch);
     Ok(Decision::change(draft.finish(Durability::InMemory), ()))
 }
 
@@ -79,7 +79,7 @@ pub fn reapply(
     require_open(state)?;
     let mut draft = Draft::new(state, env);
     draft.admit_update(request, origin);
-    draft.schedule_task(Delivery::Dispatch);
+    draft.schedule_task(TaskScheduling::Dispatch);
     Ok(Decision::change(draft.finish(Durability::BeforeReply), ()))
 }
 

@@ -31,7 +31,7 @@ use crate::{
     },
 };
 
-type Answer = UpdateActivityOptionsResponse;
+type UpdatedOptions = UpdateActivityOptionsResponse;
 
 /// Changes the masked fields, or restores the original options. Unstarted attempts are dispatched again with the new
 /// options. The response holds the options of the last matching activity.
@@ -39,7 +39,7 @@ pub fn decide(
     state: &WorkflowState,
     request: &UpdateActivityOptionsRequest,
     env: &mut Env<'_>,
-) -> ServiceResult<Decision<Answer>> {
+) -> ServiceResult<Decision<UpdatedOptions>> {
     let target = match &request.activity {
         Some(Activity::Id(id)) => ActivityTarget::Id(id),
         Some(Activity::Type(name)) => ActivityTarget::Type(name),
@@ -79,15 +79,19 @@ pub fn decide(
         draft.change_options(id, activity, attempt, Some(kept));
         shown = Some(merged);
     }
-    let answer = Answer { activity_options: shown };
+    let answer = UpdatedOptions { activity_options: shown };
     Ok(Decision::change(draft.finish(Durability::BeforeReply), answer))
 }
 
 /// Restores the original options. On a closed run, returns them and changes nothing.
-fn restore(state: &WorkflowState, target: ActivityTarget<'_>, env: &mut Env<'_>) -> ServiceResult<Decision<Answer>> {
+fn restore(
+    state: &WorkflowState,
+    target: ActivityTarget<'_>,
+    env: &mut Env<'_>,
+) -> ServiceResult<Decision<UpdatedOptions>> {
     let ids = target.find(state)?;
     let last = ids.last().and_then(|id| state.activities.get(id));
-    let answer = Answer { activity_options: last.map(|activity| original(activity)) };
+    let answer = UpdatedOptions { activity_options: last.map(|activity| original(activity)) };
     if !state.is_open() {
         return Ok(Decision::nothing(answer));
     }

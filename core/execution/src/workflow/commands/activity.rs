@@ -11,7 +11,7 @@ use perdure_proto::api::{
 };
 use prost::Message;
 
-use super::{CommandFailure, Commands, Outcome, activity_options::scheduled_event};
+use super::{CommandFailure, CommandResult, Commands, activity_options::scheduled_event};
 use crate::workflow::{calls::terminate::json, draft::EventExtras};
 
 /// Details of an activity that was cancelled before any worker had it.
@@ -22,7 +22,7 @@ impl Commands<'_, '_, '_, '_> {
         &mut self,
         command: ScheduleActivityTaskCommandAttributes,
         extras: EventExtras,
-    ) -> Outcome {
+    ) -> CommandResult {
         use WorkflowTaskFailedCause::{
             BadScheduleActivityAttributes, PendingActivitiesLimitExceeded, ScheduleActivityDuplicateId,
         };
@@ -62,7 +62,7 @@ impl Commands<'_, '_, '_, '_> {
         &mut self,
         command: &RequestCancelActivityTaskCommandAttributes,
         extras: EventExtras,
-    ) -> Outcome {
+    ) -> CommandResult {
         let cause = WorkflowTaskFailedCause::BadRequestCancelActivityAttributes;
         let id = command.scheduled_event_id;
         if id <= 0 {

@@ -10,7 +10,7 @@ use perdure_proto::{
 };
 use prost::Message;
 
-use super::{CommandFailure, Commands, Outcome, child_options::fill_and_validate};
+use super::{CommandFailure, CommandResult, Commands, child_options::fill_and_validate};
 use crate::workflow::{
     change::NewTask,
     draft::EventExtras,
@@ -24,7 +24,7 @@ impl Commands<'_, '_, '_, '_> {
         &mut self,
         mut command: StartChildWorkflowExecutionCommandAttributes,
         extras: EventExtras,
-    ) -> Outcome {
+    ) -> CommandResult {
         let own = self.draft.env.namespace;
         let target = self.target_namespace(CAUSE, &command.namespace)?;
         let target = target.as_deref().unwrap_or(own);

@@ -10,7 +10,7 @@ use perdure_proto::{
     },
 };
 
-use super::{CommandFailure, Outcome, child::CAUSE, duration};
+use super::{CommandFailure, CommandResult, child::CAUSE, duration};
 use crate::workflow::{apply::event_span, priority, queue_name, start::run_timeout};
 
 /// Validates the command in the same order as Temporal and fills in defaults. `target` is the child's namespace,
@@ -21,7 +21,7 @@ pub(super) fn fill_and_validate(
     parent_queue: &str,
     limits: &Limits,
     now: Timestamp,
-) -> Outcome {
+) -> CommandResult {
     let what = "StartChildWorkflowExecutionCommand";
     let id = command.workflow_id.clone();
     let kind = command.workflow_type.as_ref().map_or("", |kind| &kind.name).to_owned();

@@ -10,7 +10,7 @@ use perdure_proto::api::{
 };
 use prost::Message;
 
-use super::{CommandFailure, Commands, Outcome};
+use super::{CommandFailure, CommandResult, Commands};
 use crate::workflow::draft::EventExtras;
 
 impl Commands<'_, '_, '_, '_> {
@@ -18,7 +18,7 @@ impl Commands<'_, '_, '_, '_> {
         &mut self,
         command: CompleteWorkflowExecutionCommandAttributes,
         extras: EventExtras,
-    ) -> Outcome {
+    ) -> CommandResult {
         self.require_all_seen()?;
         let size = command.result.as_ref().map_or(0, Message::encoded_len);
         // Intentional: Temporal records this cause for an oversized result, and clients can see it.
@@ -28,7 +28,11 @@ impl Commands<'_, '_, '_, '_> {
         Ok(())
     }
 
-    pub(super) fn fail(&mut self, command: FailWorkflowExecutionCommandAttributes, extras: EventExtras) -> Outcome {
+    pub(super) fn fail(
+        &mut self,
+        command: FailWorkflowExecutionCommandAttributes,
+        extras: EventExtras,
+    ) -> CommandResult {
         self.require_all_seen()?;
         let cause = WorkflowTaskFailedCause::BadFailWorkflowExecutionAttributes;
         let Some(failure) = command.failure else {
@@ -39,7 +43,11 @@ impl Commands<'_, '_, '_, '_> {
         Ok(())
     }
 
-    pub(super) fn cancel(&mut self, command: CancelWorkflowExecutionCommandAttributes, extras: EventExtras) -> Outcome {
+    pub(super) fn cancel(
+        &mut self,
+        command: CancelWorkflowExecutionCommandAttributes,
+        extras: EventExtras,
+    ) -> CommandResult {
         self.require_all_seen()?;
         let attributes = WorkflowExecutionCanceledEventAttributes {
             workflow_task_completed_event_id: self.completed_event_id,
@@ -50,7 +58,7 @@ impl Commands<'_, '_, '_, '_> {
     }
 
     /// A workflow cannot close while it has unhandled events. The task fails and is retried with them.
-    pub(super) fn require_all_seen(&self) -> Outcome {
+    pub(super) fn require_all_seen(&self) -> CommandResult {
         if self.had_buffered {
             return Err(CommandFailure::fail(WorkflowTaskFailedCause::UnhandledCommand, ""));
         }

@@ -19,7 +19,7 @@ use perdure_proto::api::{
 };
 use prost::Message;
 
-use super::{CommandFailure, Commands, Outcome, duration};
+use super::{CommandFailure, CommandResult, Commands, duration};
 use crate::workflow::{
     apply::event_span,
     draft::EventExtras,
@@ -36,7 +36,7 @@ impl Commands<'_, '_, '_, '_> {
         &mut self,
         mut command: ContinueAsNewWorkflowExecutionCommandAttributes,
         extras: EventExtras,
-    ) -> Outcome {
+    ) -> CommandResult {
         self.require_all_seen()?;
         self.fill_and_validate(&mut command)?;
         command.memo = given_memo(command.memo);
@@ -88,7 +88,7 @@ impl Commands<'_, '_, '_, '_> {
     }
 
     /// Validates the command. Unset fields, except the retry policy and cron schedule, default to the closing run's.
-    fn fill_and_validate(&self, command: &mut ContinueAsNewWorkflowExecutionCommandAttributes) -> Outcome {
+    fn fill_and_validate(&self, command: &mut ContinueAsNewWorkflowExecutionCommandAttributes) -> CommandResult {
         let start = self.draft.state.start.clone();
         let limits = self.draft.env.limits().clone();
         if command.workflow_type.as_ref().is_none_or(|kind| kind.name.is_empty()) {

@@ -11,7 +11,7 @@ use perdure_proto::{
     records,
 };
 
-use super::{CommandFailure, Commands, Outcome};
+use super::{CommandFailure, CommandResult, Commands};
 use crate::workflow::{change::NewTask, draft::EventExtras};
 
 const CAUSE: WorkflowTaskFailedCause = WorkflowTaskFailedCause::BadRequestCancelExternalWorkflowExecutionAttributes;
@@ -21,7 +21,7 @@ impl Commands<'_, '_, '_, '_> {
         &mut self,
         command: RequestCancelExternalWorkflowExecutionCommandAttributes,
         extras: EventExtras,
-    ) -> Outcome {
+    ) -> CommandResult {
         let refused = |text: String| Err(CommandFailure::fail(CAUSE, text));
         let target = self.target_namespace(CAUSE, &command.namespace)?;
         let limits = self.draft.env.limits();

@@ -11,7 +11,7 @@ use perdure_proto::{
 };
 use prost::Message;
 
-use super::{CommandFailure, Commands, Outcome};
+use super::{CommandFailure, CommandResult, Commands};
 use crate::workflow::{change::NewTask, draft::EventExtras};
 
 const CAUSE: WorkflowTaskFailedCause = WorkflowTaskFailedCause::BadSignalWorkflowExecutionAttributes;
@@ -21,7 +21,7 @@ impl Commands<'_, '_, '_, '_> {
         &mut self,
         command: SignalExternalWorkflowExecutionCommandAttributes,
         extras: EventExtras,
-    ) -> Outcome {
+    ) -> CommandResult {
         let refused = |text: String| Err(CommandFailure::fail(CAUSE, text));
         let target = self.target_namespace(CAUSE, &command.namespace);
         let Some(execution) = &command.execution else {

@@ -7,11 +7,15 @@ use perdure_proto::api::{
 };
 use prost::Message;
 
-use super::{CommandFailure, Commands, Outcome};
+use super::{CommandFailure, CommandResult, Commands};
 use crate::workflow::draft::EventExtras;
 
 impl Commands<'_, '_, '_, '_> {
-    pub(super) fn record_marker(&mut self, command: RecordMarkerCommandAttributes, extras: EventExtras) -> Outcome {
+    pub(super) fn record_marker(
+        &mut self,
+        command: RecordMarkerCommandAttributes,
+        extras: EventExtras,
+    ) -> CommandResult {
         let cause = WorkflowTaskFailedCause::BadRecordMarkerAttributes;
         if command.marker_name.is_empty() {
             return Err(CommandFailure::fail(cause, "MarkerName is not set on RecordMarkerCommand."));

@@ -16,7 +16,7 @@ use perdure_proto::api::{
 };
 use prost::Message as _;
 
-use super::{CommandFailure, Commands, Outcome};
+use super::{CommandFailure, CommandResult, Commands};
 use crate::workflow::{
     calls::update::{admitted, require_total},
     draft::{Draft, EventExtras},
@@ -30,12 +30,12 @@ const PROTOCOL: &str = "temporal.api.update.v1";
 
 /// The unprocessed messages of one workflow task completion.
 #[derive(Default)]
-pub(super) struct Messages {
+pub(super) struct PendingMessages {
     waiting: Vec<Option<Message>>,
     places: BTreeMap<String, usize>,
 }
 
-impl Messages {
+impl PendingMessages {
     pub(super) fn new(messages: Vec<Message>) -> Self {
         let places = messages.iter().enumerate().map(|(place, message)| (message.id.clone(), place)).collect();
         Self { waiting: messages.into_iter().map(Some).collect(), places }
@@ -80,7 +80,7 @@ impl MessageBody {
 
 /// An update's state while a workflow task completion is processed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum UpdateProgress {
     Admitted,
     Sent,
     ProvisionallyAccepted,
@@ -92,7 +92,7 @@ enum State {
 
 impl Commands<'_, '_, '_, '_> {
     /// Processes the message that a command references.
-    pub(super) fn protocol_message(&mut self, command: &ProtocolMessageCommandAttributes) -> Outcome {
+    pub(super) fn protocol_message(&mut self, command: &ProtocolMessageCommandAttributes) -> CommandResult {
         if command.message_id.is_empty() {
             return Err(CommandFailure::fail(CAUSE, "MessageID is not set on ProtocolMessageCommand."));
         }
@@ -106,11 +106,11 @@ impl Commands<'_, '_, '_, '_> {
     }
 
     /// Processes the messages that no command referenced.
-    pub(super) fn other_messages(&mut self) -> Outcome {
+    pub(super) fn other_messages(&mut self) -> CommandResult {
         self.messages.take_rest().try_for_each(|message| self.message(message))
     }
 
-    fn message(&mut self, message: Message) -> Outcome {
+    fn message(&mut self, message: Message) -> CommandResult {
         let malformed = |text: String| CommandFailure::Reject(ServiceError::invalid_argument(text));
         let Some(body) = message.body else { return Err(malformed("nil message body".to_owned())) };
         let name = body.type_url.rsplit('/').next().unwrap_or_default();
@@ -141,8 +141,12 @@ impl Commands<'_, '_, '_, '_> {
             return Ok(());
         }
         let fits = match word {
-            MessageBody::Accepts(_) | MessageBody::Rejects(_) => matches!(state, State::Admitted | State::Sent),
-            MessageBody::Answers(_) => matches!(state, State::ProvisionallyAccepted | State::Accepted),
+            MessageBody::Accepts(_) | MessageBody::Rejects(_) => {
+                matches!(state, UpdateProgress::Admitted | UpdateProgress::Sent)
+            }
+            MessageBody::Answers(_) => {
+                matches!(state, UpdateProgress::ProvisionallyAccepted | UpdateProgress::Accepted)
+            }
         };
         if !fits {
             let name = word.name();
@@ -164,38 +168,38 @@ impl Commands<'_, '_, '_, '_> {
     }
 
     /// The update's state, if the update is known.
-    fn state_of(&self, id: &str) -> Option<State> {
+    fn state_of(&self, id: &str) -> Option<UpdateProgress> {
         let state = &self.draft.state;
         let rejected_now = || self.draft.notices.iter().any(|notice| notice.id == id);
         if let Some(pending) = state.volatile.updates.iter().find(|pending| pending.id == id) {
             return Some(match pending.stage {
-                PendingStage::Admitted => State::Admitted,
-                PendingStage::Sent => State::Sent,
-                PendingStage::Rejected(_) if rejected_now() => State::ProvisionallyCompleted,
-                PendingStage::Rejected(_) => State::Completed,
-                PendingStage::Aborted => State::Aborted,
+                PendingStage::Admitted => UpdateProgress::Admitted,
+                PendingStage::Sent => UpdateProgress::Sent,
+                PendingStage::Rejected(_) if rejected_now() => UpdateProgress::ProvisionallyCompleted,
+                PendingStage::Rejected(_) => UpdateProgress::Completed,
+                PendingStage::Aborted => UpdateProgress::Aborted,
             });
         }
         let Some(update) = state.updates.get(id) else {
-            return rejected_now().then_some(State::ProvisionallyCompleted);
+            return rejected_now().then_some(UpdateProgress::ProvisionallyCompleted);
         };
         let now = |event_id: i64| self.completed_event_id != 0 && event_id > self.completed_event_id;
         Some(match (update.accepted_event_id, update.completed_event_id) {
-            (0, 0) => State::Admitted,
-            (accepted, 0) if now(accepted) => State::ProvisionallyAccepted,
-            (_, 0) => State::Accepted,
-            (_, completed) if now(completed) => State::ProvisionallyCompleted,
-            (_, _) => State::Completed,
+            (0, 0) => UpdateProgress::Admitted,
+            (accepted, 0) if now(accepted) => UpdateProgress::ProvisionallyAccepted,
+            (_, 0) => UpdateProgress::Accepted,
+            (_, completed) if now(completed) => UpdateProgress::ProvisionallyCompleted,
+            (_, _) => UpdateProgress::Completed,
         })
     }
 
     /// Recovers an update that the server lost, from the worker's copy of the request.
-    fn resurrect(&mut self, id: &str, word: Option<&MessageBody>) -> Result<State, CommandFailure> {
+    fn resurrect(&mut self, id: &str, word: Option<&MessageBody>) -> Result<UpdateProgress, CommandFailure> {
         require_total(&self.draft.state, self.draft.env.limits().updates_total_max).map_err(CommandFailure::Reject)?;
         match word.and_then(MessageBody::request) {
             Some(request) => {
                 self.draft.push_update(admitted(id, request.clone()));
-                Ok(State::Admitted)
+                Ok(UpdateProgress::Admitted)
             }
             None => {
                 let text = format!(
@@ -206,7 +210,7 @@ impl Commands<'_, '_, '_, '_> {
         }
     }
 
-    fn accept(&mut self, id: &str, acceptance: Acceptance) -> Outcome {
+    fn accept(&mut self, id: &str, acceptance: Acceptance) -> CommandResult {
         let unset =
             |field: &str| Err(CommandFailure::fail(CAUSE, format!("invalid *update.Acceptance: {field} is not set")));
         if acceptance.accepted_request_sequencing_event_id == 0 {
@@ -226,7 +230,7 @@ impl Commands<'_, '_, '_, '_> {
         Ok(())
     }
 
-    fn answer(&mut self, id: &str, response: Response) -> Outcome {
+    fn answer(&mut self, id: &str, response: Response) -> CommandResult {
         let invalid = |what: String| Err(CommandFailure::fail(CAUSE, format!("invalid *update.Response: {what}")));
         let Some(meta) = response.meta else { return invalid("meta is not set".to_owned()) };
         if meta.update_id.is_empty() {

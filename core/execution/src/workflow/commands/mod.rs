@@ -32,8 +32,8 @@ use perdure_proto::{
     },
 };
 
-use self::message::Messages;
-pub use self::neighbours::Neighbours;
+use self::message::PendingMessages;
+pub use self::neighbours::TargetNamespaces;
 use super::draft::{Draft, EventExtras};
 
 /// Why commands were not executed.
@@ -65,14 +65,14 @@ impl CommandFailure {
 }
 
 /// The outcome of one command.
-type Outcome = Result<(), CommandFailure>;
+type CommandResult = Result<(), CommandFailure>;
 
 /// Executes the commands of one workflow task completion.
 pub(crate) struct Commands<'r, 'd, 'a, 'e> {
     draft: &'r mut Draft<'a, 'e>,
     request: &'d RespondWorkflowTaskCompletedRequest,
     /// Other namespaces that commands name.
-    neighbours: &'d Neighbours,
+    neighbours: &'d TargetNamespaces,
     /// Id of the workflow task's completed event, which every event made here refers to.
     completed_event_id: i64,
     /// Whether there are buffered events that the worker has not seen. If so, it may not close the workflow.
@@ -80,7 +80,7 @@ pub(crate) struct Commands<'r, 'd, 'a, 'e> {
     /// Activities for which the worker requested eager execution.
     eager_activities: Vec<i64>,
     /// The worker's update protocol messages.
-    messages: Messages,
+    messages: PendingMessages,
     /// Whether commands caused follow-up events, which need a new workflow task.
     wake: bool,
 }
@@ -89,7 +89,7 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
     pub(crate) fn new(
         draft: &'r mut Draft<'a, 'e>,
         request: &'d RespondWorkflowTaskCompletedRequest,
-        neighbours: &'d Neighbours,
+        neighbours: &'d TargetNamespaces,
         completed_event_id: i64,
         had_buffered: bool,
     ) -> Self {
@@ -100,7 +100,7 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
             completed_event_id,
             had_buffered,
             eager_activities: Vec::new(),
-            messages: Messages::default(),
+            messages: PendingMessages::default(),
             wake: false,
         }
     }
@@ -114,7 +114,7 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
     }
 
     /// Executes the commands in order, then the unreferenced messages. Stops at the first failure.
-    pub(crate) fn handle_all(&mut self, commands: Vec<Command>, messages: Vec<Message>) -> Outcome {
+    pub(crate) fn handle_all(&mut self, commands: Vec<Command>, messages: Vec<Message>) -> CommandResult {
         if let Some(index) = commands.iter().position(closes)
             && index + 1 < commands.len()
         {
@@ -125,12 +125,12 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
                 kinds[index]
             ))));
         }
-        self.messages = Messages::new(messages);
+        self.messages = PendingMessages::new(messages);
         commands.into_iter().try_for_each(|command| self.handle(command))?;
         self.other_messages()
     }
 
-    fn handle(&mut self, command: Command) -> Outcome {
+    fn handle(&mut self, command: Command) -> CommandResult {
         let kind = command.command_type();
         let extras = EventExtras {
             user_metadata: command.user_metadata,
@@ -175,7 +175,7 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
     }
 
     /// Checks the length limit on ids and names.
-    fn require_length(&self, cause: WorkflowTaskFailedCause, field: &str, command: &str, value: &str) -> Outcome {
+    fn require_length(&self, cause: WorkflowTaskFailedCause, field: &str, command: &str, value: &str) -> CommandResult {
         let limit = self.draft.env.limits().id_length_max;
         if value.len() <= limit {
             return Ok(());
@@ -186,7 +186,13 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
     }
 
     /// Checks a limit on pending items. A limit of 0 means unlimited.
-    fn check_pending_limit(&self, cause: WorkflowTaskFailedCause, what: &str, count: usize, limit: usize) -> Outcome {
+    fn check_pending_limit(
+        &self,
+        cause: WorkflowTaskFailedCause,
+        what: &str,
+        count: usize,
+        limit: usize,
+    ) -> CommandResult {
         if limit == 0 || count < limit {
             return Ok(());
         }
@@ -195,7 +201,7 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
     }
 
     /// Checks the payload size limit. A retry would exceed it again, so the run is terminated.
-    fn require_blob(&self, cause: WorkflowTaskFailedCause, size: usize, what: &str) -> Outcome {
+    fn require_blob(&self, cause: WorkflowTaskFailedCause, size: usize, what: &str) -> CommandResult {
         if size <= self.draft.env.limits().blob_size_max {
             return Ok(());
         }

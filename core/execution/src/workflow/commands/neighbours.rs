@@ -12,9 +12,9 @@ use super::{CommandFailure, Commands};
 
 /// Other namespaces that a workflow task's commands refer to, by name. A namespace that is absent does not exist.
 #[derive(Clone, Debug, Default)]
-pub struct Neighbours(BTreeMap<String, Arc<Namespace>>);
+pub struct TargetNamespaces(BTreeMap<String, Arc<Namespace>>);
 
-impl Neighbours {
+impl TargetNamespaces {
     /// Builds the set from the given namespaces.
     pub fn over(namespaces: impl IntoIterator<Item = Arc<Namespace>>) -> Self {
         Self(namespaces.into_iter().map(|namespace| (namespace.name.clone(), namespace)).collect())

@@ -7,7 +7,7 @@ use perdure_proto::api::{
 };
 use prost::Message;
 
-use super::{CommandFailure, Commands, Outcome};
+use super::{CommandFailure, CommandResult, Commands};
 use crate::workflow::draft::EventExtras;
 
 impl Commands<'_, '_, '_, '_> {
@@ -15,7 +15,7 @@ impl Commands<'_, '_, '_, '_> {
         &mut self,
         command: ModifyWorkflowPropertiesCommandAttributes,
         extras: EventExtras,
-    ) -> Outcome {
+    ) -> CommandResult {
         let cause = WorkflowTaskFailedCause::BadModifyWorkflowPropertiesAttributes;
         let Some(memo) = command.upserted_memo else {
             return Err(CommandFailure::fail(cause, "UpsertedMemo is not set on ModifyWorkflowPropertiesCommand."));

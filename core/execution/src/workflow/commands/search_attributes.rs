@@ -8,7 +8,7 @@ use perdure_proto::api::{
 };
 use prost::Message;
 
-use super::{CommandFailure, Commands, Outcome};
+use super::{CommandFailure, CommandResult, Commands};
 use crate::workflow::draft::EventExtras;
 
 impl Commands<'_, '_, '_, '_> {
@@ -16,7 +16,7 @@ impl Commands<'_, '_, '_, '_> {
         &mut self,
         command: UpsertWorkflowSearchAttributesCommandAttributes,
         extras: EventExtras,
-    ) -> Outcome {
+    ) -> CommandResult {
         let cause = WorkflowTaskFailedCause::BadSearchAttributes;
         let Some(mut attributes) = command.search_attributes else {
             return Err(CommandFailure::fail(
@@ -46,7 +46,7 @@ impl Commands<'_, '_, '_, '_> {
     }
 
     /// Names must be known, types must match, values must fit.
-    pub(super) fn require_search_attributes(&self, attributes: &SearchAttributes) -> Outcome {
+    pub(super) fn require_search_attributes(&self, attributes: &SearchAttributes) -> CommandResult {
         perdure_kernel::search_attributes::check(Some(attributes), self.draft.env.namespace).map_err(|error| {
             CommandFailure::fail(WorkflowTaskFailedCause::BadSearchAttributes, error.message.into_owned())
         })

@@ -6,11 +6,11 @@ use perdure_proto::api::{
     history::{TimerCanceledEventAttributes, TimerStartedEventAttributes, history_event::Attributes},
 };
 
-use super::{CommandFailure, Commands, Outcome, duration};
+use super::{CommandFailure, CommandResult, Commands, duration};
 use crate::workflow::{apply::event_span, change::Change, draft::EventExtras};
 
 impl Commands<'_, '_, '_, '_> {
-    pub(super) fn start_timer(&mut self, command: StartTimerCommandAttributes, extras: EventExtras) -> Outcome {
+    pub(super) fn start_timer(&mut self, command: StartTimerCommandAttributes, extras: EventExtras) -> CommandResult {
         let cause = WorkflowTaskFailedCause::BadStartTimerAttributes;
         let timer_id = command.timer_id;
         if timer_id.is_empty() {
@@ -36,7 +36,7 @@ impl Commands<'_, '_, '_, '_> {
         Ok(())
     }
 
-    pub(super) fn cancel_timer(&mut self, command: CancelTimerCommandAttributes, extras: EventExtras) -> Outcome {
+    pub(super) fn cancel_timer(&mut self, command: CancelTimerCommandAttributes, extras: EventExtras) -> CommandResult {
         let cause = WorkflowTaskFailedCause::BadCancelTimerAttributes;
         let timer_id = command.timer_id;
         if timer_id.is_empty() {

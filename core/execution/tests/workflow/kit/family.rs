@@ -2,7 +2,7 @@
 
 use perdure_execution::workflow::calls::{
     child_closed,
-    child_start::{self, Outcome},
+    child_start::{self, ChildStartOutcome},
     external_cancel, external_signal, first_task,
 };
 use perdure_kernel::ServiceResult;
@@ -96,13 +96,13 @@ impl Kit {
 
     /// Reports that the child started.
     pub(crate) fn child_runs(&mut self, initiated: i64, run_id: &str) -> ServiceResult<()> {
-        let outcome = Outcome::Started(run_id.to_owned());
+        let outcome = ChildStartOutcome::Started(run_id.to_owned());
         self.decide(|state, env| child_start::decide(state, initiated, outcome.clone(), env))
     }
 
     /// Reports that the child failed to start.
     pub(crate) fn child_refused(&mut self, initiated: i64, cause: StartCause) -> ServiceResult<()> {
-        self.decide(|state, env| child_start::decide(state, initiated, Outcome::Failed(cause), env))
+        self.decide(|state, env| child_start::decide(state, initiated, ChildStartOutcome::Failed(cause), env))
     }
 
     /// Reports that the child closed in its first run.

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use perdure_execution::workflow::{
     NewTask,
     calls::{
-        activity_outcome::{self, Outcome, Reporter},
+        activity_outcome::{self, AttemptOutcome, Reporter},
         heartbeat, start_activity,
         start_task::{self, Match},
-        task_completed::{self, Answer},
+        task_completed::{self, CompletionResponse},
         task_failed,
     },
-    commands::Neighbours,
+    commands::TargetNamespaces,
 };
 use perdure_kernel::{Namespace, NamespaceId, ServiceError, ServiceResult, Timestamp};
 use perdure_proto::{
@@ -32,9 +32,9 @@ use perdure_proto::{
 use super::{Kit, make};
 
 /// The only other namespace.
-fn neighbours() -> Neighbours {
+fn neighbours() -> TargetNamespaces {
     let other = Arc::new(Namespace::new(NamespaceId::from("other-id"), "other"));
-    Neighbours::over([other])
+    TargetNamespaces::over([other])
 }
 
 /// A poller, with its sticky queue if it polls one.
@@ -92,7 +92,7 @@ impl Kit {
     }
 
     /// Completes the running workflow task.
-    pub(crate) fn complete(&mut self, commands: Vec<Command>) -> ServiceResult<Answer> {
+    pub(crate) fn complete(&mut self, commands: Vec<Command>) -> ServiceResult<CompletionResponse> {
         self.complete_with(commands, |_| {})
     }
 
@@ -100,7 +100,7 @@ impl Kit {
         &mut self,
         commands: Vec<Command>,
         adjust: impl Fn(&mut RespondWorkflowTaskCompletedRequest),
-    ) -> ServiceResult<Answer> {
+    ) -> ServiceResult<CompletionResponse> {
         let token = self.token();
         self.complete_as(&token, commands, adjust)
     }
@@ -110,7 +110,7 @@ impl Kit {
         token: &tokens::WorkflowTask,
         commands: Vec<Command>,
         adjust: impl Fn(&mut RespondWorkflowTaskCompletedRequest),
-    ) -> ServiceResult<Answer> {
+    ) -> ServiceResult<CompletionResponse> {
         let mut request =
             RespondWorkflowTaskCompletedRequest { identity: "worker".to_owned(), commands, ..Default::default() };
         adjust(&mut request);
@@ -121,7 +121,7 @@ impl Kit {
     }
 
     /// Starts and completes the pending workflow task, and asserts success.
-    pub(crate) fn turn(&mut self, commands: Vec<Command>) -> Answer {
+    pub(crate) fn turn(&mut self, commands: Vec<Command>) -> CompletionResponse {
         self.start_task();
         let answer = self.complete(commands).unwrap();
         assert_eq!(answer.refused, None);
@@ -137,7 +137,7 @@ impl Kit {
     }
 
     /// Completes the running workflow task with messages only, and asserts success.
-    pub(crate) fn say(&mut self, messages: Vec<Message>) -> Answer {
+    pub(crate) fn say(&mut self, messages: Vec<Message>) -> CompletionResponse {
         let answer = self.complete_with(Vec::new(), |request| request.messages.clone_from(&messages)).unwrap();
         assert_eq!(answer.refused, None);
         answer
@@ -194,8 +194,8 @@ impl Kit {
     pub(crate) fn start_queued(&mut self, task: &records::QueuedTask, request_id: &str) -> ServiceResult<()> {
         let poll = PollActivityTaskQueueRequest { identity: "activity worker".to_owned(), ..Default::default() };
         match self.decide(|state, env| start_activity::decide(state, task, request_id, &poll, env))? {
-            start_activity::Answer::Started => Ok(()),
-            start_activity::Answer::Paused => Err(ServiceError::not_found("paused by a rule")),
+            start_activity::StartResult::Started => Ok(()),
+            start_activity::StartResult::Paused => Err(ServiceError::not_found("paused by a rule")),
         }
     }
 
@@ -205,7 +205,7 @@ impl Kit {
         tokens::ActivityTask { scheduled_event_id: id, attempt, ..Default::default() }
     }
 
-    pub(crate) fn finish(&mut self, token: &tokens::ActivityTask, outcome: Outcome) -> ServiceResult<()> {
+    pub(crate) fn finish(&mut self, token: &tokens::ActivityTask, outcome: AttemptOutcome) -> ServiceResult<()> {
         let reporter = Reporter { identity: "activity worker".to_owned(), worker_version: None };
         self.decide(|state, env| activity_outcome::decide(state, token, outcome.clone(), reporter.clone(), env))
     }

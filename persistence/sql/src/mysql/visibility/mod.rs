@@ -16,17 +16,17 @@ use perdure_visibility::{GroupBy, Query};
 pub(super) use write::write;
 
 use super::{
-    maintain::{Kind, Repair},
+    maintain::{OrphanKind, Repair},
     pool::Pool,
 };
 use crate::visibility::{
     self as lists,
-    passing::{Part, passing},
+    passing::{ReadRange, passing},
     typed::typed,
 };
 
 /// The checks that [`super::maintain`] runs on the visibility tables.
-pub(super) static KINDS: &[Kind] = &[Kind {
+pub(super) static KINDS: &[OrphanKind] = &[OrphanKind {
     problem: "attribute_without_row",
     what: "search attributes of runs that have no visibility record",
     table: "visibility_attribute",
@@ -55,7 +55,7 @@ pub(super) async fn groups(
     query: &Query,
     by: &GroupBy,
 ) -> StoreResult<Vec<(String, u64)>> {
-    let passing = passing(pool, Operation::CountVisibilityGroups, namespace, &typed(query), Part::Counted).await?;
+    let passing = passing(pool, Operation::CountVisibilityGroups, namespace, &typed(query), ReadRange::Counted).await?;
     lists::groups::groups(pool, by, passing.unsorted()).await
 }
 

@@ -8,12 +8,12 @@ use super::{
     super::{
         error::unreadable,
         pool::Pool,
-        script::{Script, Value},
+        script::{SqlScript, SqlValue},
     },
     write::CLOSINGS_KEPT,
 };
 use crate::visibility::{
-    Closes, Columns, Database, Dialect,
+    CloseSnapshot, Columns, Dialect, VisibilityDatabase,
     sql::{Bind, Sql},
     value,
 };
@@ -21,7 +21,7 @@ use crate::visibility::{
 /// An upper bound on closes in flight, since each takes a connection.
 const IN_FLIGHT_MAX: usize = 10_000;
 
-impl Database for Pool {
+impl VisibilityDatabase for Pool {
     type Row = MySqlRow;
 
     const DIALECT: Dialect = Dialect::Mysql;
@@ -39,11 +39,11 @@ impl Database for Pool {
          WHERE n.number IS NULL)), '')) AS closes FROM closing AS c) AS seen)";
 
     async fn read(&self, operation: Operation, sql: Sql) -> StoreResult<Vec<MySqlRow>> {
-        let values: Vec<Value<'_>> = sql.values.into_iter().map(bound).collect();
-        self.list(operation, Script::of(&sql.text, &values)).await
+        let values: Vec<SqlValue<'_>> = sql.values.into_iter().map(bound).collect();
+        self.list(operation, SqlScript::of(&sql.text, &values)).await
     }
 
-    fn closes(row: &MySqlRow, column: usize) -> sqlx::Result<Closes> {
+    fn closes(row: &MySqlRow, column: usize) -> sqlx::Result<CloseSnapshot> {
         let closes = row.text(column)?.unwrap_or_default();
         parse_closes(&closes).ok_or_else(|| sqlx::Error::Decode(format!("{closes:?} is not a close list").into()))
     }
@@ -53,7 +53,7 @@ impl Database for Pool {
     }
 }
 
-fn bound(bind: Bind) -> Value<'static> {
+fn bound(bind: Bind) -> SqlValue<'static> {
     match bind {
         Bind::Column(Scalar::Keyword(text)) => value::text(text.as_bytes()).into(),
         Bind::Column(Scalar::Int(int)) => int.into(),
@@ -65,7 +65,7 @@ fn bound(bind: Bind) -> Value<'static> {
     }
 }
 
-fn parse_closes(closes: &str) -> Option<Closes> {
+fn parse_closes(closes: &str) -> Option<CloseSnapshot> {
     let mut parts = closes.splitn(3, ':');
     let last: i64 = parts.next()?.parse().ok()?;
     let step = parts.next()?.parse::<usize>().ok().filter(|step| *step > 0)?;
@@ -77,7 +77,7 @@ fn parse_closes(closes: &str) -> Option<Closes> {
         in_flight.extend(missing.take(IN_FLIGHT_MAX - in_flight.len()));
     }
     in_flight.sort_unstable();
-    Some(Closes { last, in_flight })
+    Some(CloseSnapshot { last, in_flight })
 }
 
 impl Columns for MySqlRow {
@@ -101,12 +101,12 @@ mod tests {
 
     #[test]
     fn gaps_are_closes_in_flight() {
-        assert_eq!(parse_closes("0:1:"), Some(Closes { last: 0, in_flight: Vec::new() }));
-        assert_eq!(parse_closes("9:1:3-5,6-9"), Some(Closes { last: 9, in_flight: vec![4, 7, 8] }));
-        assert_eq!(parse_closes("36:7:8-29"), Some(Closes { last: 36, in_flight: vec![15, 22] }));
+        assert_eq!(parse_closes("0:1:"), Some(CloseSnapshot { last: 0, in_flight: Vec::new() }));
+        assert_eq!(parse_closes("9:1:3-5,6-9"), Some(CloseSnapshot { last: 9, in_flight: vec![4, 7, 8] }));
+        assert_eq!(parse_closes("36:7:8-29"), Some(CloseSnapshot { last: 36, in_flight: vec![15, 22] }));
         // Numbers before the first one were pruned or never existed.
-        assert_eq!(parse_closes("4:1:-3"), Some(Closes { last: 4, in_flight: vec![1, 2] }));
-        assert_eq!(parse_closes("6000:1:-962"), Some(Closes { last: 6000, in_flight: vec![961] }));
+        assert_eq!(parse_closes("4:1:-3"), Some(CloseSnapshot { last: 4, in_flight: vec![1, 2] }));
+        assert_eq!(parse_closes("6000:1:-962"), Some(CloseSnapshot { last: 6000, in_flight: vec![961] }));
         assert!(Pool::CLOSES.contains(&format!(", {CLOSINGS_KEPT})")));
         for wrong in ["", "1", "1:1", "1:0:", "1:x:", "5:1:3", "5:1:3-x"] {
             assert_eq!(parse_closes(wrong), None, "{wrong:?}");

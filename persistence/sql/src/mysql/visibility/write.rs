@@ -3,7 +3,7 @@
 use perdure_kernel::{ExecutionKey, VisibilityRecord};
 use perdure_persistence::shard::{ExecutionOp, ShardCommit};
 
-use super::super::script::{Repeated, Script, Value, by_keys};
+use super::super::script::{MultiRowStatement, SqlScript, SqlValue, by_keys};
 use crate::{
     key::short_run,
     visibility::{
@@ -26,7 +26,7 @@ const CLOSE: [&str; 3] = [
 ];
 
 // The columns after `closed_number` are in the order of `texts` and `numbers`.
-static PUT: Repeated = Repeated {
+static PUT: MultiRowStatement = MultiRowStatement {
     head: "INSERT INTO visibility (run, run_order, closed_number, scope, workflow_id, run_id, type_name, task_queue, \
          parent_workflow_id, parent_run_id, root_workflow_id, root_run_id, memo, attributes, archetype, start_time, \
          execution_time, status, list_time, history_length, history_size_bytes, execution_duration, \
@@ -42,17 +42,17 @@ static PUT: Repeated = Repeated {
          execution_duration = VALUES(execution_duration), state_transition_count = VALUES(state_transition_count), \
          closed_number = coalesce(closed_number, VALUES(closed_number))",
 };
-static PUT_ATTRIBUTES: Repeated = Repeated {
+static PUT_ATTRIBUTES: MultiRowStatement = MultiRowStatement {
     head: "INSERT INTO visibility_attribute (run, field, position, scope, value) VALUES ",
     group: "(?,?,?,?,?)",
     between: ",",
     tail: " ON DUPLICATE KEY UPDATE scope = VALUES(scope), value = VALUES(value)",
 };
-static DELETE: Repeated = by_keys!("DELETE t", "visibility", "run");
-static DELETE_ATTRIBUTES: Repeated = by_keys!("DELETE t", "visibility_attribute", "run");
+static DELETE: MultiRowStatement = by_keys!("DELETE t", "visibility", "run");
+static DELETE_ATTRIBUTES: MultiRowStatement = by_keys!("DELETE t", "visibility_attribute", "run");
 
 /// Adds the commits' visibility changes to the script.
-pub(in crate::mysql) fn write(commits: &[&ShardCommit], script: &mut Script) {
+pub(in crate::mysql) fn write(commits: &[&ShardCommit], script: &mut SqlScript) {
     let (mut removed, mut cleared, mut shown, mut values) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for write in commits.iter().flat_map(|commit| &commit.executions) {
         let run = short_run(&write.key);
@@ -81,8 +81,8 @@ pub(in crate::mysql) fn write(commits: &[&ShardCommit], script: &mut Script) {
 }
 
 /// Builds a script that deletes the rows of these runs.
-pub(super) fn removal(runs: &[ExecutionKey]) -> Script {
-    let mut script = Script::transaction();
+pub(super) fn removal(runs: &[ExecutionKey]) -> SqlScript {
+    let mut script = SqlScript::transaction();
     let runs: Vec<Vec<u8>> = runs.iter().map(short_run).collect();
     delete(&runs, &[], &mut script);
     script.commit();
@@ -90,20 +90,20 @@ pub(super) fn removal(runs: &[ExecutionKey]) -> Script {
 }
 
 /// Deletes the rows of the `removed` runs, and only the search attributes of the `cleared` ones.
-fn delete(removed: &[Vec<u8>], cleared: &[Vec<u8>], script: &mut Script) {
+fn delete(removed: &[Vec<u8>], cleared: &[Vec<u8>], script: &mut SqlScript) {
     script.repeat(&DELETE, removed.iter().map(|run| [run.into()]));
     script.repeat(&DELETE_ATTRIBUTES, removed.iter().chain(cleared).map(|run| [run.into()]));
 }
 
-fn row<'a>(run: &'a [u8], record: &VisibilityRecord) -> [Value<'a>; 23] {
-    let mut texts = texts(record).into_iter().map(|(_, value)| Value::from(value));
-    let mut numbers = numbers(record).into_iter().map(|(_, value)| Value::from(value));
+fn row<'a>(run: &'a [u8], record: &VisibilityRecord) -> [SqlValue<'a>; 23] {
+    let mut texts = texts(record).into_iter().map(|(_, value)| SqlValue::from(value));
+    let mut numbers = numbers(record).into_iter().map(|(_, value)| SqlValue::from(value));
     let closed = i64::from(record.closed.is_some());
-    let mut first = [Value::from(run), value::run_order(&record.key.run_id).into(), closed.into()].into_iter();
-    std::array::from_fn(|_| first.next().or_else(|| texts.next()).or_else(|| numbers.next()).unwrap_or(Value::Null))
+    let mut first = [SqlValue::from(run), value::run_order(&record.key.run_id).into(), closed.into()].into_iter();
+    std::array::from_fn(|_| first.next().or_else(|| texts.next()).or_else(|| numbers.next()).unwrap_or(SqlValue::Null))
 }
 
-fn attribute<'a>(run: &'a [u8], record: &VisibilityRecord, row: &AttributeRow) -> [Value<'a>; 5] {
+fn attribute<'a>(run: &'a [u8], record: &VisibilityRecord, row: &AttributeRow) -> [SqlValue<'a>; 5] {
     let scope = value::name(&scope_of(record));
     let field = value::name(row.field.as_bytes());
     [run.into(), field.into(), row.position.into(), scope.into(), row.value.as_ref().map(value::attribute).into()]

@@ -7,10 +7,10 @@ use perdure_kernel::NamespaceId;
 use perdure_visibility::{Field, Filter, Query};
 
 use crate::visibility::{
-    Dialect, Scope,
-    access::{Access, access, by_value, demands, imply_list_time},
+    Dialect, DivisionScope,
+    access::{AccessPath, access, by_value, demands, imply_list_time},
     condition::condition,
-    passing::{Part, Passing},
+    passing::{ReadRange, RowSelection},
     sql::Sql,
 };
 
@@ -22,7 +22,7 @@ pub(super) fn all(namespace: &NamespaceId, query: &Query) -> Sql {
     let mut sql = Sql::default();
     sql.push("SELECT count(*)");
     if let Some(division) = query.division() {
-        let scope = Scope::new(Dialect::Postgres, namespace, division);
+        let scope = DivisionScope::new(Dialect::Postgres, namespace, division);
         let demands = demands(query, division);
         let valued = if demands.len() > JOINED_MAX {
             None
@@ -48,9 +48,9 @@ pub(super) fn all(namespace: &NamespaceId, query: &Query) -> Sql {
 /// ` FROM .. WHERE ..` of all matching rows.
 pub(super) fn rows(namespace: &NamespaceId, query: &Query) -> Sql {
     let Some(division) = query.division() else {
-        return Passing::anywhere(Dialect::Postgres, namespace, query, Part::Counted).unsorted();
+        return RowSelection::anywhere(Dialect::Postgres, namespace, query, ReadRange::Counted).unsorted();
     };
-    let scope = Scope::new(Dialect::Postgres, namespace, division);
+    let scope = DivisionScope::new(Dialect::Postgres, namespace, division);
     let mut sql = scope.entries("visibility_by_time", |sql| {
         sql.push("true");
     });
@@ -69,7 +69,7 @@ pub(super) fn rows(namespace: &NamespaceId, query: &Query) -> Sql {
 }
 
 /// The access path to the runs with a matching value, if that fully answers the predicate.
-fn of_value<'q>(demand: &'q Filter, scope: &Scope) -> Option<Access<'q>> {
+fn of_value<'q>(demand: &'q Filter, scope: &DivisionScope) -> Option<AccessPath<'q>> {
     match demand {
         // A negated comparison also requires a value.
         Filter::Compare { field: field @ Field::Attribute(_), .. }

@@ -18,7 +18,7 @@ use perdure_visibility::{GroupBy, Query};
 pub(super) use write::changes;
 
 use super::{
-    maintain::{Kind, Repair},
+    maintain::{OrphanKind, Repair},
     pool::Pool,
 };
 use crate::visibility as lists;
@@ -27,7 +27,7 @@ use crate::visibility as lists;
 pub(super) const AT_START: &str = "SELECT perdure_lists_restored()";
 
 /// The checks that [`super::maintain`] runs on the visibility tables.
-pub(super) static KINDS: &[Kind] = &[Kind {
+pub(super) static KINDS: &[OrphanKind] = &[OrphanKind {
     problem: "attribute_without_row",
     what: "search attributes of runs that have no visibility record",
     rows: " FROM visibility_attribute AS a WHERE NOT EXISTS (SELECT FROM visibility AS v WHERE v.run = a.run)",

@@ -6,12 +6,12 @@ use sqlx::{AssertSqlSafe, Row, postgres::PgRow};
 
 use super::super::{error::unreadable, pool::Pool};
 use crate::visibility::{
-    Closes, Columns, Database, Dialect,
+    CloseSnapshot, Columns, Dialect, VisibilityDatabase,
     sql::{Bind, Sql},
     value,
 };
 
-impl Database for Pool {
+impl VisibilityDatabase for Pool {
     type Row = PgRow;
 
     const DIALECT: Dialect = Dialect::Postgres;
@@ -35,7 +35,7 @@ impl Database for Pool {
         self.list(operation, query).await
     }
 
-    fn closes(row: &PgRow, column: usize) -> sqlx::Result<Closes> {
+    fn closes(row: &PgRow, column: usize) -> sqlx::Result<CloseSnapshot> {
         let snapshot = row.text(column)?.unwrap_or_default();
         parse_snapshot(&snapshot).ok_or_else(|| sqlx::Error::Decode(format!("{snapshot:?} is not a snapshot").into()))
     }
@@ -45,11 +45,11 @@ impl Database for Pool {
     }
 }
 
-fn parse_snapshot(snapshot: &str) -> Option<Closes> {
+fn parse_snapshot(snapshot: &str) -> Option<CloseSnapshot> {
     let mut parts = snapshot.splitn(3, ':').skip(1);
     let next: i64 = parts.next()?.parse().ok()?;
     let running = parts.next()?.split(',').filter(|number| !number.is_empty());
-    Some(Closes { last: next - 1, in_flight: running.map(|number| number.parse().ok()).collect::<Option<_>>()? })
+    Some(CloseSnapshot { last: next - 1, in_flight: running.map(|number| number.parse().ok()).collect::<Option<_>>()? })
 }
 
 /// Replaces the `?` placeholders with `$1`, `$2` and so on.
@@ -84,8 +84,8 @@ mod tests {
 
     #[test]
     fn a_snapshot_lists_transactions_in_flight() {
-        assert_eq!(parse_snapshot("10:10:"), Some(Closes { last: 9, in_flight: Vec::new() }));
-        assert_eq!(parse_snapshot("10:20:10,14,15"), Some(Closes { last: 19, in_flight: vec![10, 14, 15] }));
+        assert_eq!(parse_snapshot("10:10:"), Some(CloseSnapshot { last: 9, in_flight: Vec::new() }));
+        assert_eq!(parse_snapshot("10:20:10,14,15"), Some(CloseSnapshot { last: 19, in_flight: vec![10, 14, 15] }));
         for wrong in ["", "1", "1:x:", "1:2:3,x"] {
             assert_eq!(parse_snapshot(wrong), None, "{wrong:?}");
         }

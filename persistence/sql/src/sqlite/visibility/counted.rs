@@ -6,16 +6,16 @@ use perdure_kernel::{NamespaceId, VisibilityRecord};
 use perdure_visibility::{Field, Filter, Query, Scalar, status::OPEN};
 use sqlx::SqliteConnection;
 
-use super::super::statement::{Bound, Repeated};
+use super::super::statement::{BoundQuery, MultiRowStatement};
 use crate::visibility::{Dialect, access, condition::condition, record::scope, sql::Sql};
 
-static ADD: Repeated = Repeated::new(
+static ADD: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO visibility_count(scope, type_name, task_queue, status, number) VALUES ",
     "(?,?,?,?,?)",
     " ON CONFLICT DO UPDATE SET number = number + excluded.number",
 );
 // Deletes counters that reached zero.
-static FORGET: Repeated = Repeated::new(
+static FORGET: MultiRowStatement = MultiRowStatement::new(
     "DELETE FROM visibility_count WHERE number = 0 AND (scope, type_name, task_queue, status) IN (VALUES ",
     "(?,?,?,?)",
     ")",
@@ -56,7 +56,7 @@ impl CountChanges {
     }
 
     pub(super) async fn write(&self, conn: &mut SqliteConnection) -> sqlx::Result<()> {
-        let key = |query: Bound, counted: &Counted| {
+        let key = |query: BoundQuery, counted: &Counted| {
             let query = query.bind(counted.scope.clone()).bind(counted.type_name.clone());
             query.bind(counted.task_queue.clone()).bind(counted.status)
         };

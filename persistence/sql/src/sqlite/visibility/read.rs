@@ -15,14 +15,14 @@ use super::{
     counted,
 };
 use crate::visibility::{
-    Closes, Columns, Database, Dialect,
+    CloseSnapshot, Columns, Dialect, VisibilityDatabase,
     direct::counting,
     groups,
-    passing::{Part, passing},
+    passing::{ReadRange, passing},
     sql::{Bind, Sql},
 };
 
-impl Database for ScanPool {
+impl VisibilityDatabase for ScanPool {
     type Row = SqliteRow;
 
     const DIALECT: Dialect = Dialect::Sqlite;
@@ -40,8 +40,8 @@ impl Database for ScanPool {
         Self::read(self, operation, query).await
     }
 
-    fn closes(row: &SqliteRow, column: usize) -> sqlx::Result<Closes> {
-        Ok(Closes { last: row.try_get(column)?, in_flight: Vec::new() })
+    fn closes(row: &SqliteRow, column: usize) -> sqlx::Result<CloseSnapshot> {
+        Ok(CloseSnapshot { last: row.try_get(column)?, in_flight: Vec::new() })
     }
 
     fn unreadable(operation: Operation, error: sqlx::Error) -> StoreError {
@@ -98,7 +98,7 @@ pub(in crate::sqlite) async fn groups(
     if let (GroupBy::ExecutionStatus, Some(counted)) = (by, counted::rows(namespace, query)) {
         return by_counted_status(lists, counted).await;
     }
-    let passing = passing(lists, operation, namespace, query, Part::Counted).await?;
+    let passing = passing(lists, operation, namespace, query, ReadRange::Counted).await?;
     groups::groups(lists, by, passing.unsorted()).await
 }
 
@@ -112,6 +112,6 @@ async fn by_counted_status(lists: &ScanPool, counted: Sql) -> StoreResult<Vec<(S
         let status = WorkflowExecutionStatus::try_from(row.try_get::<i32, _>(0)?).unwrap_or_default();
         Ok((status_name(status).to_owned(), u64::try_from(row.try_get::<i64, _>(1)?).unwrap_or(0)))
     };
-    let rows = Database::read(lists, operation, sql).await?;
+    let rows = VisibilityDatabase::read(lists, operation, sql).await?;
     rows.iter().map(group).collect::<sqlx::Result<_>>().map_err(read_failed(operation))
 }

@@ -7,7 +7,7 @@ use perdure_persistence::shard::VisibilityWrite;
 use sqlx::{Row, SqliteConnection, sqlite::SqliteRow};
 
 use super::{
-    super::statement::Repeated,
+    super::statement::MultiRowStatement,
     counted::{CountChanges, Counted},
     read::bind,
 };
@@ -16,14 +16,14 @@ use crate::visibility::{
     record::{encoded, scope_of},
 };
 
-static BEFORE: Repeated = Repeated::new(
+static BEFORE: MultiRowStatement = MultiRowStatement::new(
     "SELECT run, scope, type_name, task_queue, status, execution_time, list_time, closed_number FROM visibility \
      WHERE run IN (",
     "?",
     ")",
 );
 // The update omits immutable columns, so that their indexes are not touched.
-static PUT: Repeated = Repeated::new(
+static PUT: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO visibility(run, scope, archetype, workflow_id, run_id, type_name, task_queue, \
      parent_workflow_id, parent_run_id, root_workflow_id, root_run_id, start_time, execution_time, memo, attributes, \
      status, list_time, history_length, history_size_bytes, execution_duration, state_transition_count, \
@@ -35,13 +35,14 @@ static PUT: Repeated = Repeated::new(
      execution_duration = excluded.execution_duration, state_transition_count = excluded.state_transition_count, \
      closed_number = excluded.closed_number",
 );
-static PUT_ATTRIBUTES: Repeated = Repeated::new(
+static PUT_ATTRIBUTES: MultiRowStatement = MultiRowStatement::new(
     "INSERT OR FAIL INTO visibility_attribute(run, field, position, scope, value) VALUES ",
     "(?,?,?,?,?)",
     " ON CONFLICT(run, field, position) DO UPDATE SET value = excluded.value",
 );
-static DELETE: Repeated = Repeated::new("DELETE FROM visibility WHERE run IN (", "?", ")");
-static DELETE_ATTRIBUTES: Repeated = Repeated::new("DELETE FROM visibility_attribute WHERE run IN (", "?", ")");
+static DELETE: MultiRowStatement = MultiRowStatement::new("DELETE FROM visibility WHERE run IN (", "?", ")");
+static DELETE_ATTRIBUTES: MultiRowStatement =
+    MultiRowStatement::new("DELETE FROM visibility_attribute WHERE run IN (", "?", ")");
 
 /// Reserves one number per close. Closes are numbered in write order.
 const TAKE_CLOSES: &str = "UPDATE run_sequence SET last_close = last_close + ? RETURNING last_close";
@@ -55,7 +56,7 @@ pub(in crate::sqlite) struct VisibilityRows<'a> {
 }
 
 /// A row's state before the write.
-struct Before {
+struct PreviousRow {
     counted: Counted,
     execution_time: i64,
     is_closed: bool,
@@ -92,18 +93,18 @@ impl<'a> VisibilityRows<'a> {
         let known = self.shown.iter().filter(|(_, is_new, _)| !is_new).map(|(run, ..)| *run);
         let known: Vec<i64> = known.chain(self.removed.iter().copied()).collect();
         let before = BEFORE.select(conn, &known, |query, run| query.bind(*run)).await?;
-        let before: HashMap<i64, Before> = before.iter().map(Before::decode).collect::<sqlx::Result<_>>()?;
+        let before: HashMap<i64, PreviousRow> = before.iter().map(PreviousRow::decode).collect::<sqlx::Result<_>>()?;
         let closes = self.take_closes(conn, &before).await?;
         self.changes(&before, closes).write(conn).await
     }
 
     /// Whether a write closes its run.
-    fn closes(write: &VisibilityWrite, before: Option<&Before>) -> bool {
+    fn closes(write: &VisibilityWrite, before: Option<&PreviousRow>) -> bool {
         write.record.closed.is_some() && before.is_none_or(|before| !before.is_closed)
     }
 
     /// Reserves numbers for this transaction's closes, and returns the last number before them.
-    async fn take_closes(&self, conn: &mut SqliteConnection, before: &HashMap<i64, Before>) -> sqlx::Result<i64> {
+    async fn take_closes(&self, conn: &mut SqliteConnection, before: &HashMap<i64, PreviousRow>) -> sqlx::Result<i64> {
         let closes = self.shown.iter().filter(|(run, _, write)| Self::closes(write, before.get(run))).count();
         if closes == 0 {
             return Ok(0);
@@ -113,7 +114,7 @@ impl<'a> VisibilityRows<'a> {
         Ok(last - closes)
     }
 
-    fn changes(&self, before: &HashMap<i64, Before>, mut last_close: i64) -> Changes<'a> {
+    fn changes(&self, before: &HashMap<i64, PreviousRow>, mut last_close: i64) -> Changes<'a> {
         let mut changes = Changes::default();
         for run in &self.removed {
             changes.removed_rows.push(*run);
@@ -154,7 +155,7 @@ impl<'a> VisibilityRows<'a> {
     }
 }
 
-impl Before {
+impl PreviousRow {
     /// True if the row can be updated in place. Otherwise it is rewritten.
     fn stays(&self, now: &Counted, record: &VisibilityRecord) -> bool {
         self.counted.status_aside() == now.status_aside() && self.execution_time == record.execution_time.as_nanos()

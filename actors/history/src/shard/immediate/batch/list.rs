@@ -8,7 +8,7 @@ use std::{cmp::Reverse, time::Duration};
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use perdure_execution::batch::Kind as BatchKind;
+use perdure_execution::batch::OperationKind;
 use perdure_kernel::VisibilityRecord;
 use perdure_persistence::visibility::{Page, Position, Snapshot};
 use perdure_proto::{
@@ -24,7 +24,7 @@ use perdure_visibility::{ArchetypeNames, Attribute, Comparison, Field, Filter, K
 use prost::Message;
 use tokio::time::timeout;
 
-use super::Work;
+use super::RunningStep;
 
 /// Targets per page, and the most that are in memory.
 const PAGE_SIZE: usize = 1000;
@@ -38,7 +38,7 @@ const LIST_TIME: Duration = Duration::from_secs(30);
 /// Timeout for the count, which is only informational.
 const COUNT_TIME: Duration = Duration::from_secs(10);
 
-impl Work {
+impl RunningStep {
     /// Reads the next page.
     pub(super) async fn list(&self, after: Bytes) -> Outcome {
         let query = match self.query() {
@@ -47,7 +47,7 @@ impl Work {
         };
         let expected = if after.is_empty() { self.count(&query).await } else { 0 };
         let after = VisibilityPage::decode(after.clone()).ok().filter(|_| !after.is_empty()).map(Position::from);
-        let ends_workflows = matches!(self.batch.kind(), Some(BatchKind::Terminate | BatchKind::Cancel));
+        let ends_workflows = matches!(self.batch.kind(), Some(OperationKind::Terminate | OperationKind::Cancel));
         let in_sweep = ends_workflows && after.as_ref().is_some_and(|after| !after.key.is_open());
         let query = if in_sweep { self.continued(&query) } else { query };
         match self.page(&query, after.as_ref()).await {

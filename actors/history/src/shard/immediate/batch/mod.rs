@@ -21,7 +21,7 @@ use perdure_rpc::{Address, Caller, HistoryClient};
 use perdure_runtime::Ctx;
 use tokio::sync::oneshot;
 
-use self::pace::Pace;
+use self::pace::BatchPacer;
 use super::TaskContext;
 use crate::shard::{Shard, memory::job::TaskResult, message::ShardMsg};
 
@@ -29,12 +29,12 @@ use crate::shard::{Shard, memory::job::TaskResult, message::ShardMsg};
 pub(in crate::shard) type BatchTasks = BTreeMap<Arc<str>, (i64, oneshot::Sender<()>)>;
 
 /// A running step.
-struct Work {
+struct RunningStep {
     batch: BatchState,
     caller: Caller,
     history: HistoryClient,
     lists: Arc<dyn VisibilityStore>,
-    pace: Pace,
+    pace: BatchPacer,
 }
 
 impl Shard {
@@ -51,8 +51,8 @@ impl Shard {
         let stopping = self.deliveries.stopping();
         let (history, report_result) = (self.parts.history.clone(), self.result_callback(id, ctx));
         let batch_itself = Address::from(batch.key.clone());
-        let work = Rc::new(Work {
-            pace: Pace::new(&batch, &caller.namespace.limits, ctx.time_of_day()),
+        let work = Rc::new(RunningStep {
+            pace: BatchPacer::new(&batch, &caller.namespace.limits, ctx.time_of_day()),
             batch,
             caller: caller.clone(),
             history: history.clone(),
@@ -103,7 +103,7 @@ impl Shard {
     }
 }
 
-impl Work {
+impl RunningStep {
     async fn run(self: Rc<Self>, errand: BatchStep) -> perdure_proto::peer::batch_report::Outcome {
         match errand {
             BatchStep::List { after } => self.list(after).await,

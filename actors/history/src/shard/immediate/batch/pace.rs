@@ -16,7 +16,7 @@ const GAP_MAX: Duration = Duration::from_secs(3600);
 const LAG_MAX: Duration = Duration::from_millis(50);
 
 /// Schedules the start of the next target.
-pub(super) struct Pace {
+pub(super) struct BatchPacer {
     began: Instant,
     /// `began` as a timestamp.
     began_at: Timestamp,
@@ -24,7 +24,7 @@ pub(super) struct Pace {
     next: Cell<Instant>,
 }
 
-impl Pace {
+impl BatchPacer {
     pub(super) fn new(batch: &BatchState, limits: &Limits, now: Timestamp) -> Self {
         let gap = Duration::try_from_secs_f64(1.0 / batch.rate(limits)).unwrap_or(GAP_MAX).min(GAP_MAX);
         let began = Instant::now();
@@ -57,7 +57,7 @@ mod tests {
 
     use super::*;
 
-    fn pace(rate: f32, next_turn: Timestamp, now: Timestamp) -> Pace {
+    fn pace(rate: f32, next_turn: Timestamp, now: Timestamp) -> BatchPacer {
         let request = StartBatchOperationRequest { max_operations_per_second: rate, ..Default::default() };
         let batch = BatchState {
             key: ExecutionKey::workflow(&NamespaceId::from("n"), "job", "run"),
@@ -65,10 +65,10 @@ mod tests {
             request: request.into(),
             page: Default::default(),
         };
-        Pace::new(&batch, &Limits::default(), now)
+        BatchPacer::new(&batch, &Limits::default(), now)
     }
 
-    async fn turns(pace: &Pace) -> u32 {
+    async fn turns(pace: &BatchPacer) -> u32 {
         let mut turns = 0;
         while pace.turn(turns == 0).await {
             turns += 1;

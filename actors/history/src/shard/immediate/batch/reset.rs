@@ -1,7 +1,7 @@
 //! Batch reset of one workflow: finds the reset point, then resets.
 
 use bytes::Bytes;
-use perdure_execution::batch::{Reset, ResetPoint};
+use perdure_execution::batch::{ResetPoint, UnresolvedReset};
 use perdure_kernel::{ServiceError, ServiceResult, Timestamp};
 use perdure_proto::{
     api::{
@@ -17,21 +17,21 @@ use perdure_proto::{
 use perdure_rpc::history::WithToken;
 use prost::Message;
 
-use super::Work;
+use super::RunningStep;
 
 /// Maximum history pages searched for a workflow task.
 const PAGES_MAX: usize = 1000;
 
 /// An end of a history.
 #[derive(Clone, Copy)]
-enum End {
+enum HistoryEnd {
     First,
     Last,
 }
 
-impl Work {
-    pub(super) async fn reset(&self, target: &BatchTarget, reset: Reset) -> ServiceResult<()> {
-        let Reset { mut request, point } = reset;
+impl RunningStep {
+    pub(super) async fn reset(&self, target: &BatchTarget, reset: UnresolvedReset) -> ServiceResult<()> {
+        let UnresolvedReset { mut request, point } = reset;
         let current = self.describe(&BatchTarget { run_id: String::new(), ..target.clone() }).await?;
         let current_run_id = current.execution.as_ref().map(|execution| execution.run_id.clone()).unwrap_or_default();
         if !target.run_id.is_empty() && target.run_id != current_run_id {
@@ -46,8 +46,8 @@ impl Work {
         let base = BatchTarget { run_id, ..target.clone() };
         let (run_id, event_id) = match point {
             ResetPoint::Event(id) => (base.run_id.clone(), id),
-            ResetPoint::First => (base.run_id.clone(), self.task(&base, End::First).await?),
-            ResetPoint::Last => (base.run_id.clone(), self.task(&base, End::Last).await?),
+            ResetPoint::First => (base.run_id.clone(), self.task(&base, HistoryEnd::First).await?),
+            ResetPoint::Last => (base.run_id.clone(), self.task(&base, HistoryEnd::Last).await?),
             ResetPoint::Build { id, current_run_only } => self.task_of_build(&base, &id, current_run_only).await?,
         };
         let base = BatchTarget { run_id, ..base };
@@ -67,7 +67,7 @@ impl Work {
 
     /// Finds the first or last workflow task completion. If there is none, returns the id after a task's scheduled
     /// event.
-    async fn task(&self, run: &BatchTarget, end: End) -> ServiceResult<i64> {
+    async fn task(&self, run: &BatchTarget, end: HistoryEnd) -> ServiceResult<i64> {
         let (mut token, mut seen) = (None, None);
         for _ in 0..PAGES_MAX {
             let (history, next_page) = self.page_of_history(run, end, token).await?;
@@ -88,13 +88,13 @@ impl Work {
     async fn page_of_history(
         &self,
         run: &BatchTarget,
-        end: End,
+        end: HistoryEnd,
         token: Option<HistoryPage>,
     ) -> ServiceResult<(Option<History>, Bytes)> {
         let (namespace, execution) = (self.caller.namespace.name.clone(), execution(run));
         let maximum_page_size = self.page_size();
         match end {
-            End::First => {
+            HistoryEnd::First => {
                 let request = ws::GetWorkflowExecutionHistoryRequest {
                     namespace,
                     execution,
@@ -106,7 +106,7 @@ impl Work {
                     self.tell(run, WithToken { token, request }).await?;
                 Ok((page.history, page.next_page_token))
             }
-            End::Last => {
+            HistoryEnd::Last => {
                 let request = ws::GetWorkflowExecutionHistoryReverseRequest {
                     namespace,
                     execution,

@@ -3,7 +3,7 @@
 use std::{rc::Rc, time::Duration};
 
 use futures::{StreamExt, stream};
-use perdure_execution::{activity, batch::Call};
+use perdure_execution::{activity, batch::TargetRequest};
 use perdure_kernel::{BusinessKey, ErrorKind, ServiceError, ServiceResult, Timestamp, backoff, error::Retry};
 use perdure_proto::{
     api::{enums::WorkflowExecutionStatus, workflowservice as ws},
@@ -13,7 +13,7 @@ use perdure_proto::{
 use perdure_rpc::{Address, Ask, HistoryCall};
 use tokio::time::{sleep, timeout};
 
-use super::{Work, reset::execution};
+use super::{RunningStep, reset::execution};
 
 /// Maximum attempts per target. With backoff they take about twenty seconds; then the target counts as failed.
 const TRIES_MAX: i32 = 10;
@@ -27,7 +27,7 @@ const RETRY_MAX: Duration = Duration::from_secs(5);
 /// Timeout of one attempt.
 const TRY_TIME: Duration = Duration::from_secs(30);
 
-impl Work {
+impl RunningStep {
     /// Processes targets concurrently until the step ends. The reported progress has no gaps.
     pub(super) async fn deal_with_targets(self: Rc<Self>) -> Outcome {
         let concurrency = self.caller.namespace.limits.batch_concurrency;
@@ -71,7 +71,7 @@ impl Work {
             return Err(ServiceError::internal("the batch operation is unknown to this server"));
         };
         match call {
-            Call::Terminate(mut request) => {
+            TargetRequest::Terminate(mut request) => {
                 match self.tell::<_, ws::TerminateWorkflowExecutionResponse>(target, request.clone()).await {
                     Err(error) if error.kind == ErrorKind::NotFound => {}
                     told => return told.map(drop),
@@ -80,33 +80,33 @@ impl Work {
                 (request.workflow_execution, request.first_execution_run_id) = (execution(&current), first_run_id);
                 self.tell::<_, ws::TerminateWorkflowExecutionResponse>(&current, request).await.map(drop)
             }
-            Call::Cancel(mut request) => {
+            TargetRequest::Cancel(mut request) => {
                 // A closed run accepts the request and ignores it.
                 self.tell::<_, ws::RequestCancelWorkflowExecutionResponse>(target, request.clone()).await?;
                 let Some((current, first_run_id)) = self.successor(target).await? else { return Ok(()) };
                 (request.workflow_execution, request.first_execution_run_id) = (execution(&current), first_run_id);
                 self.tell::<_, ws::RequestCancelWorkflowExecutionResponse>(&current, request).await.map(drop)
             }
-            Call::Signal(request) => {
+            TargetRequest::Signal(request) => {
                 self.tell::<_, ws::SignalWorkflowExecutionResponse>(target, request).await.map(drop)
             }
-            Call::Delete(request) => {
+            TargetRequest::Delete(request) => {
                 self.tell::<_, ws::DeleteWorkflowExecutionResponse>(target, request).await.map(drop)
             }
-            Call::Reset(reset) => self.reset(target, *reset).await,
-            Call::UpdateOptions(request) => {
+            TargetRequest::Reset(reset) => self.reset(target, *reset).await,
+            TargetRequest::UpdateOptions(request) => {
                 self.tell::<_, ws::UpdateWorkflowExecutionOptionsResponse>(target, request).await.map(drop)
             }
-            Call::UnpauseActivities(request) => {
+            TargetRequest::UnpauseActivities(request) => {
                 self.tell::<_, ws::UnpauseActivityResponse>(target, request).await.map(drop)
             }
-            Call::ResetActivities(request) => {
+            TargetRequest::ResetActivities(request) => {
                 self.tell::<_, ws::ResetActivityResponse>(target, request).await.map(drop)
             }
-            Call::UpdateActivityOptions(request) => {
+            TargetRequest::UpdateActivityOptions(request) => {
                 self.tell::<_, ws::UpdateActivityOptionsResponse>(target, request).await.map(drop)
             }
-            Call::Activity(input) => {
+            TargetRequest::Activity(input) => {
                 let key = BusinessKey::activity(&self.caller.namespace.id, &target.business_id);
                 let to = Address::new(key, &target.run_id);
                 self.history.act::<_, activity::Reply>(to, self.caller.clone(), *input, None).await.map(drop)
