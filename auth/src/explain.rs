@@ -56,7 +56,7 @@ pub async fn explained(
         (Err(refusal), _) if refusal.failed => refusal.cause.clone(),
         (_, Some(rules)) => match rules.explain(claims.as_deref(), target) {
             Some(rule) => format!("{rule} allows it"),
-            None if decision.is_ok() => "everybody may call it".to_owned(),
+            None if decision.is_ok() => "any caller may call it".to_owned(),
             None => "no rule allows it".to_owned(),
         },
         _ => need(target),
@@ -82,9 +82,9 @@ fn who(claims: &Claims, target: &CallTarget<'_>) -> String {
 }
 
 fn need(target: &CallTarget<'_>) -> String {
-    let Some(needed) = needed(target.api) else { return "nobody may call it".to_owned() };
+    let Some(needed) = needed(target.api) else { return "no caller may call it".to_owned() };
     let role = match needed.access {
-        Access::Free => return "everybody may call it".to_owned(),
+        Access::Free => return "any caller may call it".to_owned(),
         Access::Read => "reader",
         Access::Write => "writer",
         Access::Admin => "admin",

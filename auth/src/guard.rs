@@ -269,7 +269,8 @@ fn wrong(config: &Authorization, item: &Item<String>, text: String) -> Problem {
 fn without_roles(config: &Authorization) -> Option<Problem> {
     (*config.authorizer == Some(Provider::Default) && config.claim_mapper.is_none()).then(|| {
         let key = config.origin.key("authorizer");
-        let text = format!("{key} decides by roles, which nobody has without claimMapper; write claimMapper: default");
+        let text =
+            format!("{key} decides by roles, which no caller has without claimMapper; write claimMapper: default");
         Problem { at: config.authorizer.place(&config.origin), cause: Cause::Contradiction(text) }
     })
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use tokio::sync::Mutex;
 
 /// Minimum interval between refreshes triggered by an unknown key id.
-const LOOK_AGAIN: Duration = Duration::from_secs(10);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Maximum keys per source. Providers publish only a few.
 const KEYS_MAX: usize = 1_000;
@@ -71,7 +71,7 @@ impl Keys {
         }
         let mut read = self.read.lock().await;
         // Another task may have refreshed the keys meanwhile.
-        if known().is_none() && read.at.is_none_or(|at| now.since(at) >= LOOK_AGAIN) {
+        if known().is_none() && read.at.is_none_or(|at| now.since(at) >= RELOAD_INTERVAL) {
             for failure in self.read_again(&mut read, now).await {
                 tracing::warn!(failure, "failed to refresh token signing keys; keeping the previous keys");
             }

@@ -82,7 +82,9 @@ impl Authorizer for Rules {
 }
 
 fn allows(rule: &AccessRule, claims: Option<&Claims>, target: &CallTarget<'_>) -> bool {
-    one_fits(&rule.namespaces, target.namespace) && names(rule, target.api) && means(rule, claims, target.namespace)
+    any_matches(&rule.namespaces, target.namespace)
+        && names(rule, target.api)
+        && applies_to(rule, claims, target.namespace)
 }
 
 /// Whether the rule matches this RPC.
@@ -100,14 +102,14 @@ fn names(rule: &AccessRule, api: &str) -> bool {
 }
 
 /// Whether the rule matches this caller: it must match one entry of each selector that the rule sets.
-fn means(rule: &AccessRule, claims: Option<&Claims>, namespace: &str) -> bool {
+fn applies_to(rule: &AccessRule, claims: Option<&Claims>, namespace: &str) -> bool {
     if *rule.anybody {
         return true;
     }
     let Some(claims) = claims.filter(|_| !rule.names_nobody()) else { return false };
     let role = claims.role_in(namespace);
     let has = |given: &[Item<String>], mut own: Box<dyn Iterator<Item = &str> + '_>| {
-        given.is_empty() || own.any(|name| one_fits(given, name))
+        given.is_empty() || own.any(|name| any_matches(given, name))
     };
     has(&rule.subjects, Box::new([claims.subject.as_str()].into_iter().filter(|subject| !subject.is_empty())))
         && has(&rule.groups, Box::new(claims.groups.iter().map(String::as_str)))
@@ -115,7 +117,7 @@ fn means(rule: &AccessRule, claims: Option<&Claims>, namespace: &str) -> bool {
         && has(&rule.certificates, Box::new(claims.certificate.iter().map(String::as_str)))
 }
 
-fn one_fits(patterns: &[Item<String>], name: &str) -> bool {
+fn any_matches(patterns: &[Item<String>], name: &str) -> bool {
     patterns.iter().any(|pattern| fits(pattern, name))
 }
 

@@ -115,7 +115,7 @@ fn targets(options: &CompareOptions) -> Vec<Target> {
         targets.push(Target { name: "Perdure, memory", command: perdure.clone(), on_file: false });
         targets.push(Target { name: "Perdure, file", command: perdure, on_file: true });
     }
-    if let Some(program) = options.null_server.clone().or_else(null_server_beside_us) {
+    if let Some(program) = options.null_server.clone().or_else(sibling_null_server) {
         let command = ServerCommand { program, arguments: Vec::new() };
         targets.push(Target { name: "null server", command, on_file: false });
     }
@@ -123,7 +123,7 @@ fn targets(options: &CompareOptions) -> Vec<Target> {
     targets
 }
 
-fn null_server_beside_us() -> Option<PathBuf> {
+fn sibling_null_server() -> Option<PathBuf> {
     let path = std::env::current_exe().ok()?.parent()?.join("examples/null_server");
     path.exists().then_some(path)
 }

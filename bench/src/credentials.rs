@@ -43,12 +43,12 @@ impl Credentials {
             root_ca_files: self.tls_ca_path.iter().cloned().map(Into::into).collect(),
             ..ClientTls::default()
         };
-        let shown = ServerTls {
+        let own_certificate = ServerTls {
             cert_file: text(&self.tls_cert_path),
             key_file: text(&self.tls_key_path),
             ..ServerTls::default()
         };
-        let side = ClientSide::new(&client, &shown).map_err(|problem| problem.cause.to_string())?;
+        let side = ClientSide::new(&client, &own_certificate).map_err(|problem| problem.cause.to_string())?;
         Ok(side.map(Arc::new))
     }
 

@@ -113,7 +113,7 @@ pub fn run(options: &LoadOptions) -> Result<Report, String> {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let task_queue: Arc<str> = format!("load-{}-{:x}", process::id(), since_epoch.as_micros()).into();
     let next = Arc::new(AtomicU64::new(0));
-    let (tell, told) = mpsc::channel();
+    let (tell, statuses) = mpsc::channel();
     let mut launches = Vec::new();
     let mut threads = Vec::new();
     for index in 0..options.threads {
@@ -129,7 +129,7 @@ pub fn run(options: &LoadOptions) -> Result<Report, String> {
         threads.push(thread::spawn(move || part.run(launched)));
     }
     drop(tell);
-    wait_for_all(&told, options.threads)?;
+    wait_for_all(&statuses, options.threads)?;
 
     let resident_before = sample(&options)?.server.map(|usage| usage.resident_kib);
     let at = Instant::now();
@@ -149,10 +149,10 @@ pub fn run(options: &LoadOptions) -> Result<Report, String> {
     let after = if let Some(end) = window.end {
         sleep_until(end);
         let after = sample(&options)?;
-        wait_for_all(&told, options.threads)?;
+        wait_for_all(&statuses, options.threads)?;
         after
     } else {
-        wait_for_all(&told, options.threads)?;
+        wait_for_all(&statuses, options.threads)?;
         sample(&options)?
     };
     drop(hold_polls);
@@ -187,9 +187,9 @@ fn sleep_until(instant: Instant) {
     thread::sleep(instant.saturating_duration_since(Instant::now()));
 }
 
-fn wait_for_all(told: &mpsc::Receiver<ThreadStatus>, threads: u32) -> Result<(), String> {
+fn wait_for_all(statuses: &mpsc::Receiver<ThreadStatus>, threads: u32) -> Result<(), String> {
     for _ in 0..threads {
-        match told.recv() {
+        match statuses.recv() {
             Ok(ThreadStatus::Ready | ThreadStatus::Finished) => {}
             Ok(ThreadStatus::Failed(reason)) => return Err(reason),
             Err(_) => return Err("a thread of the load tool ended early".to_owned()),

@@ -100,8 +100,8 @@ impl Tally {
             *self.errors.entry(name).or_default() += count;
         }
         self.violation_count += other.violation_count;
-        let room = MAX_VIOLATIONS_KEPT.saturating_sub(self.violations.len());
-        self.violations.extend(other.violations.into_iter().take(room));
+        let capacity = MAX_VIOLATIONS_KEPT.saturating_sub(self.violations.len());
+        self.violations.extend(other.violations.into_iter().take(capacity));
     }
 }
 

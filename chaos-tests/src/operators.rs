@@ -21,7 +21,7 @@ const AGREES_WITHIN: Duration = Duration::from_secs(90);
 const LOOKS_EVERY: Duration = Duration::from_secs(1);
 
 /// After convergence, a node that has lost a shard detects that within this time.
-const FINDS_OUT_WITHIN: Duration = Duration::from_secs(2);
+const DETECTS_WITHIN: Duration = Duration::from_secs(2);
 
 /// Waits until `count` nodes agree on shard ownership. Until then, a node that has lost a shard without noticing may
 /// serve stale reads.
@@ -36,7 +36,7 @@ pub(crate) async fn agree(nodes: &[Channel], count: usize) {
         }
         sleep(LOOKS_EVERY).await;
     }
-    sleep(FINDS_OUT_WITHIN).await;
+    sleep(DETECTS_WITHIN).await;
 }
 
 /// The number of shards of each member, as one node sees it. `None` if the node does not respond.

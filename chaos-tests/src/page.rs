@@ -23,7 +23,7 @@ use window::{LEFT, RIGHT, TimeRange, WIDTH, clock};
 const LANES_MAX: usize = 40;
 
 /// The most violations that are listed.
-const BROKEN_MAX: usize = 100;
+const VIOLATIONS_MAX: usize = 100;
 
 /// The most rows of a table. The table below the timeline keeps the last events and faults.
 const LISTED_MAX: usize = 5000;
@@ -131,7 +131,7 @@ impl ReportPage {
         if unwritten == 0 {
             page.push_str(&picture);
         } else {
-            page.push_str(&self.picture(&lanes, whole, LabelMode::BrokenOnly).0);
+            page.push_str(&self.picture(&lanes, whole, LabelMode::ViolationsOnly).0);
             for part in whole.parts((2 + unwritten / TEXTS_A_PART).min(PARTS_MAX)) {
                 page.push_str(&format!("<h2>{} to {}</h2>\n", clock(part.from), clock(part.to)));
                 page.push_str(&self.picture(&lanes, part, LabelMode::Texts).0);
@@ -147,20 +147,20 @@ impl ReportPage {
         let count = self.broken.len();
         let class = if count == 0 && summary.error.is_none() { "verdict" } else { "verdict bad" };
         let verdict = escaped(&summary.verdict(self.broken.iter().map(|broken| broken.invariant)));
-        let mut told = format!("<p class=\"{class}\">{verdict}</p>\n");
-        told.extend(summary.checked_line().map(|checked| format!("<p class=\"key\">{checked}</p>\n")));
+        let mut reported = format!("<p class=\"{class}\">{verdict}</p>\n");
+        reported.extend(summary.checked_line().map(|checked| format!("<p class=\"key\">{checked}</p>\n")));
         if count == 0 {
-            return told;
+            return reported;
         }
-        told.push_str("<ul class=\"broken\">\n");
-        for InvariantViolation { invariant, about, found } in self.broken.iter().take(BROKEN_MAX) {
+        reported.push_str("<ul class=\"broken\">\n");
+        for InvariantViolation { invariant, about, found } in self.broken.iter().take(VIOLATIONS_MAX) {
             let (about, found) = (escaped(about), escaped(found));
-            told.push_str(&format!("<li><b>{invariant}</b> {about}: {found}</li>\n"));
+            reported.push_str(&format!("<li><b>{invariant}</b> {about}: {found}</li>\n"));
         }
-        if count > BROKEN_MAX {
-            told.push_str(&format!("<li>and {} more</li>\n", count - BROKEN_MAX));
+        if count > VIOLATIONS_MAX {
+            reported.push_str(&format!("<li>and {} more</li>\n", count - VIOLATIONS_MAX));
         }
-        told + "</ul>\n"
+        reported + "</ul>\n"
     }
 
     fn stated(&self) -> String {
@@ -199,16 +199,17 @@ impl ReportPage {
 
     /// The items of each lane.
     fn lanes(&self) -> BTreeMap<LaneName<'_>, Vec<LaneItem<'_>>> {
-        let abouts: BTreeSet<&str> = self.broken.iter().take(BROKEN_MAX).map(|broken| broken.about.as_str()).collect();
-        let is_broken = |text: &str| abouts.iter().any(|about| mentions(text, about));
+        let abouts: BTreeSet<&str> =
+            self.broken.iter().take(VIOLATIONS_MAX).map(|broken| broken.about.as_str()).collect();
+        let is_violation = |text: &str| abouts.iter().any(|about| mentions(text, about));
         let mut lanes: BTreeMap<LaneName<'_>, Vec<LaneItem<'_>>> = BTreeMap::new();
         for FaultSpan { from, to, lane, text } in &self.spans {
             let (from, to) = (from.as_secs_f64(), to.as_secs_f64());
-            let item = LaneItem { from, to: Some(to.max(from)), text, broken: is_broken(text) };
+            let item = LaneItem { from, to: Some(to.max(from)), text, broken: is_violation(text) };
             lanes.entry(LaneName::of(lane)).or_default().push(item);
         }
         for Mark { at, lane, text } in &self.events {
-            let item = LaneItem { from: at.as_secs_f64(), to: None, text, broken: is_broken(text) };
+            let item = LaneItem { from: at.as_secs_f64(), to: None, text, broken: is_violation(text) };
             lanes.entry(LaneName::of(lane)).or_default().push(item);
         }
         lanes

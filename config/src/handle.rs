@@ -17,7 +17,7 @@ pub struct DynamicConfig(Arc<ConfigInner>);
 #[derive(Default)]
 struct ConfigInner {
     now: ArcSwap<Settings>,
-    told: Mutex<Vec<ChangeListener>>,
+    listeners: Mutex<Vec<ChangeListener>>,
 }
 
 type ChangeListener = Box<dyn Fn(&Settings) -> bool + Send>;
@@ -31,7 +31,7 @@ impl fmt::Debug for DynamicConfig {
 impl DynamicConfig {
     /// A handle to `settings`.
     pub fn new(settings: Settings) -> Self {
-        Self(Arc::new(ConfigInner { now: ArcSwap::from_pointee(settings), told: Mutex::default() }))
+        Self(Arc::new(ConfigInner { now: ArcSwap::from_pointee(settings), listeners: Mutex::default() }))
     }
 
     /// The current settings. Hold the guard for one decision, not across an await.
@@ -42,15 +42,15 @@ impl DynamicConfig {
     /// Installs new settings and increments the version. Returns after all listeners were notified.
     pub fn replace(&self, settings: Settings) {
         self.0.now.rcu(|now| settings.clone().with_version(now.version() + 1));
-        let mut told = self.0.told.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listeners = self.0.listeners.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.settings();
-        told.retain(|tell| tell(&now));
+        listeners.retain(|tell| tell(&now));
     }
 
     /// Calls `tell` with the new settings after each replacement, until it returns false. It must not block or replace
     /// the settings itself.
     pub fn on_change(&self, tell: impl Fn(&Settings) -> bool + Send + 'static) {
-        self.0.told.lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(tell));
+        self.0.listeners.lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(tell));
     }
 }
 

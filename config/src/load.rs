@@ -69,14 +69,14 @@ pub fn load(sources: Sources<'_>) -> Result<Loaded, DynamicConfigError> {
 pub(crate) fn check(text: &str) -> Vec<Problem> {
     let mut loader = Loader::new();
     loader.file(text);
-    loader.told()
+    loader.into_problems()
 }
 
 /// Like [`check`], for a subtree of a file.
 pub(crate) fn check_node(node: YamlNode) -> Vec<Problem> {
     let mut loader = Loader::new();
     loader.root(node);
-    loader.told()
+    loader.into_problems()
 }
 
 impl Assignment {
@@ -235,7 +235,7 @@ impl Loader {
     }
 
     /// All errors and warnings, in file order.
-    fn told(self) -> Vec<Problem> {
+    fn into_problems(self) -> Vec<Problem> {
         let mut problems = Problems::default();
         for error in self.errors {
             problems.add(error.place().unwrap_or_default(), Cause::Dynamic(error));

@@ -7,7 +7,7 @@ use http::{HeaderMap, header};
 
 /// True if the `Host` header is acceptable. A loopback listener accepts only loopback names, because another site could
 /// point its own name at this machine (DNS rebinding) and become same-origin.
-pub(crate) fn is_for_us(listener: SocketAddr, headers: &HeaderMap) -> bool {
+pub(crate) fn is_own_host(listener: SocketAddr, headers: &HeaderMap) -> bool {
     if !listener.ip().is_loopback() {
         return true;
     }
@@ -25,7 +25,7 @@ pub(crate) fn is_for_us(listener: SocketAddr, headers: &HeaderMap) -> bool {
 
 /// The CSRF check. True if the browser reports no cross-origin request and the form's token matches the cookie
 /// (`kept`), which other sites cannot read.
-pub(crate) fn is_our_form(headers: &HeaderMap, kept: Option<&str>, brought: Option<&str>) -> bool {
+pub(crate) fn is_same_origin_form(headers: &HeaderMap, kept: Option<&str>, brought: Option<&str>) -> bool {
     let header = |name| headers.get(name).and_then(|value: &http::HeaderValue| value.to_str().ok());
     let same_site = header(header::HeaderName::from_static("sec-fetch-site")).is_none_or(|site| site == "same-origin");
     let host = header(header::HOST);
@@ -50,27 +50,27 @@ mod tests {
     fn a_loopback_listener_accepts_only_loopback_hosts() {
         let local = "127.0.0.1:8233".parse().unwrap();
         for host in ["localhost:8233", "127.0.0.1", "[::1]:8233", "perdure.localhost", "LOCALHOST."] {
-            assert!(is_for_us(local, &headers(&[("host", host)])), "{host}");
+            assert!(is_own_host(local, &headers(&[("host", host)])), "{host}");
         }
         for host in ["evil.example:8233", "localhost.evil.example", "10.0.0.1", "", "127.0.0.1.evil.example"] {
-            assert!(!is_for_us(local, &headers(&[("host", host)])), "{host}");
+            assert!(!is_own_host(local, &headers(&[("host", host)])), "{host}");
         }
-        assert!(!is_for_us(local, &HeaderMap::new()));
-        assert!(is_for_us("10.0.0.1:8233".parse().unwrap(), &headers(&[("host", "console.example")])));
+        assert!(!is_own_host(local, &HeaderMap::new()));
+        assert!(is_own_host("10.0.0.1:8233".parse().unwrap(), &headers(&[("host", "console.example")])));
     }
 
     #[test]
     fn changes_come_from_our_own_forms() {
         let ours = [("host", "localhost:8233"), ("origin", "http://localhost:8233"), ("sec-fetch-site", "same-origin")];
-        assert!(is_our_form(&headers(&ours), Some("a"), Some("a")));
-        assert!(is_our_form(&headers(&ours[..1]), Some("a"), Some("a")), "tools send neither header");
+        assert!(is_same_origin_form(&headers(&ours), Some("a"), Some("a")));
+        assert!(is_same_origin_form(&headers(&ours[..1]), Some("a"), Some("a")), "tools send neither header");
         for (kept, brought) in
             [(None, None), (Some("a"), None), (None, Some("a")), (Some("a"), Some("b")), (Some(""), Some(""))]
         {
-            assert!(!is_our_form(&headers(&ours), kept, brought), "{kept:?} {brought:?}");
+            assert!(!is_same_origin_form(&headers(&ours), kept, brought), "{kept:?} {brought:?}");
         }
         for strange in [("origin", "http://evil.example"), ("origin", "null"), ("sec-fetch-site", "cross-site")] {
-            assert!(!is_our_form(&headers(&[ours[0], strange]), Some("a"), Some("a")), "{strange:?}");
+            assert!(!is_same_origin_form(&headers(&[ours[0], strange]), Some("a"), Some("a")), "{strange:?}");
         }
     }
 }

@@ -33,13 +33,13 @@ const ANSWER_SIZE_MAX: usize = 16 * REQUEST_SIZE_MAX;
 /// Calls the services with a browser's credentials. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct ServiceCaller {
-    within: InProcessChannel,
+    channel: InProcessChannel,
     credentials: Vec<(AsciiMetadataKey, MetadataValue<Ascii>)>,
 }
 
 impl ServiceCaller {
     /// Uses the browser's credential headers, falling back to the sign-in token.
-    pub(crate) fn new(within: InProcessChannel, headers: &HeaderMap, token: Option<&str>) -> Self {
+    pub(crate) fn new(channel: InProcessChannel, headers: &HeaderMap, token: Option<&str>) -> Self {
         let mut credentials = Vec::new();
         for name in CREDENTIALS {
             let shown = headers.get(name).map(|value| value.as_bytes().to_vec());
@@ -48,22 +48,22 @@ impl ServiceCaller {
             let value = value.and_then(|value| MetadataValue::try_from(value.as_slice()).ok());
             credentials.extend(value.map(|value| (AsciiMetadataKey::from_static(name), value)));
         }
-        Self { within, credentials }
+        Self { channel, credentials }
     }
 
     /// WorkflowService.
     pub(crate) fn workflows(&self) -> WorkflowServiceClient<InProcessChannel> {
-        WorkflowServiceClient::new(self.within.clone()).max_decoding_message_size(ANSWER_SIZE_MAX)
+        WorkflowServiceClient::new(self.channel.clone()).max_decoding_message_size(ANSWER_SIZE_MAX)
     }
 
     /// OperatorService.
     pub(crate) fn operators(&self) -> OperatorServiceClient<InProcessChannel> {
-        OperatorServiceClient::new(self.within.clone())
+        OperatorServiceClient::new(self.channel.clone())
     }
 
     /// Perdure's own AdminService.
     pub(crate) fn admins(&self) -> AdminServiceClient<InProcessChannel> {
-        AdminServiceClient::new(self.within.clone())
+        AdminServiceClient::new(self.channel.clone())
     }
 
     /// Wraps a message in a request with the credentials and timeout.

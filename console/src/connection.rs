@@ -29,15 +29,15 @@ pub(crate) struct ListenerContext {
 pub(crate) async fn serve<I>(
     io: I,
     console: &Console,
-    within: InProcessChannel,
+    channel: InProcessChannel,
     acceptor: ListenerContext,
     stopping: impl Future<Output = ()>,
 ) where
     I: AsyncRead + AsyncWrite + Unpin + 'static,
 {
     let service = service_fn(|request: Request<Incoming>| {
-        let within = within.clone();
-        async move { Ok::<Response<ResponseBody>, Infallible>(route::answer(console, within, acceptor, request).await) }
+        let channel = channel.clone();
+        async move { Ok::<Response<ResponseBody>, Infallible>(route::answer(console, channel, acceptor, request).await) }
     });
     let mut builder = Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(HEADERS_WAIT).max_buf_size(HEAD_SIZE_MAX);

@@ -9,8 +9,8 @@ use perdure_proto::api::{
 };
 
 use crate::{
+    display,
     events::{EventCategory, activity, workflow},
-    words,
 };
 
 /// The outcome of an operation.
@@ -19,7 +19,7 @@ pub(crate) enum OperationOutcome {
     /// Still pending.
     Open,
     /// Completed.
-    Well,
+    Completed,
     /// It failed or timed out.
     Badly,
     /// It was cancelled.
@@ -59,7 +59,7 @@ pub(crate) fn effect(event: &HistoryEvent) -> Effect {
         }
         Attributes::TimerStartedEventAttributes(it) => {
             let time = span(it.start_to_fire_timeout.as_ref());
-            let label = format!("timer of {}", words::duration(time));
+            let label = format!("timer of {}", display::duration(time));
             Effect::Begins { kind: EventCategory::Timer, label, takes: Some(time) }
         }
         Attributes::StartChildWorkflowExecutionInitiatedEventAttributes(it) => {
@@ -88,7 +88,7 @@ pub(crate) fn effect(event: &HistoryEvent) -> Effect {
             )
         }
         Attributes::WorkflowExecutionSignaledEventAttributes(it) => {
-            Effect::Comes { label: format!("signal {}", it.signal_name), end: OperationOutcome::Well }
+            Effect::Comes { label: format!("signal {}", it.signal_name), end: OperationOutcome::Completed }
         }
         Attributes::WorkflowExecutionCancelRequestedEventAttributes(_) => {
             Effect::Comes { label: "cancellation requested".to_owned(), end: OperationOutcome::GivenUp }
@@ -103,7 +103,7 @@ pub(crate) fn effect(event: &HistoryEvent) -> Effect {
 fn ended(attributes: &Attributes) -> Option<(i64, EventCategory, OperationOutcome)> {
     Some(match attributes {
         Attributes::ActivityTaskCompletedEventAttributes(it) => {
-            (it.scheduled_event_id, EventCategory::Activity, OperationOutcome::Well)
+            (it.scheduled_event_id, EventCategory::Activity, OperationOutcome::Completed)
         }
         Attributes::ActivityTaskFailedEventAttributes(it) => {
             (it.scheduled_event_id, EventCategory::Activity, OperationOutcome::Badly)
@@ -115,7 +115,7 @@ fn ended(attributes: &Attributes) -> Option<(i64, EventCategory, OperationOutcom
             (it.scheduled_event_id, EventCategory::Activity, OperationOutcome::GivenUp)
         }
         Attributes::TimerFiredEventAttributes(it) => {
-            (it.started_event_id, EventCategory::Timer, OperationOutcome::Well)
+            (it.started_event_id, EventCategory::Timer, OperationOutcome::Completed)
         }
         Attributes::TimerCanceledEventAttributes(it) => {
             (it.started_event_id, EventCategory::Timer, OperationOutcome::GivenUp)
@@ -124,7 +124,7 @@ fn ended(attributes: &Attributes) -> Option<(i64, EventCategory, OperationOutcom
             (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
         }
         Attributes::ChildWorkflowExecutionCompletedEventAttributes(it) => {
-            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Well)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Completed)
         }
         Attributes::ChildWorkflowExecutionFailedEventAttributes(it) => {
             (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
@@ -139,19 +139,19 @@ fn ended(attributes: &Attributes) -> Option<(i64, EventCategory, OperationOutcom
             (it.initiated_event_id, EventCategory::Other, OperationOutcome::GivenUp)
         }
         Attributes::ExternalWorkflowExecutionSignaledEventAttributes(it) => {
-            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Well)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Completed)
         }
         Attributes::SignalExternalWorkflowExecutionFailedEventAttributes(it) => {
             (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
         }
         Attributes::ExternalWorkflowExecutionCancelRequestedEventAttributes(it) => {
-            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Well)
+            (it.initiated_event_id, EventCategory::Other, OperationOutcome::Completed)
         }
         Attributes::RequestCancelExternalWorkflowExecutionFailedEventAttributes(it) => {
             (it.initiated_event_id, EventCategory::Other, OperationOutcome::Badly)
         }
         Attributes::NexusOperationCompletedEventAttributes(it) => {
-            (it.scheduled_event_id, EventCategory::Other, OperationOutcome::Well)
+            (it.scheduled_event_id, EventCategory::Other, OperationOutcome::Completed)
         }
         Attributes::NexusOperationFailedEventAttributes(it) => {
             (it.scheduled_event_id, EventCategory::Other, OperationOutcome::Badly)
@@ -163,7 +163,7 @@ fn ended(attributes: &Attributes) -> Option<(i64, EventCategory, OperationOutcom
             (it.scheduled_event_id, EventCategory::Other, OperationOutcome::GivenUp)
         }
         Attributes::WorkflowExecutionUpdateCompletedEventAttributes(it) => {
-            (it.accepted_event_id, EventCategory::Message, OperationOutcome::Well)
+            (it.accepted_event_id, EventCategory::Message, OperationOutcome::Completed)
         }
         _ => return None,
     })

@@ -6,7 +6,7 @@ use perdure_proto::api::{
     history::{HistoryEvent, history_event::Attributes},
 };
 
-use crate::{payload, values::failure_text, words};
+use crate::{display, payload, values::failure_text};
 
 /// Maximum length of a summary in characters.
 const ABOUT_MAX: usize = 160;
@@ -47,7 +47,7 @@ impl EventCategory {
 
 /// The display name of an event's type.
 pub(crate) fn name(event: &HistoryEvent) -> String {
-    let name = words::plain(event.event_type().as_str_name(), "EVENT_TYPE_");
+    let name = display::plain(event.event_type().as_str_name(), "EVENT_TYPE_");
     if event.event_type() == EventType::WorkflowExecutionSignaled {
         return "Signal received".to_owned();
     }
@@ -111,7 +111,7 @@ pub(crate) fn about(event: &HistoryEvent) -> String {
             it.failure.as_ref().map(failure_text).unwrap_or_default()
         }
         Attributes::TimerStartedEventAttributes(it) => {
-            words::proto_duration(it.start_to_fire_timeout.as_ref()).unwrap_or_default()
+            display::proto_duration(it.start_to_fire_timeout.as_ref()).unwrap_or_default()
         }
         Attributes::MarkerRecordedEventAttributes(it) => it.marker_name.clone(),
         Attributes::StartChildWorkflowExecutionInitiatedEventAttributes(it) => {
@@ -135,7 +135,7 @@ pub(crate) fn about(event: &HistoryEvent) -> String {
         Attributes::NexusOperationScheduledEventAttributes(it) => format!("{}.{}", it.service, it.operation),
         _ => String::new(),
     };
-    words::beginning(text.trim(), ABOUT_MAX)
+    display::beginning(text.trim(), ABOUT_MAX)
 }
 
 fn call(name: &str, input: Option<&Payloads>) -> String {

@@ -15,7 +15,7 @@
 //! | `codec` | codec server settings |
 //! | `failures` | failure aggregation; pure |
 //! | `file` | history file parsing |
-//! | `payload`, `values`, `json`, `words`, `address` | formatting of payloads, messages, times and URLs; pure |
+//! | `payload`, `values`, `json`, `display`, `address` | formatting of payloads, messages, times and URLs; pure |
 //!
 //! The console keeps no state between requests, and makes no calls while no page is open.
 
@@ -25,6 +25,7 @@ mod assets;
 mod caller;
 mod codec;
 mod connection;
+mod display;
 mod effects;
 mod events;
 mod failures;
@@ -41,7 +42,6 @@ mod spans;
 mod state;
 mod values;
 mod waits;
-mod words;
 
 use std::{fmt, sync::Arc};
 

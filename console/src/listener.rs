@@ -30,11 +30,13 @@ impl Console {
                 Ok(listener) => listener,
                 Err(error) => return tracing::error!(%error, "failed to register the console listener"),
             };
-            let room = Permits::new("console connections", CONNECTIONS_MAX);
+            let permits = Permits::new("console connections", CONNECTIONS_MAX);
             let accept = async {
                 for turn in 0.. {
                     match listener.accept().await {
-                        Ok((io, _)) => self.welcome(&connections, Placement::Thread(turn), io, (acceptor, &tls), &room),
+                        Ok((io, _)) => {
+                            self.spawn_connection(&connections, Placement::Thread(turn), io, (acceptor, &tls), &permits)
+                        }
                         Err(error) => {
                             tracing::warn!(%error, "failed to accept a console connection");
                             sleep(RETRY_DELAY).await;
@@ -52,31 +54,31 @@ impl Console {
     }
 
     /// Spawns a task that serves a connection on the given thread.
-    fn welcome(
+    fn spawn_connection(
         &self,
         system: &ActorSystem,
         placement: Placement,
         io: TcpStream,
         (acceptor, tls): (connection::ListenerContext, &Option<Arc<ServerSide>>),
-        room: &Permits,
+        permits: &Permits,
     ) {
-        let Some(permit) = room.try_acquire() else { return };
+        let Some(permit) = permits.try_acquire() else { return };
         let Ok(io) = io.into_std() else { return };
         let (console, tls, stopping) = (self.clone(), tls.clone(), system.stopping());
         system.spawn_task(placement, "console connection", move || async move {
             let _permit = permit;
             let Ok(io) = TcpStream::from_std(io) else { return };
             let address = io.peer_addr().ok().map(|address| address.ip());
-            let visitor = |certificate| console.frontend.within(Visitor::new(certificate), address);
+            let visitor = |certificate| console.frontend.in_process_channel(Visitor::new(certificate), address);
             let Some(tls) = tls else {
                 return connection::serve(io, &console, visitor(None), acceptor, stopping).await;
             };
             match tls.accept_as(io, Speaks::Http1).await {
                 Ok(secured) => {
-                    let within = visitor(secured.certificate);
+                    let channel = visitor(secured.certificate);
                     match secured.io {
-                        Stream::Plain(io) => connection::serve(io, &console, within, acceptor, stopping).await,
-                        Stream::Tls(io) => connection::serve(io, &console, within, acceptor, stopping).await,
+                        Stream::Plain(io) => connection::serve(io, &console, channel, acceptor, stopping).await,
+                        Stream::Tls(io) => connection::serve(io, &console, channel, acceptor, stopping).await,
                     }
                 }
                 Err(refusal) => tracing::debug!(reason = refusal.reason, "console TLS handshake failed"),

@@ -90,12 +90,12 @@ impl PageRequest {
     /// Parses a request. Rejects it if the `Host` or CSRF check fails.
     pub(crate) async fn read(
         console: &Console,
-        within: InProcessChannel,
+        channel: InProcessChannel,
         acceptor: ListenerContext,
         request: http::Request<Incoming>,
     ) -> Result<Self, PageError> {
         let (parts, body) = request.into_parts();
-        if !crate::access::is_for_us(acceptor.address, &parts.headers) {
+        if !crate::access::is_own_host(acceptor.address, &parts.headers) {
             return Err(PageError::Stranger);
         }
         let is_post = parts.method == Method::POST;
@@ -103,7 +103,7 @@ impl PageRequest {
             return Err(PageError::Wrong("Use GET to read a page and POST to make a change.".to_owned()));
         }
         let form_token = kept(&parts, &cookie_name("form", acceptor));
-        let is_ours = |brought: &str| crate::access::is_our_form(&parts.headers, form_token, Some(brought));
+        let is_ours = |brought: &str| crate::access::is_same_origin_form(&parts.headers, form_token, Some(brought));
         let (mut form, mut sent) = (Vec::new(), None);
         if let Some(shown) = parts.headers.get(TOKEN_HEADER).filter(|_| is_post) {
             if !shown.to_str().is_ok_and(is_ours) {
@@ -119,7 +119,7 @@ impl PageRequest {
         let token = kept(&parts, &cookie_name("token", acceptor)).map(|token| decode(token, false));
         let path = parts.uri.path().split('/').filter(|segment| !segment.is_empty()).take(SEGMENTS_MAX);
         Ok(Self {
-            caller: ServiceCaller::new(within, &parts.headers, token.as_deref()),
+            caller: ServiceCaller::new(channel, &parts.headers, token.as_deref()),
             path: path.map(|segment| decode(segment, false)).collect(),
             is_post,
             now: console.clock.time_of_day(),

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use maud::{Markup, html};
 use perdure_proto::api::common::{Payload, Payloads};
 
-use crate::{json, words};
+use crate::{display, json};
 
 /// Maximum characters of a payload shown inline. The event's page shows the rest.
 const INLINE_MAX: usize = 1500;
@@ -47,7 +47,7 @@ pub(crate) fn text(payload: &Payload) -> String {
         ("" | "text/plain", Some(text)) => text.to_owned(),
         (_, _) => {
             let encoding = if encoding.is_empty() { "unknown encoding" } else { encoding };
-            format!("{}, {encoding}", words::bytes(payload.data.len() as u64))
+            format!("{}, {encoding}", display::bytes(payload.data.len() as u64))
         }
     }
 }
@@ -69,7 +69,7 @@ pub(crate) fn all(payloads: Option<&Payloads>, extent: Extent<'_>) -> Markup {
 /// Renders one payload.
 pub(crate) fn one(payload: &Payload, extent: Extent<'_>) -> Markup {
     let whole = text(payload);
-    let size = words::bytes(if is_readable(payload) { whole.len() } else { payload.data.len() } as u64);
+    let size = display::bytes(if is_readable(payload) { whole.len() } else { payload.data.len() } as u64);
     let max = if matches!(extent, Extent::Whole) { WHOLE_MAX } else { INLINE_MAX };
     let shown = whole.char_indices().nth(max).map_or(whole.as_str(), |(end, _)| &whole[..end]);
     let is_coded = !is_readable(payload);
@@ -99,7 +99,7 @@ pub(crate) fn brief(payloads: Option<&Payloads>, max: usize) -> Option<String> {
         let words: Vec<&str> = text.split_whitespace().take(max).collect();
         words.join(" ")
     });
-    Some(words::beginning(&texts.collect::<Vec<_>>().join(", "), max))
+    Some(display::beginning(&texts.collect::<Vec<_>>().join(", "), max))
 }
 
 /// Replaces `\u` escapes, which some SDKs write for all non-ASCII characters. Invisible characters and those that

@@ -21,7 +21,7 @@ use crate::{
 /// Handles a request.
 pub(crate) async fn answer(
     console: &Console,
-    within: InProcessChannel,
+    channel: InProcessChannel,
     acceptor: ListenerContext,
     request: Request<Incoming>,
 ) -> Response<ResponseBody> {
@@ -31,7 +31,7 @@ pub(crate) async fn answer(
     }
     // The script sets this header when it refreshes a page.
     let is_update = request.headers().contains_key("perdure-update");
-    let visit = match PageRequest::read(console, within, acceptor, request).await {
+    let visit = match PageRequest::read(console, channel, acceptor, request).await {
         Ok(visit) => visit,
         Err(refusal) => return page::bare(console, &problem::page(&refusal, None)).finish(None),
     };

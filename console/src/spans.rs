@@ -6,9 +6,9 @@ use perdure_kernel::Timestamp;
 use perdure_proto::api::history::HistoryEvent;
 
 use crate::{
+    display,
     effects::{Effect, OperationOutcome, effect},
     events::EventCategory,
-    words,
 };
 
 /// An operation with its start and end time.
@@ -68,7 +68,7 @@ impl TimelineSpans {
     /// The span that event `began` opened. A span from an earlier page starts at this page's first event.
     fn of(&mut self, began: i64, kind: EventCategory) -> &mut TimelineSpan {
         let place = *self.by_event.entry(began).or_insert_with(|| {
-            let label = format!("started by event {}", words::count(began));
+            let label = format!("started by event {}", display::count(began));
             self.all.push(TimelineSpan::new(began, self.first, kind, label));
             self.all.len() - 1
         });
@@ -164,7 +164,7 @@ mod tests {
             completed(9, 15, 5),
         ]);
         let told: Vec<_> = spans.iter().map(|span| (span.label.as_str(), span.end, span.event)).collect();
-        assert_eq!(told, [("charge", OperationOutcome::Well, 5), ("timer of 1 min", OperationOutcome::Open, 6)]);
+        assert_eq!(told, [("charge", OperationOutcome::Completed, 5), ("timer of 1 min", OperationOutcome::Open, 6)]);
         assert_eq!(spans[0].until, Some(Timestamp::from_nanos(15_000_000_000)));
         assert_eq!(spans[1].due, Some(Timestamp::from_nanos(71_000_000_000)));
         let scale = Scale::of(&spans, spans[0].from, Timestamp::from_nanos(20_000_000_000));

@@ -19,7 +19,7 @@ use prost_reflect::{
 };
 use prost_types::FileDescriptorSet;
 
-use crate::{payload, payload::Extent, words};
+use crate::{display, payload, payload::Extent};
 
 /// Maximum nesting depth shown.
 const DEPTH_MAX: usize = 12;
@@ -63,7 +63,7 @@ pub(crate) fn event(event: &HistoryEvent, extent: Extent<'_>) -> Markup {
         @for name in ["user_metadata", "links"] {
             @if let Some(value) = event.get_field_by_name(name) {
                 @if event.has_field_by_name(name) {
-                    dl.fields { dt { (words::plain(name, "")) } dd { (shown(&value, None, extent, 1)) } }
+                    dl.fields { dt { (display::plain(name, "")) } dd { (rendered(&value, None, extent, 1)) } }
                 }
             }
         }
@@ -82,9 +82,9 @@ fn fields(message: &DynamicMessage, extent: Extent<'_>, depth: usize) -> Markup 
     html! {
         dl.fields {
             @for (field, value) in message.fields() {
-                @let value = shown(value, field.kind().as_enum(), extent, depth + 1);
+                @let value = rendered(value, field.kind().as_enum(), extent, depth + 1);
                 @if !value.0.is_empty() {
-                    dt { (words::plain(field.name(), "")) }
+                    dt { (display::plain(field.name(), "")) }
                     dd { (value) }
                 }
             }
@@ -92,7 +92,7 @@ fn fields(message: &DynamicMessage, extent: Extent<'_>, depth: usize) -> Markup 
     }
 }
 
-fn shown(value: &Value, of: Option<&EnumDescriptor>, extent: Extent<'_>, depth: usize) -> Markup {
+fn rendered(value: &Value, of: Option<&EnumDescriptor>, extent: Extent<'_>, depth: usize) -> Markup {
     if depth > DEPTH_MAX {
         return html! { "…" };
     }
@@ -105,14 +105,14 @@ fn shown(value: &Value, of: Option<&EnumDescriptor>, extent: Extent<'_>, depth: 
         Value::F32(value) => html! { (value) },
         Value::F64(value) => html! { (value) },
         Value::String(value) => html! { (value) },
-        Value::Bytes(value) => html! { (words::bytes(value.len() as u64)) },
+        Value::Bytes(value) => html! { (display::bytes(value.len() as u64)) },
         Value::EnumNumber(number) => match of.and_then(|of| of.get_value(*number)) {
-            Some(value) => html! { (words::plain(value.name(), &prefix(value.parent_enum().name()))) },
+            Some(value) => html! { (display::plain(value.name(), &prefix(value.parent_enum().name()))) },
             None => html! { (number) },
         },
         Value::Message(message) => special(message, extent).unwrap_or_else(|| fields(message, extent, depth)),
         Value::List(values) => html! {
-            @for value in values.iter().take(ENTRIES_MAX) { div { (shown(value, of, extent, depth + 1)) } }
+            @for value in values.iter().take(ENTRIES_MAX) { div { (rendered(value, of, extent, depth + 1)) } }
             @if values.len() > ENTRIES_MAX { div { "and " (values.len() - ENTRIES_MAX) " more" } }
         },
         Value::Map(entries) => {
@@ -123,7 +123,7 @@ fn shown(value: &Value, of: Option<&EnumDescriptor>, extent: Extent<'_>, depth: 
                 dl.fields {
                     @for (key, value) in entries.into_iter().take(ENTRIES_MAX) {
                         dt { (key) }
-                        dd { (shown(value, None, extent, depth + 1)) }
+                        dd { (rendered(value, None, extent, depth + 1)) }
                     }
                 }
             }
@@ -162,13 +162,13 @@ fn special(message: &DynamicMessage, extent: Extent<'_>) -> Option<Markup> {
         "temporal.api.common.v1.Payloads" => payload::all(Some(&message.transcode_to().ok()?), extent),
         "temporal.api.failure.v1.Failure" => failure(&message.transcode_to().ok()?, extent),
         "google.protobuf.Timestamp" => {
-            words::time(Timestamp::from_proto(&message.transcode_to::<ProtoTimestamp>().ok()?))
+            display::time(Timestamp::from_proto(&message.transcode_to::<ProtoTimestamp>().ok()?))
         }
         "temporal.api.taskqueue.v1.TaskQueue" => html! { (message.transcode_to::<TaskQueue>().ok()?.name) },
         "google.protobuf.Duration" => {
             let span = message.transcode_to::<ProtoDuration>().ok()?;
             // A zero duration means no limit, and is omitted.
-            html! { (words::proto_duration(Some(&span)).unwrap_or_default()) }
+            html! { (display::proto_duration(Some(&span)).unwrap_or_default()) }
         }
         _ => {
             // Render single-field wrappers, such as ActivityType, as their value.
@@ -177,7 +177,7 @@ fn special(message: &DynamicMessage, extent: Extent<'_>) -> Option<Markup> {
             match only {
                 (field, Value::String(value)) if field.name() == "name" => html! { (value) },
                 (field, value @ Value::Map(_)) if matches!(field.kind(), Kind::Message(_)) => {
-                    shown(value, None, extent, 1)
+                    rendered(value, None, extent, 1)
                 }
                 _ => return None,
             }
@@ -259,10 +259,10 @@ mod tests {
 
     #[test]
     fn an_event_is_shown_as_it_is_and_nothing_in_it_is_markup() {
-        let shown = event(&scheduled(), Extent::Whole).into_string();
+        let rendered = event(&scheduled(), Extent::Whole).into_string();
         for expected in ["<dt>Activity id</dt><dd>&lt;i&gt;</dd>", "<dd>charge</dd>", "&lt;b&gt;", "1 min 30 s"] {
-            assert!(shown.contains(expected), "{expected} is not in {shown}");
+            assert!(rendered.contains(expected), "{expected} is not in {rendered}");
         }
-        assert!(!shown.contains("<b>") && !shown.contains("<i>"), "{shown}");
+        assert!(!rendered.contains("<b>") && !rendered.contains("<i>"), "{rendered}");
     }
 }

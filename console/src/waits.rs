@@ -14,11 +14,11 @@ use perdure_proto::api::{
 };
 
 use crate::{
+    display::{self, relative, timestamp},
     effects::OperationOutcome,
     events::activity,
     spans::TimelineSpan,
     values::failure_text,
-    words::{self, relative, timestamp},
 };
 
 /// The length of a long poll plus a margin. A worker that has not polled for longer is considered gone.
@@ -33,7 +33,7 @@ pub(crate) enum DiagnosisLevel {
     /// Completed successfully.
     Done,
     /// No problem is visible.
-    Well,
+    Healthy,
     /// Something went wrong, but it can recover without intervention.
     Troubled,
     /// It needs intervention, or closed unsuccessfully.
@@ -92,13 +92,13 @@ pub(crate) fn sentence(situation: DiagnosisInput<'_>) -> Wait {
     let status = described.workflow_execution_info.as_ref().map(|info| info.status()).unwrap_or_default();
     if status != WorkflowExecutionStatus::Running {
         let paused = described.workflow_extended_info.as_ref().and_then(paused);
-        let took = described.workflow_execution_info.as_ref().and_then(|info| {
+        let duration_or_age = described.workflow_execution_info.as_ref().and_then(|info| {
             let close = timestamp(info.close_time.as_ref())?;
-            Some(words::duration(close.since(timestamp(info.start_time.as_ref())?)))
+            Some(display::duration(close.since(timestamp(info.start_time.as_ref())?)))
         });
         return paused
             .filter(|_| status == WorkflowExecutionStatus::Paused)
-            .unwrap_or_else(|| ended(status, took, events));
+            .unwrap_or_else(|| ended(status, duration_or_age, events));
     }
     if let Some(paused) = described.workflow_extended_info.as_ref().and_then(paused) {
         return paused;
@@ -114,19 +114,19 @@ pub(crate) fn sentence(situation: DiagnosisInput<'_>) -> Wait {
         return on_child(child, described.pending_children.len());
     }
     if let Some(operation) = described.pending_nexus_operations.first() {
-        return well(format!("Waiting for Nexus operation {} of {}.", operation.operation, operation.service));
+        return healthy(format!("Waiting for Nexus operation {} of {}.", operation.operation, operation.service));
     }
     let timers = spans.iter().filter(|span| span.end == OperationOutcome::Open).filter_map(|span| span.due);
     match timers.min() {
-        Some(due) if due > now => well(format!("Sleeping: the next timer fires {}.", relative(due, now))),
-        Some(_) => well("A timer is due now.".to_owned()),
-        None if described.pending_workflow_task.is_some() => well("A workflow task is pending.".to_owned()),
-        None => well("Waiting for a signal or an update: nothing else is pending.".to_owned()),
+        Some(due) if due > now => healthy(format!("Sleeping: the next timer fires {}.", relative(due, now))),
+        Some(_) => healthy("A timer is due now.".to_owned()),
+        None if described.pending_workflow_task.is_some() => healthy("A workflow task is pending.".to_owned()),
+        None => healthy("Waiting for a signal or an update: nothing else is pending.".to_owned()),
     }
 }
 
-fn well(text: String) -> Wait {
-    Wait { text, severity: DiagnosisLevel::Well }
+fn healthy(text: String) -> Wait {
+    Wait { text, severity: DiagnosisLevel::Healthy }
 }
 
 fn stuck(text: String) -> Wait {
@@ -154,15 +154,16 @@ fn on_code(
         )));
     }
     if task.attempt > 1 {
-        let trouble = events.iter().rev().find_map(|event| match &event.attributes {
+        let last_failure = events.iter().rev().find_map(|event| match &event.attributes {
             Some(Attributes::WorkflowTaskFailedEventAttributes(failed)) => {
                 Some(failed.failure.as_ref().map(failure_in_sentence).unwrap_or_default())
             }
             Some(Attributes::WorkflowTaskTimedOutEventAttributes(_)) => Some("the task timed out".to_owned()),
             _ => None,
         });
-        let trouble = trouble.filter(|text| !text.is_empty()).map(|text| format!(": {text}")).unwrap_or_default();
-        return Some(stuck(format!("Workflow task failing, attempt {}{trouble}.", task.attempt)));
+        let last_failure =
+            last_failure.filter(|text| !text.is_empty()).map(|text| format!(": {text}")).unwrap_or_default();
+        return Some(stuck(format!("Workflow task failing, attempt {}{last_failure}.", task.attempt)));
     }
     if !is_scheduled {
         return None;
@@ -172,7 +173,7 @@ fn on_code(
     (since > Duration::from_secs(1)).then(|| Wait {
         text: format!(
             "A workflow task has waited {} for a worker on task queue {}.",
-            words::duration(since),
+            display::duration(since),
             queue.name
         ),
         severity: DiagnosisLevel::Troubled,
@@ -182,7 +183,7 @@ fn on_code(
 fn on_activity(info: &PendingActivityInfo, count: usize, situation: DiagnosisInput<'_>) -> Wait {
     let now = situation.now;
     let mut text = format!("Waiting for activity {}", activity(info.activity_type.as_ref()));
-    let mut severity = DiagnosisLevel::Well;
+    let mut severity = DiagnosisLevel::Healthy;
     if info.attempt > 1 {
         text += &format!(", attempt {}", info.attempt);
         if info.maximum_attempts > 0 {
@@ -213,7 +214,7 @@ fn on_activity(info: &PendingActivityInfo, count: usize, situation: DiagnosisInp
         }
     }
     if count > 1 {
-        text += &format!("; and for {}", words::many(count as i64 - 1, "other activity", "other activities"));
+        text += &format!("; and for {}", display::many(count as i64 - 1, "other activity", "other activities"));
     }
     Wait { text: text + ".", severity }
 }
@@ -223,18 +224,18 @@ fn on_child(child: &PendingChildExecutionInfo, count: usize) -> Wait {
         0 | 1 => String::new(),
         _ => format!(", and {} more", count - 1),
     };
-    well(format!("Waiting for child workflow {} ({}){others}.", child.workflow_id, child.workflow_type_name))
+    healthy(format!("Waiting for child workflow {} ({}){others}.", child.workflow_id, child.workflow_type_name))
 }
 
 fn failure_in_sentence(failure: &perdure_proto::api::failure::Failure) -> String {
     let text = failure_text(failure);
     let line = text.lines().next().unwrap_or_default();
-    words::beginning(line.trim_end_matches('.'), FAILURE_MAX)
+    display::beginning(line.trim_end_matches('.'), FAILURE_MAX)
 }
 
 /// Describes how the execution closed.
-fn ended(status: WorkflowExecutionStatus, took: Option<String>, events: &[HistoryEvent]) -> Wait {
-    let after = took.map(|took| format!(" after {took}")).unwrap_or_default();
+fn ended(status: WorkflowExecutionStatus, duration_or_age: Option<String>, events: &[HistoryEvent]) -> Wait {
+    let after = duration_or_age.map(|duration_or_age| format!(" after {duration_or_age}")).unwrap_or_default();
     let last = events.last().and_then(|event| event.attributes.as_ref());
     let failure = match last {
         Some(Attributes::WorkflowExecutionFailedEventAttributes(it)) => it.failure.as_ref().map(failure_in_sentence),
@@ -249,14 +250,14 @@ fn ended(status: WorkflowExecutionStatus, took: Option<String>, events: &[Histor
             Wait { text: format!("Completed{after}."), severity: DiagnosisLevel::Done }
         }
         WorkflowExecutionStatus::Failed => stuck(format!("Failed{after}{because}.")),
-        WorkflowExecutionStatus::Canceled => well(format!("Canceled{after}.")),
+        WorkflowExecutionStatus::Canceled => healthy(format!("Canceled{after}.")),
         WorkflowExecutionStatus::Terminated => stuck(format!("Terminated{after}{because}.")),
-        WorkflowExecutionStatus::ContinuedAsNew => well("Continued as new.".to_owned()),
+        WorkflowExecutionStatus::ContinuedAsNew => healthy("Continued as new.".to_owned()),
         WorkflowExecutionStatus::TimedOut => {
             stuck(format!("Timed out{after}: it exceeded its run or execution timeout."))
         }
         WorkflowExecutionStatus::Paused => stuck("Paused.".to_owned()),
-        WorkflowExecutionStatus::Running | WorkflowExecutionStatus::Unspecified => well(String::new()),
+        WorkflowExecutionStatus::Running | WorkflowExecutionStatus::Unspecified => healthy(String::new()),
     }
 }
 

@@ -207,5 +207,5 @@ fn a_started_activity_shows_its_worker() {
     }];
     let (text, severity) = of(described, QueueStatus::default());
     assert_eq!(text, "Waiting for activity Charge, attempt 2 of 3, started 3 min ago by 7@host.");
-    assert_eq!(severity, DiagnosisLevel::Well);
+    assert_eq!(severity, DiagnosisLevel::Healthy);
 }

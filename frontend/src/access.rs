@@ -70,8 +70,8 @@ impl AccessControl {
         request: &(dyn Any + Send + Sync),
     ) -> Result<Authorized, Status> {
         let Some(guard) = &self.guard else { return Ok(Authorized::Everything) };
-        let stranger = RemoteClient::default();
-        let peer = extensions.get::<Arc<RemoteClient>>().map_or(&stranger, |peer| &**peer);
+        let anonymous = RemoteClient::default();
+        let peer = extensions.get::<Arc<RemoteClient>>().map_or(&anonymous, |peer| &**peer);
         if peer.visitor.is_trusted() {
             return Ok(Authorized::Everything);
         }
@@ -152,7 +152,7 @@ impl AccessControl {
         } else {
             counter!("service_errors_unauthorized", &labels).increment(1);
         }
-        if let Some(more) = self.refusals.worth_a_line(address) {
+        if let Some(more) = self.refusals.should_log(address) {
             let peer = address.map(|address| address.to_string()).unwrap_or_default();
             tracing::warn!(peer, cause, more, "a call is refused");
         }
@@ -166,10 +166,10 @@ fn context(guard: &Guard, peer: &RemoteClient, headers: &HeaderMap) -> CallConte
 
 /// Runs an embedder's plugin. Returns `None` if it panics, which fails this call but not the connection.
 async fn contained<T>(api: &str, asked: impl Future<Output = T>) -> Option<T> {
-    let told = |panic: Box<dyn Any + Send>| {
+    let log_panic = |panic: Box<dyn Any + Send>| {
         tracing::error!(api, panic = panic_text(panic.as_ref()), "a claim mapper or an authorizer panicked");
     };
-    AssertUnwindSafe(asked).catch_unwind().await.map_err(told).ok()
+    AssertUnwindSafe(asked).catch_unwind().await.map_err(log_panic).ok()
 }
 
 /// The error for an unauthorized caller.

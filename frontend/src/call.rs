@@ -35,12 +35,12 @@ use crate::{
     access::{AccessControl, Authorized},
     admission::{Gates, NamespaceGate, TokenBucket},
     client_version::{self, CheckError, ClientNames},
+    confirmations::DelayedConfirmations,
     connections::Drain,
     operations::Operation,
     scope::{NamespaceRef, Scoped},
     status,
     test_service::{TEST_ATTRIBUTES, TestTime},
-    unread::DelayedConfirmations,
     waits::HandlerResponse,
 };
 
@@ -69,7 +69,7 @@ pub(crate) struct Shared {
     pub(crate) host_rate: TokenBucket,
     pub(crate) client_names: ClientNames,
     pub(crate) leaving: Drain,
-    pub(crate) unread: Option<DelayedConfirmations>,
+    pub(crate) confirmations: Option<DelayedConfirmations>,
     /// Set on a test server.
     pub(crate) test: Option<TestTime>,
     /// The namespaces in which a test server has registered its search attributes.
@@ -647,11 +647,11 @@ mod tests {
     fn an_unwritable_database_is_not_retryable_for_clients() {
         let refusal = ServiceError::not_stored("its disk is full");
         assert_eq!(refusal.kind.retry(), perdure_kernel::error::Retry::Yes, "the server itself tries again");
-        let told = non_retryable(refusal.clone());
-        assert_eq!(told.kind, ErrorKind::FailedPrecondition);
-        assert_eq!(told.message, "the database takes no writes now, nothing changed: its disk is full");
+        let converted = non_retryable(refusal.clone());
+        assert_eq!(converted.kind, ErrorKind::FailedPrecondition);
+        assert_eq!(converted.message, "the database takes no writes now, nothing changed: its disk is full");
         let both = ServiceError::multi_operation(vec![Some(refusal), Some(ServiceError::operation_aborted())]);
-        let expected = ServiceError::multi_operation(vec![Some(told), Some(ServiceError::operation_aborted())]);
+        let expected = ServiceError::multi_operation(vec![Some(converted), Some(ServiceError::operation_aborted())]);
         assert_eq!(non_retryable(both), expected);
         let full = too_many_requests();
         assert_eq!(non_retryable(full.clone()), full);

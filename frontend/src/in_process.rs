@@ -37,7 +37,7 @@ impl fmt::Debug for InProcessChannel {
 impl Frontend {
     /// A channel for `visitor`, connected from `address`. Its calls are authorized like any client's: by the
     /// certificate and each call's headers.
-    pub fn within(&self, visitor: Visitor, address: Option<IpAddr>) -> InProcessChannel {
+    pub fn in_process_channel(&self, visitor: Visitor, address: Option<IpAddr>) -> InProcessChannel {
         InProcessChannel {
             routes: self.routes(),
             access: Arc::clone(self.access()),

@@ -10,7 +10,7 @@ const TOO_LONG: &str = "Error, decoded message length too large: found ";
 const UNPACKED_TOO_LONG: &str = "Error decompressing: size limit, of ";
 
 /// Rewrites the errors that tonic returns before calling a handler.
-pub(crate) fn reword(response: Response<Body>) -> Response<Body> {
+pub(crate) fn rewrite_error(response: Response<Body>) -> Response<Body> {
     // Only an error has its status in the headers, so other responses cost just this lookup.
     static STATUS: HeaderName = HeaderName::from_static("grpc-status");
     let Some(code) = response.headers().get(&STATUS) else { return response };
@@ -24,13 +24,13 @@ pub(crate) fn reword(response: Response<Body>) -> Response<Body> {
     }
 }
 
-fn text(said: &str) -> Option<String> {
-    if let Some(sizes) = said.strip_prefix(TOO_LONG) {
+fn text(original: &str) -> Option<String> {
+    if let Some(sizes) = original.strip_prefix(TOO_LONG) {
         let (size, rest) = sizes.split_once(" bytes, the limit is: ")?;
         let (size, limit) = (number(size)?, number(rest.strip_suffix(" bytes")?)?);
         return Some(format!("grpc: received message larger than max ({size} vs. {limit})"));
     }
-    let limit = number(said.strip_prefix(UNPACKED_TOO_LONG)?.split_once(" bytes")?.0)?;
+    let limit = number(original.strip_prefix(UNPACKED_TOO_LONG)?.split_once(" bytes")?.0)?;
     Some(format!("grpc: received message after decompression larger than max {limit}"))
 }
 
@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn finds_the_sizes() {
-        for (said, expected) in [
+        for (original, expected) in [
             (
                 "Error, decoded message length too large: found 5000000 bytes, the limit is: 4194304 bytes",
                 Some("grpc: received message larger than max (5000000 vs. 4194304)"),
@@ -56,7 +56,7 @@ mod tests {
             ("Error, decoded message", None),
             ("service rate limit exceeded", None),
         ] {
-            assert_eq!(text(said).as_deref(), expected);
+            assert_eq!(text(original).as_deref(), expected);
         }
     }
 }

@@ -24,7 +24,7 @@ struct LastLine {
 
 impl RejectionLog {
     /// If a rejection of `address` should be logged now, returns the number suppressed since the last line.
-    pub(crate) fn worth_a_line(&self, address: Option<IpAddr>) -> Option<u32> {
+    pub(crate) fn should_log(&self, address: Option<IpAddr>) -> Option<u32> {
         let now = Instant::now();
         let mut named = lock(&self.0);
         if let Some(known) = named.get_mut(&address) {
@@ -54,10 +54,10 @@ mod tests {
     async fn an_address_is_named_once_a_minute() {
         let refusals = RejectionLog::default();
         let address = |last| Some(IpAddr::from([10, 0, 0, last]));
-        assert_eq!(refusals.worth_a_line(address(1)), Some(0));
-        assert_eq!((refusals.worth_a_line(address(1)), refusals.worth_a_line(address(1))), (None, None));
-        assert_eq!(refusals.worth_a_line(address(2)), Some(0));
+        assert_eq!(refusals.should_log(address(1)), Some(0));
+        assert_eq!((refusals.should_log(address(1)), refusals.should_log(address(1))), (None, None));
+        assert_eq!(refusals.should_log(address(2)), Some(0));
         tokio::time::advance(INTERVAL).await;
-        assert_eq!(refusals.worth_a_line(address(1)), Some(2));
+        assert_eq!(refusals.should_log(address(1)), Some(2));
     }
 }

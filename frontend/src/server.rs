@@ -32,13 +32,13 @@ use crate::{
     admission::{Gates, TokenBucket},
     call::{Ids, Shared, no_namespace},
     client_version::ClientNames,
+    confirmations::DelayedConfirmations,
     connections::{self, ConnectionContext, ConnectionGuard, Drain},
     health::Health,
     http::HttpApi,
     operator::OperatorHandler,
     reflection,
     test_service::{TestHandler, TestTime},
-    unread::DelayedConfirmations,
     workflow::service::WorkflowHandler,
 };
 
@@ -73,7 +73,7 @@ pub struct FrontendParts {
     pub others: ClusterSource,
     /// Delays delivery confirmation of workflow tasks, so that another node redelivers them if this one is killed;
     /// `None` for a standalone node.
-    pub unread: Option<DelayedConfirmations>,
+    pub confirmations: Option<DelayedConfirmations>,
     /// Authorizes calls; `None` disables authorization.
     pub guard: Option<Arc<Guard>>,
     /// Test server behaviour; `None` for a normal server.
@@ -124,7 +124,7 @@ impl Frontend {
             host_rate: TokenBucket::default(),
             client_names: ClientNames::new(),
             leaving: leaving.clone(),
-            unread: parts.unread,
+            confirmations: parts.confirmations,
             test: parts.test,
             no_namespace: no_namespace(),
         });

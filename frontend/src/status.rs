@@ -351,8 +351,8 @@ mod tests {
         assert_eq!((status.code(), status.message()), (Code::NotFound, "Update-with-Start could not be executed."));
         let full = rpc::Status::decode(status.details()).unwrap();
         let failure = details::MultiOperationExecutionFailure::decode(full.details[0].value.as_slice()).unwrap();
-        let told: Vec<_> = failure.statuses.iter().map(|status| (status.code, status.message.as_str())).collect();
-        assert_eq!(told, [(0, ""), (5, "gone"), (10, "Operation was aborted.")]);
+        let found: Vec<_> = failure.statuses.iter().map(|status| (status.code, status.message.as_str())).collect();
+        assert_eq!(found, [(0, ""), (5, "gone"), (10, "Operation was aborted.")]);
         assert_eq!(
             failure.statuses[2].details[0].type_url,
             "type.googleapis.com/temporal.api.failure.v1.MultiOperationExecutionAborted"

@@ -106,7 +106,7 @@ pub(crate) async fn count(
 }
 
 /// A record's user-visible search attributes, without removed and internal ones.
-pub(crate) fn shown_attributes(call: &Call<()>, record: &VisibilityRecord) -> SearchAttributes {
+pub(crate) fn public_attributes(call: &Call<()>, record: &VisibilityRecord) -> SearchAttributes {
     let custom = &call.caller.namespace.search_attributes;
     let is_shown = |name: &str| custom.contains_key(name) || predefined_type(name).is_some();
     let fields = record.search_attributes.indexed_fields.iter().filter(|(name, _)| is_shown(name));

@@ -9,12 +9,12 @@ use tonic::Response;
 
 use crate::{
     call::{Call, Shared},
+    confirmations::DelayedConfirmations,
     connections::hand_over,
-    unread::DelayedConfirmations,
 };
 
 /// How long a task queue may take to answer a cancelled poll.
-const CALLED_OFF_WAIT: Duration = Duration::from_secs(1);
+const CANCEL_WAIT: Duration = Duration::from_secs(1);
 
 /// A handler's result: a plain message, or one that needs delivery confirmation.
 pub(crate) trait HandlerResponse<R> {
@@ -35,8 +35,8 @@ pub(crate) struct PolledTask<R> {
 
 impl<R> PolledTask<R> {
     /// Delays the delivery confirmation until the worker has had time to read the task.
-    pub(crate) fn unread(self, unread: &DelayedConfirmations) -> Self {
-        let delivery = if self.delivery.matters() { unread.delay(self.delivery) } else { self.delivery };
+    pub(crate) fn confirmations(self, confirmations: &DelayedConfirmations) -> Self {
+        let delivery = if self.delivery.matters() { confirmations.delay(self.delivery) } else { self.delivery };
         Self { delivery, ..self }
     }
 }
@@ -74,7 +74,7 @@ impl Shared {
             () = self.leaving.begun() => {
                 // A task that is already in flight still arrives; otherwise the queue responds empty.
                 answer.hurry();
-                match tokio::time::timeout(CALLED_OFF_WAIT, answer).await {
+                match tokio::time::timeout(CANCEL_WAIT, answer).await {
                     Ok((Ok(Ok(task)), delivery)) => (Ok(Ok(task)), delivery),
                     Ok(_) | Err(_) => return Ok(nothing()),
                 }

@@ -32,7 +32,7 @@ pub fn cap(shards: usize, nodes: usize) -> usize {
 ///
 /// The cap bounds the random imbalance when nodes have only a few dozen shards each. In return, a few shards move
 /// between the remaining nodes when one joins or leaves.
-pub(crate) fn deal(nodes: &[u64], shards: &[ShardId]) -> Vec<usize> {
+pub(crate) fn assign_shards(nodes: &[u64], shards: &[ShardId]) -> Vec<usize> {
     let cap = cap(shards.len(), nodes.len());
     let mut held = vec![0_usize; nodes.len()];
     let choose = |shard: &ShardId| {
@@ -62,7 +62,7 @@ mod tests {
     fn shards_never_move_by_themselves() {
         let nodes = ["10.0.0.1:6933", "10.0.0.2:6933", "10.0.0.3:6933"].map(|address| hash(address.as_bytes()));
         let shards: Vec<ShardId> = (1..=16).map(ShardId).collect();
-        assert_eq!(deal(&nodes, &shards), [1, 0, 1, 1, 0, 0, 0, 2, 0, 2, 2, 0, 1, 2, 2, 2]);
+        assert_eq!(assign_shards(&nodes, &shards), [1, 0, 1, 1, 0, 0, 0, 2, 0, 2, 2, 0, 1, 2, 2, 2]);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use perdure_kernel::ShardId;
 
 use crate::{
     Member, Service,
-    ring::{deal, hash, weight},
+    ring::{assign_shards, hash, weight},
 };
 
 /// The members that a node sees at one moment, and what each owns. Immutable; compared by value.
@@ -41,7 +41,7 @@ impl View {
         shards.sort_unstable();
         shards.dedup();
         let history: Vec<usize> = (0..members.len()).filter(|index| members[*index].runs(Service::History)).collect();
-        let owners = deal(&history.iter().map(|index| hashes[*index]).collect::<Vec<_>>(), &shards);
+        let owners = assign_shards(&history.iter().map(|index| hashes[*index]).collect::<Vec<_>>(), &shards);
         let shards = shards.into_iter().zip(owners.into_iter().map(|owner| history[owner])).collect();
         Self { me, members, hashes, shards, deaths: 0 }
     }

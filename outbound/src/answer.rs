@@ -34,7 +34,7 @@ pub(crate) fn read(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Resu
     if let Some(failure) = &failure
         && failure.metadata.get("type").is_some_and(|kind| kind == "nexus.HandlerError")
     {
-        return Err(told(failure));
+        return Err(handler_failure(failure));
     }
     let Some(kind) = kind_of(status) else {
         let reason = status.canonical_reason().map(|reason| format!(" {reason}")).unwrap_or_default();
@@ -54,7 +54,7 @@ pub(crate) fn read(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Resu
 }
 
 /// Converts a handler error to a delivery failure.
-fn told(failure: &NexusFailure) -> Undelivered {
+fn handler_failure(failure: &NexusFailure) -> Undelivered {
     match HandlerError::deserialize(&failure.details) {
         Ok(error) => {
             let retryable = error.retryable_override.unwrap_or_else(|| is_retryable(&error.r#type));
@@ -145,24 +145,28 @@ mod tests {
 
     #[test]
     fn failures_are_read_as_temporal_reads_them() {
-        let told = |status, body: &str| answer(status, "application/json", body, "");
+        let handler_failure = |status, body: &str| answer(status, "application/json", body, "");
         let handler = |details: &str| {
             format!("{{\"message\":\"why\",\"metadata\":{{\"type\":\"nexus.HandlerError\"}},\"details\":{details}}}")
         };
         for (given, text, retryable) in [
-            (told(400, "{\"message\":\"why\"}"), "handler error (BAD_REQUEST)", false),
-            (told(412, "{\"message\":\"why\"}"), "unexpected response status: \"412 Precondition Failed\": why", true),
-            (told(412, "{nope"), "unexpected response status: \"412 Precondition Failed\"", true),
-            (told(500, &handler("{\"type\":\"BAD_REQUEST\"}")), "handler error (BAD_REQUEST): why", false),
-            (told(400, &handler("{\"type\":\"INTERNAL\"}")), "handler error (INTERNAL): why", true),
-            (told(500, &handler("{\"type\":\"WEIRD\"}")), "handler error (WEIRD): why", true),
+            (handler_failure(400, "{\"message\":\"why\"}"), "handler error (BAD_REQUEST)", false),
             (
-                told(400, &handler("{\"type\":\"BAD_REQUEST\",\"retryableOverride\":true}")),
+                handler_failure(412, "{\"message\":\"why\"}"),
+                "unexpected response status: \"412 Precondition Failed\": why",
+                true,
+            ),
+            (handler_failure(412, "{nope"), "unexpected response status: \"412 Precondition Failed\"", true),
+            (handler_failure(500, &handler("{\"type\":\"BAD_REQUEST\"}")), "handler error (BAD_REQUEST): why", false),
+            (handler_failure(400, &handler("{\"type\":\"INTERNAL\"}")), "handler error (INTERNAL): why", true),
+            (handler_failure(500, &handler("{\"type\":\"WEIRD\"}")), "handler error (WEIRD): why", true),
+            (
+                handler_failure(400, &handler("{\"type\":\"BAD_REQUEST\",\"retryableOverride\":true}")),
                 "handler error (BAD_REQUEST): why",
                 true,
             ),
             (
-                told(500, &handler("{\"type\":\"INTERNAL\",\"retryableOverride\":false}")),
+                handler_failure(500, &handler("{\"type\":\"INTERNAL\",\"retryableOverride\":false}")),
                 "handler error (INTERNAL): why",
                 false,
             ),

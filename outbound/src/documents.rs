@@ -35,7 +35,7 @@ impl Documents {
     ///
     /// The fetch failed or timed out.
     pub async fn get(&self, url: &str) -> Result<Bytes, String> {
-        let late = |_elapsed| format!("no answer within {} s", TIMEOUT.as_secs());
+        let late = |_elapsed| format!("no response within {} s", TIMEOUT.as_secs());
         tokio::time::timeout(TIMEOUT, self.follow(url.to_owned())).await.map_err(late)?
     }
 

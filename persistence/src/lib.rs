@@ -6,7 +6,6 @@
 //! Shards write only through commits. A *commit* batches all of a shard's changes since its last commit, and is written
 //! atomically under the shard's range id. See [`shard::ShardCommit`].
 
-pub mod beside;
 pub mod cluster;
 #[cfg(any(test, feature = "testkit"))]
 pub mod conformance;
@@ -18,6 +17,7 @@ pub mod maintenance;
 pub mod memory;
 pub mod namespace;
 pub mod operation;
+pub mod separate_visibility;
 pub mod shard;
 pub mod task_queue;
 pub mod visibility;
@@ -25,12 +25,12 @@ pub mod visibility_writer;
 
 use std::sync::Arc;
 
-pub use beside::{ClosesToo, ListsBeside};
 pub use cluster::{ClusterRecord, ClusterStore};
 pub use error::{StoreError, StoreErrorKind, StoreResult};
 pub use maintenance::MaintenanceStore;
 pub use namespace::NamespaceStore;
 pub use operation::Operation;
+pub use separate_visibility::{ClosesToo, ListsBeside};
 pub use shard::ShardStore;
 pub use task_queue::TaskQueueStore;
 pub use visibility::VisibilityStore;

@@ -130,7 +130,7 @@ pub fn run(options: &ChaosOptions) -> Result<(), StartError> {
     let failed = |error: io::Error| StartError::Failed(format!("the runtime cannot be started: {error}"));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
     let seed = options.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
-    let progress: fn(&str) = if options.json { say_on_stderr } else { say };
+    let progress: fn(&str) = if options.json { log_to_stderr } else { say };
     let (ended, summary) = LocalSet::new().block_on(&runtime, async {
         let cluster = match hosts {
             Some(hosts) => TargetCluster::Own { program: std::env::current_exe().map_err(failed)?, hosts },
@@ -187,7 +187,7 @@ fn result_json(ended: &RunResult, summary: &Summary, seed: u64, report: &Path) -
 }
 
 /// Prints a line on stderr. A closed pipe is not an error.
-pub(crate) fn say_on_stderr(text: &str) {
+pub(crate) fn log_to_stderr(text: &str) {
     let _ = writeln!(io::stderr(), "{text}");
 }
 
@@ -248,7 +248,7 @@ async fn users(options: &ChaosOptions) -> Result<TargetCluster, StartError> {
         let problem = match tokio::time::timeout(ANSWERS_WITHIN, rpc.describe_namespace(request)).await {
             Ok(Ok(_)) => None,
             Ok(Err(status)) => Some(status.message().to_owned()),
-            Err(_elapsed) => Some(format!("no answer within {} s", ANSWERS_WITHIN.as_secs())),
+            Err(_elapsed) => Some(format!("no response within {} s", ANSWERS_WITHIN.as_secs())),
         };
         if let Some(problem) = problem {
             return Err(StartError::Server { address: address.clone(), problem });

@@ -24,8 +24,8 @@ use crate::{
     config_source::refuse,
     dynamic::{self, Follower},
     http_port::HttpPort,
+    internode,
     listen::listen,
-    neighbours,
     node::{ClientEndpoint, ClusterParts, Parts, Platform, Security},
     probes::HealthPort,
     services::{Frontends, INTERNAL_FRONTEND},
@@ -91,7 +91,7 @@ impl ConfiguredNode {
     /// close it.
     #[must_use]
     pub fn visibility(mut self, name: impl Into<String>, store: Arc<dyn SeparateVisibility>) -> Self {
-        self.stores.lists.insert(name.into(), store);
+        self.stores.visibility.insert(name.into(), store);
         self
     }
 
@@ -160,7 +160,7 @@ impl ConfiguredNode {
         let internal = if opens(INTERNAL_FRONTEND) { internal_frontend(&config)? } else { None };
         let console = if opens(CONSOLE) { console(&config)? } else { None };
         let http = HttpPort::listen(&config, opens)?;
-        let peers = neighbours::listen(&config, (services, frontends), listener.as_ref())?;
+        let peers = internode::listen(&config, (services, frontends), listener.as_ref())?;
         let entry = match listener {
             Some(listener) => ClientEndpoint::Socket(listener),
             None if internal.is_some() => ClientEndpoint::InProcess,
@@ -174,8 +174,8 @@ impl ConfiguredNode {
         let Opened { stores, name, remarks } = stores::open(&config.persistence, &own, &dynamic).await?;
         remarks.iter().for_each(|line| warn!("{line}"));
         let archives = archives::open(&config, &dynamic).await?;
-        let told = cluster_parts(&config);
-        agree(&stores.main, &name, &told).await?;
+        let configured_cluster = cluster_parts(&config);
+        check_cluster_identity(&stores.main, &name, &configured_cluster).await?;
         info!(database = name, "database opened");
         let mut node = Node::assemble(Parts {
             stores,
@@ -184,7 +184,7 @@ impl ConfiguredNode {
             security,
             peers,
             archives,
-            cluster: told,
+            cluster: configured_cluster,
             config: dynamic,
             namespaces,
             search_attributes: Vec::new(),
@@ -212,7 +212,7 @@ fn checked(config: StaticConfig, own: &OwnStores) -> Result<StaticConfig, StartE
     let (config, problems) = config.checked();
     let errors = problems.into_iter().filter(|problem| problem.severity() == perdure_config::Severity::Error);
     refuse("the configuration has errors", errors.map(|problem| problem.cause.to_string()).collect())?;
-    let brought: Vec<&str> = own.main.keys().chain(own.lists.keys()).map(String::as_str).collect();
+    let brought: Vec<&str> = own.main.keys().chain(own.visibility.keys()).map(String::as_str).collect();
     let unserved = config.unserved(&brought).into_iter();
     let refused = unserved.filter(|problem| matches!(problem.cause, perdure_config::Cause::NotServed(_)));
     let lines = refused.map(|problem| problem.cause.to_string()).collect();
@@ -270,23 +270,27 @@ fn cluster_parts(config: &StaticConfig) -> ClusterParts {
 }
 
 /// Rejects the database of another cluster. If the shard counts differ, the stored one wins.
-async fn agree(store: &SharedStore, name: &str, told: &ClusterParts) -> Result<(), StartError> {
+async fn check_cluster_identity(
+    store: &SharedStore,
+    name: &str,
+    configured_cluster: &ClusterParts,
+) -> Result<(), StartError> {
     let Some(stored) = cluster::load(store).await? else { return Ok(()) };
-    if stored.name != told.name {
+    if stored.name != configured_cluster.name {
         return Err(StartError::Schema {
             path: name.into(),
             problem: format!(
                 "it belongs to the cluster {}, and clusterMetadata.currentClusterName is {}; name another database, or \
                  that cluster",
-                stored.name, told.name
+                stored.name, configured_cluster.name
             ),
         });
     }
     let shards = stored.shard_map.shards().count();
-    if shards != told.shards as usize {
+    if shards != configured_cluster.shards as usize {
         warn!(
             "persistence.numHistoryShards is {}, and the database was created with {shards}, which stays in effect; write {shards}",
-            told.shards
+            configured_cluster.shards
         );
     }
     Ok(())

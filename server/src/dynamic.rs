@@ -105,14 +105,14 @@ impl Follower {
         metrics::gauge!("dynamic_config_update_failure").set(0.0);
         loop {
             tokio::time::sleep(interval).await;
-            self = match tokio::task::spawn_blocking(move || self.look()).await {
+            self = match tokio::task::spawn_blocking(move || self.poll()).await {
                 Ok(follower) => follower,
                 Err(panic) => return error!("dynamic config is no longer reloaded: {panic}"),
             };
         }
     }
 
-    fn look(mut self) -> Self {
+    fn poll(mut self) -> Self {
         let now = FileState::of(&self.path);
         if now == self.state {
             return self;
@@ -206,13 +206,13 @@ mod tests {
         std::fs::write(&path, "").unwrap();
         let follower = start(&options(Some(&path), &[])).unwrap().1.unwrap().reporting_to(rejection.clone());
         std::fs::write(&path, "frontend.rps: [{value: refused}]").unwrap();
-        let follower = follower.look().look();
+        let follower = follower.poll().poll();
         assert!(rejection.reason().unwrap().contains("frontend.rps"));
         std::fs::remove_file(&path).unwrap();
-        let follower = follower.look();
+        let follower = follower.poll();
         assert!(rejection.reason().unwrap().contains("cannot read"));
         std::fs::write(&path, "frontend.rps: [{value: 1}]").unwrap();
-        follower.look();
+        follower.poll();
         assert_eq!(rejection.reason(), None);
     }
 

@@ -82,13 +82,13 @@ impl HealthPort {
         system.spawn_task(Placement::Thread(0), format!("health of {name}"), move || async move {
             let listener = match tokio::net::TcpListener::from_std(self.listener) {
                 Ok(listener) => listener,
-                Err(error) => return tracing::error!(%error, name, "health checks cannot be answered"),
+                Err(error) => return tracing::error!(%error, name, "health checks cannot be served"),
             };
             let server = Server::builder().http2_keepalive_interval(Some(IDLE_MAX)).add_service(health);
             let connections =
                 TcpListenerStream::new(listener).map(move |io| Ok::<_, io::Error>(open(io?, tls.clone())));
             if let Err(error) = server.serve_with_incoming_shutdown(connections, stopping).await {
-                tracing::error!(%error, name, "health checks are no longer answered");
+                tracing::error!(%error, name, "health checks are no longer served");
             }
         });
         let told = reporter.clone();

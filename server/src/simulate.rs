@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 
 use crate::{
     Node, StartError,
-    chaos::{say, say_on_stderr},
+    chaos::{log_to_stderr, say},
     node::{ClientEndpoint, ClusterParts, Parts, PeerParts, PeerTransport, Platform, Security, Stores},
 };
 
@@ -115,7 +115,7 @@ pub fn run_with(options: &SimulateOptions, json: bool) -> Result<(), StartError>
     };
     let program: Arc<dyn Program> = Arc::new(ThisProgram);
     let began = Instant::now();
-    let progress: fn(&str) = if json { say_on_stderr } else { say };
+    let progress: fn(&str) = if json { log_to_stderr } else { say };
     if options.seeds > 1 {
         progress(&format!("simulating {} seeds, starting at {first}", options.seeds));
     }
@@ -159,7 +159,7 @@ pub fn run_with(options: &SimulateOptions, json: bool) -> Result<(), StartError>
             "checked": summary.checked.iter().map(|invariant| invariant.name()).collect::<Vec<_>>(),
             "failures": failures,
             "calls": report.calls,
-            "uncalled": served::left_out(&report.calls),
+            "uncalled": served::uncalled(&report.calls),
             "unreached": options.faults.unreached(&report.reached),
             "fingerprint": format!("{:x}", report.fingerprint),
             "simulatedSeconds": report.seconds.round(),
@@ -192,9 +192,9 @@ fn failure_json(outcome: &Outcome, options: &SimulateOptions) -> Value {
 fn totals(report: &Report, faults: Profile) -> String {
     let calls: u64 = report.calls.values().sum();
     let mut lines = vec![format!("{} seeds, {calls} calls ({:x})", report.seeds, report.fingerprint)];
-    let left_out = served::left_out(&report.calls);
-    if !left_out.is_empty() {
-        lines.push(format!("RPCs called by no seed: {}", left_out.join(", ")));
+    let uncalled = served::uncalled(&report.calls);
+    if !uncalled.is_empty() {
+        lines.push(format!("RPCs called by no seed: {}", uncalled.join(", ")));
     }
     let unreached = faults.unreached(&report.reached);
     if !unreached.is_empty() {
@@ -209,7 +209,7 @@ fn describe(outcome: &Outcome, options: &SimulateOptions) -> String {
     let mut lines: Vec<String> = vec![format!("seed {} ({:x})", outcome.seed, outcome.fingerprint)];
     lines.extend((skipped > 0).then(|| format!("  ({skipped} earlier events)")));
     lines.extend(outcome.events[skipped..].iter().map(|event| format!("  {event}")));
-    lines.extend(outcome.broken.iter().map(|broken| format!("  BROKEN {broken}")));
+    lines.extend(outcome.broken.iter().map(|broken| format!("  VIOLATED {broken}")));
     if !outcome.broken.is_empty() {
         lines.push(format!("  reproduce: {}", reproduce_command(outcome, options)));
     }
@@ -256,7 +256,7 @@ async fn start(slot: NodeSlot) -> Result<Node, StartError> {
     let NodeSlot { system, store, internal, peers, public, clients, shards, seed } = slot;
     let mut incoming = clients.listen().map_err(|error| StartError::Failed(error.to_string()))?;
     let node = Node::assemble(Parts {
-        stores: Stores { main: store, lists: None },
+        stores: Stores { main: store, visibility_store: None },
         entry: ClientEndpoint::InProcess,
         internal: None,
         security: Security::default(),

@@ -14,7 +14,7 @@ const TZDIR: &str = "TZDIR";
 /// The system's time zone directory.
 const SYSTEM: &str = "/usr/share/zoneinfo";
 
-/// The release of the built-in tz database. A test in `tests/house` compares it with the crate that provides it.
+/// The release of the built-in tz database. A test in `tests/architecture` compares it with the crate that provides it.
 const BUILT_IN: &str = "2026e";
 
 /// The largest file that can be a zone, in bytes.

@@ -11,7 +11,7 @@ use perdure_visibility::{Names, Query, evaluate};
 
 use crate::{
     kit::*,
-    lists::{list, list_until, some_workflows},
+    visibility::{list, list_until, some_workflows},
 };
 
 /// Seed for the generated filters.

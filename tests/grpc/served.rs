@@ -3,9 +3,10 @@
 use perdure_frontend::{OPERATOR_SERVED, WORKFLOW_SERVED};
 
 use crate::{
-    activities, activities_by_id, activity_operations, batches, cluster, deletes, describes, ends, histories, lists,
+    activities, activities_by_id, activity_operations, batches, cluster, deletes, describes, ends, histories,
     namespace_deletion, namespaces, options, pauses, queries, resets, schedules, signals, standalone_activities,
-    starts, sticky, task_queues, time_skipping, update_with_start, updates, workers, workflow_rules, workflow_tasks,
+    starts, sticky, task_queues, time_skipping, update_with_start, updates, visibility, workers, workflow_rules,
+    workflow_tasks,
 };
 
 /// A test function.
@@ -44,12 +45,12 @@ const WORKFLOW: [(&str, Test); 90] = [
     ("UnpauseWorkflowExecution", pauses::a_paused_workflow_takes_in_signals_and_hands_out_nothing),
     ("UpdateWorkflowExecutionOptions", options::options_change_and_are_told),
     ("TerminateWorkflowExecution", ends::a_termination_ends_the_run_under_its_worker),
-    ("ListWorkflowExecutions", lists::a_run_is_listed_through_its_life),
-    ("ScanWorkflowExecutions", lists::pages_cover_a_list_in_order),
-    ("CountWorkflowExecutions", lists::counts_and_groups),
-    ("ListOpenWorkflowExecutions", lists::open_and_closed_lists),
-    ("ListClosedWorkflowExecutions", lists::open_and_closed_lists),
-    ("ListArchivedWorkflowExecutions", lists::bad_queries_are_refused),
+    ("ListWorkflowExecutions", visibility::a_run_is_listed_through_its_life),
+    ("ScanWorkflowExecutions", visibility::pages_cover_a_list_in_order),
+    ("CountWorkflowExecutions", visibility::counts_and_groups),
+    ("ListOpenWorkflowExecutions", visibility::open_and_closed_lists),
+    ("ListClosedWorkflowExecutions", visibility::open_and_closed_lists),
+    ("ListArchivedWorkflowExecutions", visibility::bad_queries_are_refused),
     ("ListActivityExecutions", standalone_activities::they_are_listed_and_counted),
     ("CountActivityExecutions", standalone_activities::they_are_listed_and_counted),
     ("GetSearchAttributes", cluster::search_attributes_are_listed),
@@ -110,8 +111,8 @@ const WORKFLOW: [(&str, Test); 90] = [
 
 /// The same for OperatorService.
 const OPERATOR: [(&str, Test); 5] = [
-    ("AddSearchAttributes", lists::search_attributes_are_added_and_removed),
-    ("RemoveSearchAttributes", lists::search_attributes_are_added_and_removed),
+    ("AddSearchAttributes", visibility::search_attributes_are_added_and_removed),
+    ("RemoveSearchAttributes", visibility::search_attributes_are_added_and_removed),
     ("ListSearchAttributes", cluster::search_attributes_are_listed),
     ("DeleteNamespace", namespace_deletion::a_namespace_goes_and_its_name_is_free),
     ("ListClusters", cluster::the_cluster_tells_about_itself),

@@ -6,7 +6,7 @@ use std::thread;
 use crate::{limited, program};
 
 /// Seeds that once violated an invariant. The code has changed since, so they no longer replay the same run.
-const ONCE_BROKEN: &[u64] = &[
+const REGRESSION_SEEDS: &[u64] = &[
     5138, 7009, 7108, 30_110, 30_339, 40_063, 900_007, 900_022, 910_094, 910_122, 910_212, 2_100_116, 2_100_533,
     4_003_478, 4_004_162, 4_004_544, 4_005_927, 4_005_928, 4_006_351, 4_006_372, 4_006_573, 4_006_894, 4_007_089,
     4_007_393, 4_007_753, 4_008_161, 4_008_893, 4_009_954, 4_009_955, 4_010_128, 4_010_627, 4_010_942, 4_011_139,
@@ -55,9 +55,9 @@ fn the_log_of_a_simulation_has_the_time_of_its_report() {
 #[test]
 #[ignore = "needs a built server"]
 fn simulations_violate_no_invariant_under_all_faults() {
-    let share = ONCE_BROKEN.len().div_ceil(thread::available_parallelism().unwrap().get());
+    let share = REGRESSION_SEEDS.len().div_ceil(thread::available_parallelism().unwrap().get());
     thread::scope(|scope| {
-        for seeds in ONCE_BROKEN.chunks(share) {
+        for seeds in REGRESSION_SEEDS.chunks(share) {
             scope.spawn(move || seeds.iter().for_each(|seed| drop(simulate(&["--seed", &seed.to_string()]))));
         }
     });

@@ -55,7 +55,7 @@ impl Chains {
     }
 
     /// Validates a chain that rustls rejected with `error`, if a supported feature may be the cause.
-    pub(crate) fn reconsider(
+    pub(crate) fn revalidate(
         &self,
         error: Error,
         chain: (&CertificateDer<'_>, &[CertificateDer<'_>]),

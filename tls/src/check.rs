@@ -11,7 +11,7 @@ use tokio::{net::TcpStream, time::timeout};
 
 use crate::{
     Certificate, ClientSide, ServerSide, certificate::is_named_by_common_name, client::name, material::Material,
-    trust::verify_name, words::reason,
+    messages::reason, trust::verify_name,
 };
 
 /// How long a server may take to answer a check.
@@ -25,7 +25,7 @@ pub fn check(tls: &RootTls, now: Timestamp) -> Vec<Problem> {
         match ServerSide::new(group) {
             Ok(side) => {
                 let certificates = side.map(|side| side.certificates()).unwrap_or_default();
-                doubts(&group.origin, &certificates, now, &mut problems);
+                warnings(&group.origin, &certificates, now, &mut problems);
                 problems.extend(other_name(group, &certificates));
             }
             Err(problem) => problems.push(problem),
@@ -57,7 +57,7 @@ fn without_names(server: &ServerTls) -> Option<Problem> {
 }
 
 /// Warns of certificates that clients or the peer's TLS library will reject.
-fn doubts(origin: &Origin, certificates: &[Certificate], now: Timestamp, problems: &mut Vec<Problem>) {
+fn warnings(origin: &Origin, certificates: &[Certificate], now: Timestamp, problems: &mut Vec<Problem>) {
     for certificate in certificates {
         let doubt = if certificate.has_expired(now) {
             format!("{}: {certificate} has expired; renew it", origin.path)
@@ -105,13 +105,13 @@ fn place<T>(item: &Item<T>, origin: &Origin) -> perdure_config::Position {
     item.at.unwrap_or(origin.at)
 }
 
-/// Tests a handshake with the server at `address`, using `client` and the certificate of `shown`.
+/// Tests a handshake with the server at `address`, using `client` and the certificate of `own_certificate`.
 ///
 /// # Errors
 ///
 /// The handshake failed. The text gives the reason.
-pub async fn connect(address: &str, client: &ClientTls, shown: &ServerTls) -> Result<(), String> {
-    let side = ClientSide::new(client, shown).map_err(|problem| problem.cause.to_string())?;
+pub async fn connect(address: &str, client: &ClientTls, own_certificate: &ServerTls) -> Result<(), String> {
+    let side = ClientSide::new(client, own_certificate).map_err(|problem| problem.cause.to_string())?;
     let side = side.ok_or_else(|| format!("{} is without TLS: it names no CAs", client.origin.path))?;
     let answer = async {
         let io = TcpStream::connect(address).await?;
@@ -128,6 +128,6 @@ pub async fn connect(address: &str, client: &ClientTls, shown: &ServerTls) -> Re
     match timeout(ANSWER_MAX, answer).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(error)) => Err(reason(&error)),
-        Err(_elapsed) => Err(format!("it did not answer within {} s", ANSWER_MAX.as_secs())),
+        Err(_elapsed) => Err(format!("no response within {} s", ANSWER_MAX.as_secs())),
     }
 }

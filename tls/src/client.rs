@@ -22,7 +22,7 @@ use crate::{
 pub struct ClientSide {
     client: ClientTls,
     /// The section whose certificate is presented to servers that request one.
-    shown: ServerTls,
+    own_certificate: ServerTls,
     policy: ArcSwap<ClientPolicy>,
 }
 
@@ -35,17 +35,17 @@ struct ClientPolicy {
 }
 
 impl ClientSide {
-    /// Builds the client, which presents the certificate of `shown`; `None` if TLS is off.
+    /// Builds the client, which presents the certificate of `own_certificate`; `None` if TLS is off.
     ///
     /// # Errors
     ///
     /// A certificate, key or CA is unusable.
-    pub fn new(client: &ClientTls, shown: &ServerTls) -> Result<Option<Self>, Problem> {
+    pub fn new(client: &ClientTls, own_certificate: &ServerTls) -> Result<Option<Self>, Problem> {
         if !client.is_on() {
             return Ok(None);
         }
-        let policy = ArcSwap::from_pointee(ClientPolicy::read(client, shown)?);
-        Ok(Some(Self { client: client.clone(), shown: shown.clone(), policy }))
+        let policy = ArcSwap::from_pointee(ClientPolicy::read(client, own_certificate)?);
+        Ok(Some(Self { client: client.clone(), own_certificate: own_certificate.clone(), policy }))
     }
 
     /// Reloads the files, including the CAs.
@@ -54,7 +54,7 @@ impl ClientSide {
     ///
     /// A file is unusable. The previous configuration stays in effect.
     pub fn renew(&self) -> Result<Renewed, Problem> {
-        let policy = ClientPolicy::read(&self.client, &self.shown)?;
+        let policy = ClientPolicy::read(&self.client, &self.own_certificate)?;
         if policy.fingerprint == self.policy.load().fingerprint {
             return Ok(Renewed::Unchanged);
         }
@@ -97,9 +97,9 @@ impl fmt::Debug for ClientSide {
 }
 
 impl ClientPolicy {
-    fn read(client: &ClientTls, shown: &ServerTls) -> Result<Self, Problem> {
+    fn read(client: &ClientTls, own_certificate: &ServerTls) -> Result<Self, Problem> {
         let mut material = Material::default();
-        let identity = material.identity(shown)?;
+        let identity = material.identity(own_certificate)?;
         let authorities = material.server_authorities(client)?;
         let wrong = |why: String| Problem { at: client.origin.at, cause: Cause::Contradiction(why) };
         let unusable = |why: String| wrong(format!("{} cannot be used: {why}", client.origin.path));

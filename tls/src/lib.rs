@@ -15,12 +15,12 @@ mod expiry;
 mod issue;
 mod masked;
 mod material;
+mod messages;
 mod peers;
 mod server;
 mod stream;
 pub mod trust;
 mod uri_constraints;
-mod words;
 
 use std::sync::Arc;
 
@@ -32,10 +32,10 @@ pub use client::{ClientSide, Dialing, dial, dialer};
 pub use database::DatabaseTls;
 pub use expiry::{Expiry, ExpiryWindows};
 pub use issue::{Authority, IssueError, Issued, Purpose};
+pub use messages::{reason, speaks_no_tls};
 pub use peers::{check_client, check_node};
 pub use server::{Refusal, Secured, ServerSide, Speaks};
 pub use stream::{Opening, Stream};
-pub use words::{reason, speaks_no_tls};
 
 /// The result of [`ServerSide::renew`] and [`ClientSide::renew`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

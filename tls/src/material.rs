@@ -72,9 +72,13 @@ impl Material {
         }
     }
 
-    /// The leaf and the intermediates that `shown` presents; empty without a certificate. No key is needed.
-    pub(crate) fn presented(&mut self, shown: &ServerTls) -> Result<Vec<CertificateDer<'static>>, Problem> {
-        let certificate = one(&shown.origin, (&shown.cert_file, "certFile"), (&shown.cert_data, "certData"));
+    /// The leaf and the intermediates that `own_certificate` presents; empty without a certificate. No key is needed.
+    pub(crate) fn presented(&mut self, own_certificate: &ServerTls) -> Result<Vec<CertificateDer<'static>>, Problem> {
+        let certificate = one(
+            &own_certificate.origin,
+            (&own_certificate.cert_file, "certFile"),
+            (&own_certificate.cert_data, "certData"),
+        );
         certificate.map_or(Ok(Vec::new()), |certificate| self.chain(&certificate))
     }
 

@@ -21,8 +21,8 @@ use crate::{
     Certificate,
     client::name,
     material::Material,
+    messages::rejection,
     trust::{ClientVerifier, ServerVerifier, is_wrong_name},
-    words::rejection,
 };
 
 /// Errors for which nodes with this same `internode` section would reject this node's certificate, as a server or as a
@@ -49,13 +49,13 @@ pub fn check_node(internode: &GroupTls, address: Option<IpAddr>, now: Timestamp)
     rejections.into_iter().map(problem).collect()
 }
 
-/// Whether the listener `server` would accept a client that presents the certificate of `shown`.
+/// Whether the listener `server` would accept a client that presents the certificate of `own_certificate`.
 ///
 /// # Errors
 ///
 /// It would not, or the certificate cannot be read. The text gives the reason and the remedy.
-pub fn check_client(server: &ServerTls, shown: &ServerTls, now: Timestamp) -> Result<(), String> {
-    let chain = Material::default().presented(shown).map_err(|problem| problem.cause.to_string())?;
+pub fn check_client(server: &ServerTls, own_certificate: &ServerTls, now: Timestamp) -> Result<(), String> {
+    let chain = Material::default().presented(own_certificate).map_err(|problem| problem.cause.to_string())?;
     let leaf = chain.first().and_then(Certificate::read).ok_or("the client's certificate cannot be parsed")?;
     match as_client(server, &chain, now) {
         Some(why) => Err(format!("{} would reject this client: {leaf} {why}", server.origin.path)),

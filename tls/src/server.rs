@@ -11,7 +11,7 @@ use rustls::{ServerConfig, server::Acceptor, sign::SingleCertAndKey};
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::LazyConfigAcceptor;
 
-use crate::{Certificate, Renewed, Stream, material::Material, provider, trust::ClientVerifier, words::reason};
+use crate::{Certificate, Renewed, Stream, material::Material, messages::reason, provider, trust::ClientVerifier};
 
 /// How long a client may take for its part of a handshake.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
@@ -63,7 +63,7 @@ pub struct Refusal {
     /// The client's SNI host name, if the handshake got that far.
     pub name: Option<String>,
     /// Whether the client sent any data. Health probes connect and send none.
-    pub said_something: bool,
+    pub has_sent_data: bool,
 }
 
 impl ServerSide {
@@ -112,15 +112,15 @@ impl ServerSide {
     /// As for [`ServerSide::accept`].
     pub async fn accept_as(&self, io: TcpStream, speaks: Speaks) -> Result<Secured, Refusal> {
         let mut name = None;
-        let mut said_something = false;
+        let mut has_sent_data = false;
         let policy = self.policy.load_full();
-        let handshake = Box::pin(policy.shake((io, speaks), &mut name, &mut said_something));
+        let handshake = Box::pin(policy.handshake((io, speaks), &mut name, &mut has_sent_data));
         let reason = match timeout(HANDSHAKE_MAX, handshake).await {
             Ok(Ok(secured)) => return Ok(secured),
             Ok(Err(error)) => reason(&error),
             Err(_elapsed) => format!("it did not finish its handshake within {} s", HANDSHAKE_MAX.as_secs()),
         };
-        Err(Refusal { reason, name, said_something })
+        Err(Refusal { reason, name, has_sent_data })
     }
 }
 
@@ -146,17 +146,17 @@ impl ServerPolicy {
         Ok(Some(Self { plain_too: *group.allow_plaintext, usual, by_name, certificates, fingerprint }))
     }
 
-    async fn shake(
+    async fn handshake(
         &self,
         (io, speaks): (TcpStream, Speaks),
         name: &mut Option<String>,
-        said_something: &mut bool,
+        has_sent_data: &mut bool,
     ) -> io::Result<Secured> {
         let mut first = [0];
         if io.peek(&mut first).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        *said_something = true;
+        *has_sent_data = true;
         if self.plain_too && first != [HANDSHAKE_RECORD] {
             return Ok(Secured { io: Stream::Plain(io), certificate: None });
         }
@@ -164,8 +164,8 @@ impl ServerPolicy {
         *name = hello.client_hello().server_name().map(str::to_lowercase);
         let config = name.as_ref().and_then(|name| self.by_name.get(name)).unwrap_or(&self.usual);
         let io = hello.into_stream(speaks.within(config)).await?;
-        let shown = io.get_ref().1.peer_certificates().and_then(|chain| chain.first());
-        let certificate = shown.and_then(Certificate::read);
+        let own_certificate = io.get_ref().1.peer_certificates().and_then(|chain| chain.first());
+        let certificate = own_certificate.and_then(Certificate::read);
         Ok(Secured { io: Stream::Tls(Box::new(io.into())), certificate })
     }
 }

@@ -145,7 +145,7 @@ impl ServerCertVerifier for ServerVerifier {
         match self.usual.verify_server_cert(server, others, name, ocsp, now) {
             Ok(verified) => return Ok(verified),
             Err(error) if is_wrong_name(&error) || is_trusted_itself(&error, server, &self.trusted) => {}
-            Err(error) => self.chains.reconsider(error, (server, others), KeyUsage::Server, now)?,
+            Err(error) => self.chains.revalidate(error, (server, others), KeyUsage::Server, now)?,
         }
         let by_common_name = || {
             self.by_common_name
@@ -231,7 +231,7 @@ impl ClientCertVerifier for ClientVerifier {
         match self.usual.verify_client_cert(client, others, now) {
             Ok(verified) => return Ok(verified),
             Err(error) if is_trusted_itself(&error, client, &self.trusted) => {}
-            Err(error) => self.chains.reconsider(error, (client, others), KeyUsage::Client, now)?,
+            Err(error) => self.chains.revalidate(error, (client, others), KeyUsage::Client, now)?,
         }
         Ok(ClientCertVerified::assertion())
     }

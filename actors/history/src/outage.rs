@@ -7,7 +7,7 @@ use perdure_persistence::{StoreError, StoreErrorKind};
 use perdure_runtime::lock;
 
 /// Interval between log messages about a continuing outage.
-const SAID_AGAIN: Duration = Duration::from_secs(5 * 60);
+const LOG_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// The shards that cannot acquire their lease because the store is failing.
 #[derive(Debug, Default)]
@@ -18,23 +18,24 @@ pub(crate) struct Outage {
 #[derive(Debug, Default)]
 struct OutageState {
     shards: BTreeSet<ShardId>,
-    said: Option<(StoreErrorKind, Timestamp)>,
+    last_logged: Option<(StoreErrorKind, Timestamp)>,
 }
 
 impl OutageState {
     /// Records a failure. Returns true if it should be logged.
     fn fails(&mut self, shard: ShardId, kind: StoreErrorKind, now: Timestamp) -> bool {
         self.shards.insert(shard);
-        let said = self.said.is_some_and(|(said, at)| said == kind && now.since(at) < SAID_AGAIN);
-        if !said {
-            self.said = Some((kind, now));
+        let last_logged =
+            self.last_logged.is_some_and(|(last_logged, at)| last_logged == kind && now.since(at) < LOG_INTERVAL);
+        if !last_logged {
+            self.last_logged = Some((kind, now));
         }
-        !said
+        !last_logged
     }
 
     /// Records a recovery. Returns true if this was the last failing shard.
-    fn works(&mut self, shard: ShardId) -> bool {
-        self.shards.remove(&shard) && self.shards.is_empty() && self.said.take().is_some()
+    fn may_start_work(&mut self, shard: ShardId) -> bool {
+        self.shards.remove(&shard) && self.shards.is_empty() && self.last_logged.take().is_some()
     }
 }
 
@@ -49,13 +50,13 @@ impl Outage {
                 "the database is read-only; reads are served, and changes are rejected until it accepts writes"
             );
         } else {
-            tracing::error!(reason = error.message, "the database does not answer; requests wait for it");
+            tracing::error!(reason = error.message, "the database is not responding; requests are waiting for it");
         }
     }
 
     /// Records that a shard acquired its lease or no longer needs it.
-    pub(crate) fn works(&self, shard: ShardId) {
-        if lock(&self.state).works(shard) {
+    pub(crate) fn may_start_work(&self, shard: ShardId) {
+        if lock(&self.state).may_start_work(shard) {
             tracing::warn!("the database accepts writes again");
         }
     }
@@ -70,16 +71,16 @@ mod tests {
         use StoreErrorKind::{ReadOnly, Unavailable};
         let now = Timestamp::from_nanos(1_700_000_000_000_000_000);
         let mut state = OutageState::default();
-        assert!(!state.works(ShardId(1)), "nothing was wrong");
+        assert!(!state.may_start_work(ShardId(1)), "nothing was wrong");
         assert!(state.fails(ShardId(1), ReadOnly, now));
         for second in 0..299 {
             let at = now + Duration::from_secs(second);
             assert!(!state.fails(ShardId(1), ReadOnly, at) && !state.fails(ShardId(2), ReadOnly, at));
         }
-        assert!(state.fails(ShardId(2), ReadOnly, now + SAID_AGAIN));
-        assert!(state.fails(ShardId(2), Unavailable, now + SAID_AGAIN), "a different error is logged");
-        assert!(!state.works(ShardId(1)), "the other shard is still failing");
-        assert!(state.works(ShardId(2)) && !state.works(ShardId(2)));
-        assert!(state.fails(ShardId(1), ReadOnly, now + SAID_AGAIN), "the next outage is logged");
+        assert!(state.fails(ShardId(2), ReadOnly, now + LOG_INTERVAL));
+        assert!(state.fails(ShardId(2), Unavailable, now + LOG_INTERVAL), "a different error is logged");
+        assert!(!state.may_start_work(ShardId(1)), "the other shard is still failing");
+        assert!(state.may_start_work(ShardId(2)) && !state.may_start_work(ShardId(2)));
+        assert!(state.fails(ShardId(1), ReadOnly, now + LOG_INTERVAL), "the next outage is logged");
     }
 }

@@ -50,7 +50,7 @@ pub struct HistoryParts {
     /// Archives for closed workflows.
     pub archives: Arc<Archives>,
     /// Serves the visibility queries that select the targets of batch operations.
-    pub lists: Arc<dyn VisibilityStore>,
+    pub visibility_store: Arc<dyn VisibilityStore>,
     /// A separate visibility store, written by a queue after the commits. With `None`, the commits write visibility
     /// records to `store`.
     pub visibility: Option<Arc<dyn VisibilityWriter>>,
@@ -133,14 +133,14 @@ impl History {
         let history = Arc::downgrade(self);
         running_shards.budget.on_crowded(move || {
             if let Some(history) = history.upgrade() {
-                history.tell_all(|| ShardMsg::Trim);
+                history.broadcast(|| ShardMsg::Trim);
             }
         });
         if let Some(time) = &parts.time {
             let history = Arc::downgrade(self);
             time.on_jump(move || {
                 if let Some(history) = history.upgrade() {
-                    history.tell_all(|| ShardMsg::TimeSkipped);
+                    history.broadcast(|| ShardMsg::TimeSkipped);
                 }
             });
         }
@@ -178,7 +178,7 @@ impl History {
             outage: Arc::<Outage>::default(),
             leases: running_shards.leases.clone(),
             metrics: Arc::new(WorkflowMetrics::new()),
-            lists: Arc::clone(&parts.lists),
+            visibility_store: Arc::clone(&parts.visibility_store),
             visibility: parts.visibility.clone(),
             peer_client: parts.peer_client.clone(),
             budget: Arc::clone(&running_shards.budget),
@@ -240,11 +240,11 @@ impl History {
             && running_shards.budget.max() != bytes
         {
             running_shards.budget.set_max(bytes);
-            self.tell_all(|| ShardMsg::Trim);
+            self.broadcast(|| ShardMsg::Trim);
         }
     }
 
-    fn tell_all(&self, message: impl Fn() -> ShardMsg) {
+    fn broadcast(&self, message: impl Fn() -> ShardMsg) {
         for slot in self.running_shards.get().into_iter().flat_map(|running_shards| running_shards.slots.values()) {
             if let ShardState::Here(shard) = &*lock(&slot.held) {
                 // A restarting shard has nothing in memory.
@@ -375,10 +375,10 @@ impl Actor for ShardController {
         if let ControllerMsg::ViewChanged(views) = msg {
             let deaths = views.current().deaths();
             if std::mem::replace(&mut self.deaths, deaths) != deaths {
-                self.history.tell_all(|| ShardMsg::CacheIsStale);
+                self.history.broadcast(|| ShardMsg::CacheIsStale);
             }
             Self::wait(ctx, views);
-            self.history.tell_all(|| ShardMsg::CheckLease);
+            self.history.broadcast(|| ShardMsg::CheckLease);
         }
         self.settle(false, ctx);
     }

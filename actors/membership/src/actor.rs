@@ -34,14 +34,14 @@ pub(crate) const ROUND_JITTER: Duration = Duration::from_secs(2);
 
 /// Delay and jitter of an early round. One follows startup, and one follows the loss of a member that did not leave,
 /// because this node may be the one that is partitioned.
-const LOOK_AFTER: Duration = Duration::from_millis(200);
-const LOOK_JITTER: Duration = Duration::from_millis(800);
+const EARLY_ROUND_DELAY: Duration = Duration::from_millis(200);
+const EARLY_ROUND_JITTER: Duration = Duration::from_millis(800);
 
 /// Early rounds after startup. Nodes that start together may miss each other's rows or packets.
-const LOOKS_AT_START: u32 = 3;
+const STARTUP_ROUNDS: u32 = 3;
 
 /// Delay before a restarted actor retries reading the table.
-const ENTER_AGAIN: Duration = Duration::from_secs(1);
+const ENTER_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// State that survives restarts of the actor.
 pub(crate) struct Shared {
@@ -92,7 +92,7 @@ pub(crate) struct MemberActor {
     joining: Vec<Reply<ServiceResult<()>>>,
     entering: bool,
     /// Set once the node has written its row.
-    inside: Option<JoinedState>,
+    joined: Option<JoinedState>,
     ending: bool,
 }
 
@@ -141,7 +141,7 @@ impl MemberActor {
             shared,
             joining: Vec::new(),
             entering: false,
-            inside: None,
+            joined: None,
             ending: false,
         }
     }
@@ -152,7 +152,7 @@ impl MemberActor {
     }
 
     fn join(&mut self, reply: Reply<ServiceResult<()>>, ctx: &mut Ctx<Self>) {
-        match self.inside.as_ref().map(|inside| &inside.stage) {
+        match self.joined.as_ref().map(|joined| &joined.stage) {
             None | Some(MemberStage::Joining(_)) => self.joining.push(reply),
             Some(MemberStage::Joined) => return reply.send(Ok(())),
             Some(MemberStage::Left { .. }) => {
@@ -163,7 +163,7 @@ impl MemberActor {
     }
 
     fn enter(&mut self, ctx: &mut Ctx<Self>) {
-        if !self.entering && self.inside.is_none() {
+        if !self.entering && self.joined.is_none() {
             self.entering = true;
             let (store, me) = (Arc::clone(&self.shared.options.store), self.shared.options.me.clone());
             ctx.spawn_io(table::enter(store, me), MemberMsg::Entered);
@@ -179,14 +179,14 @@ impl MemberActor {
                 for waiting in self.joining.drain(..) {
                     waiting.send(Err(refusal.clone()));
                 }
-                return ctx.set_timer(ctx.now() + ENTER_AGAIN);
+                return ctx.set_timer(ctx.now() + ENTER_RETRY_DELAY);
             }
         };
         let now = ctx.now();
         let gossip = Gossip::new(Arc::clone(&self.shared.options.cluster), me.clone(), self.random.next_u64());
         let others = reading.rows.iter().filter(|row| row.member.address != me.address).cloned().collect();
         let round_at = now + self.jittered(ROUND_EVERY, ROUND_JITTER);
-        self.inside = Some(JoinedState {
+        self.joined = Some(JoinedState {
             me: Arc::new(me),
             gossip,
             deaths: 0,
@@ -198,36 +198,36 @@ impl MemberActor {
             busy: false,
             round_at,
             look_at: None,
-            looks_left: LOOKS_AT_START,
+            looks_left: STARTUP_ROUNDS,
             regular: true,
             refused: BTreeSet::new(),
             probes: TlsProbes::default(),
         });
-        self.look_after_start(now);
-        self.take_in(reading, now);
+        self.schedule_startup_round(now);
+        self.apply_table(reading, now);
         self.has_joined(ctx);
     }
 
     /// Schedules an early round, unless one is already scheduled.
-    fn look_soon(&mut self, now: Timestamp) {
-        let at = now + self.jittered(LOOK_AFTER, LOOK_JITTER);
-        if let Some(inside) = &mut self.inside {
-            inside.look_at.get_or_insert(at);
+    fn schedule_early_round(&mut self, now: Timestamp) {
+        let at = now + self.jittered(EARLY_ROUND_DELAY, EARLY_ROUND_JITTER);
+        if let Some(joined) = &mut self.joined {
+            joined.look_at.get_or_insert(at);
         }
     }
 
-    fn look_after_start(&mut self, now: Timestamp) {
-        if let Some(inside) = self.inside.as_mut().filter(|inside| inside.looks_left > 0) {
-            inside.looks_left -= 1;
-            self.look_soon(now);
+    fn schedule_startup_round(&mut self, now: Timestamp) {
+        if let Some(joined) = self.joined.as_mut().filter(|joined| joined.looks_left > 0) {
+            joined.looks_left -= 1;
+            self.schedule_early_round(now);
         }
     }
 
     /// Advances the join: keeps waiting, reads the table, completes it or rejects it.
     fn has_joined(&mut self, ctx: &mut Ctx<Self>) {
-        let Some(inside) = &mut self.inside else { return };
-        let MemberStage::Joining(joining) = &mut inside.stage else { return };
-        match joining.decide(inside.gossip.members(), &inside.probes, ctx.now()) {
+        let Some(joined) = &mut self.joined else { return };
+        let MemberStage::Joining(joining) = &mut joined.stage else { return };
+        match joining.decide(joined.gossip.members(), &joined.probes, ctx.now()) {
             JoinStep::Wait => {}
             JoinStep::Read => {
                 let store = Arc::clone(&self.shared.options.store);
@@ -236,7 +236,7 @@ impl MemberActor {
             // A restarted actor belongs to a running node, so there is no startup to fail.
             JoinStep::Reject(problem) if !self.joining.is_empty() => self.reject(&problem, ctx),
             JoinStep::Join | JoinStep::Reject(_) => {
-                inside.stage = MemberStage::Joined;
+                joined.stage = MemberStage::Joined;
                 self.shared.takes_part.store(true, Ordering::Release);
                 self.publish();
                 for waiting in self.joining.drain(..) {
@@ -255,7 +255,7 @@ impl MemberActor {
     }
 
     fn watched(&mut self, rows: StoreResult<Vec<MemberRow>>, ctx: &mut Ctx<Self>) {
-        let Some(JoinedState { stage: MemberStage::Joining(joining), .. }) = &mut self.inside else { return };
+        let Some(JoinedState { stage: MemberStage::Joining(joining), .. }) = &mut self.joined else { return };
         match rows {
             Ok(rows) => joining.read(&rows, ctx.now()),
             Err(error) if !self.joining.is_empty() => {
@@ -266,15 +266,15 @@ impl MemberActor {
         self.has_joined(ctx);
     }
 
-    fn broken(&mut self, address: Arc<str>, ctx: &mut Ctx<Self>) {
-        let Some(inside) = &mut self.inside else { return };
-        if let MemberStage::Joining(joining) = &mut inside.stage {
+    fn connection_lost(&mut self, address: Arc<str>, ctx: &mut Ctx<Self>) {
+        let Some(joined) = &mut self.joined else { return };
+        if let MemberStage::Joining(joining) = &mut joined.stage {
             joining.unreachable(&address);
         }
         // Each address is probed once a round.
-        if inside.refused.insert(Arc::clone(&address))
+        if joined.refused.insert(Arc::clone(&address))
             && let Some(probe) = &self.shared.probe
-            && inside.probes.in_flight.insert(Arc::clone(&address))
+            && joined.probes.in_flight.insert(Arc::clone(&address))
         {
             let address = Arc::clone(&address);
             ctx.spawn_io(probe(Arc::clone(&address)), |reason| MemberMsg::Probed(address, reason));
@@ -284,7 +284,7 @@ impl MemberActor {
     }
 
     fn probed(&mut self, address: Arc<str>, reason: Option<String>, ctx: &mut Ctx<Self>) {
-        let Some(JoinedState { probes, .. }) = &mut self.inside else { return };
+        let Some(JoinedState { probes, .. }) = &mut self.joined else { return };
         probes.in_flight.remove(&address);
         match reason {
             Some(reason) => probes.mismatches.insert(address, reason),
@@ -295,28 +295,28 @@ impl MemberActor {
 
     /// Passes a packet to gossip, or holds it if its sender is unknown.
     fn receive(&mut self, packet: Bytes, ctx: &mut Ctx<Self>) {
-        let Some(inside) = &mut self.inside else { return };
-        let is_known = |sender: &Member| sender.address == inside.me.address || inside.gossip.knows(sender);
+        let Some(joined) = &mut self.joined else { return };
+        let is_known = |sender: &Member| sender.address == joined.me.address || joined.gossip.knows(sender);
         match gossip::parties(&self.shared.options.cluster, &packet).filter(|(sender, _)| !is_known(sender)) {
             // A database copy has the sender's row too. Only knowing our generation proves that it uses this database.
-            Some((_, receiver)) if receiver.generation != inside.me.generation => {}
-            Some((sender, _)) if !inside.table.has(&sender) => inside.admission.hold(sender, packet),
+            Some((_, receiver)) if receiver.generation != joined.me.generation => {}
+            Some((sender, _)) if !joined.table.has(&sender) => joined.admission.hold(sender, packet),
             Some(_) | None => self.tell(Input::Packet(packet), ctx.now()),
         }
         self.check_senders(ctx);
     }
 
     fn check_senders(&mut self, ctx: &mut Ctx<Self>) {
-        let Some(packets) = self.inside.as_mut().and_then(|inside| inside.admission.begin_reading()) else { return };
+        let Some(packets) = self.joined.as_mut().and_then(|joined| joined.admission.begin_reading()) else { return };
         let store = Arc::clone(&self.shared.options.store);
         ctx.spawn_io(async move { table::read(&store).await }, |rows| MemberMsg::Checked(packets, rows));
     }
 
     fn senders_checked(&mut self, packets: Vec<HeldPacket>, rows: Option<&[MemberRow]>, ctx: &mut Ctx<Self>) {
-        let Some(inside) = &mut self.inside else { return };
-        let verdicts = inside.admission.end_reading(packets, rows);
+        let Some(joined) = &mut self.joined else { return };
+        let verdicts = joined.admission.end_reading(packets, rows);
         for address in verdicts.foreign {
-            self.problems.show_for_a_while(ClusterProblem::OtherDatabase { address });
+            self.problems.add_transient(ClusterProblem::OtherDatabase { address });
         }
         for packet in verdicts.admitted {
             self.tell(Input::Packet(packet), ctx.now());
@@ -326,35 +326,35 @@ impl MemberActor {
 
     /// Feeds an input to the gossip state machine and executes its outputs.
     fn tell(&mut self, input: Input, now: Timestamp) {
-        let Some(inside) = &mut self.inside else { return };
-        let before = inside.gossip.members().to_vec();
+        let Some(joined) = &mut self.joined else { return };
+        let before = joined.gossip.members().to_vec();
         let mut out = Vec::new();
-        inside.gossip.handle(now, input, &mut out);
+        joined.gossip.handle(now, input, &mut out);
         let mut changed = false;
         for output in out {
             match output {
                 Output::Send { to, packet } => self.shared.options.wire.send(&to, packet),
                 Output::Members(_) => changed = true,
                 Output::CameBack => {
-                    inside.deaths += 1;
+                    joined.deaths += 1;
                     changed = true;
                 }
-                Output::Refused(refusal) => self.problems.refused(&inside.me.address, refusal),
+                Output::Refused(refusal) => self.problems.refused(&joined.me.address, refusal),
             }
         }
         if changed {
-            let gone: Vec<_> = before.iter().filter(|member| !inside.gossip.members().contains(member)).collect();
-            for member in gone.iter().filter(|member| member.address != inside.me.address) {
+            let gone: Vec<_> = before.iter().filter(|member| !joined.gossip.members().contains(member)).collect();
+            for member in gone.iter().filter(|member| member.address != joined.me.address) {
                 let peer = &*member.address;
-                if inside.gossip.has_left(member) {
+                if joined.gossip.has_left(member) {
                     tracing::info!(peer, "a node has left the cluster");
-                } else if !matches!(inside.stage, MemberStage::Left { .. }) {
+                } else if !matches!(joined.stage, MemberStage::Left { .. }) {
                     // A stopping node closes its port first and then gets no responses, so it does not warn.
                     tracing::warn!(peer, "a node was lost without notice: it was killed, has crashed or is cut off");
                 }
             }
             if !gone.is_empty() {
-                self.look_soon(now);
+                self.schedule_early_round(now);
             }
             self.publish();
         }
@@ -362,17 +362,17 @@ impl MemberActor {
 
     /// Publishes the membership view to the rest of the node.
     fn publish(&self) {
-        let Some(inside) = self.inside.as_ref().filter(|inside| !matches!(inside.stage, MemberStage::Joining(_)))
+        let Some(joined) = self.joined.as_ref().filter(|joined| !matches!(joined.stage, MemberStage::Joining(_)))
         else {
             return;
         };
-        let heard = inside.gossip.members();
-        let mut members = inside.table.larger_side(heard).unwrap_or_else(|| heard.to_vec());
-        if inside.own == OwnRow::Taken {
-            members.retain(|member| member.address != inside.me.address);
+        let gossip_members = joined.gossip.members();
+        let mut members = joined.table.larger_side(gossip_members).unwrap_or_else(|| gossip_members.to_vec());
+        if joined.own == OwnRow::Taken {
+            members.retain(|member| member.address != joined.me.address);
         }
-        let view = View::new(Arc::clone(&inside.me.address), members, &self.shared.options.shards);
-        let view = view.after_deaths(inside.deaths);
+        let view = View::new(Arc::clone(&joined.me.address), members, &self.shared.options.shards);
+        let view = view.after_deaths(joined.deaths);
         let before = self.shared.views.current();
         for service in Service::ALL {
             let those = |view: &View| view.members().iter().filter(|member| member.runs(service)).cloned().collect();
@@ -390,26 +390,27 @@ impl MemberActor {
     }
 
     /// Applies a read of the table.
-    fn take_in(&mut self, reading: TableRead, now: Timestamp) {
-        let Some(inside) = &mut self.inside else { return };
+    fn apply_table(&mut self, reading: TableRead, now: Timestamp) {
+        let Some(joined) = &mut self.joined else { return };
         let TableRead { beat, rows, server } = reading;
-        if inside.server != server {
-            tracing::error!(before = inside.server, now = server, "{}", ClusterProblem::DatabaseChanged);
-            self.problems.show_for_a_while(ClusterProblem::DatabaseChanged);
-            inside.server = server;
+        if joined.server != server {
+            tracing::error!(before = joined.server, now = server, "{}", ClusterProblem::DatabaseChanged);
+            self.problems.add_transient(ClusterProblem::DatabaseChanged);
+            joined.server = server;
             // The store has revoked all leases. The new view makes shards and queues check their leases and reload.
-            inside.deaths += 1;
+            joined.deaths += 1;
         }
-        let (own, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.member.address == inside.me.address);
-        inside.own = match (beat, own.first()) {
+        let (own, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.member.address == joined.me.address);
+        joined.own = match (beat, own.first()) {
             (Some(version), _) => OwnRow::Beat(Some(version)),
             (None, None) => OwnRow::Beat(None),
-            (None, Some(row)) if row.member.generation <= inside.me.generation => OwnRow::Beat(Some(row.version)),
+            (None, Some(row)) if row.member.generation <= joined.me.generation => OwnRow::Beat(Some(row.version)),
             (None, Some(_)) => OwnRow::Taken,
         };
-        let heard: BTreeSet<_> = inside.gossip.members().iter().map(|member| Arc::clone(&member.address)).collect();
-        inside.table.read(others, |address| heard.contains(address), inside.regular);
-        let seeds = inside.table.seeds();
+        let gossip_members: BTreeSet<_> =
+            joined.gossip.members().iter().map(|member| Arc::clone(&member.address)).collect();
+        joined.table.read(others, |address| gossip_members.contains(address), joined.regular);
+        let seeds = joined.table.seeds();
         self.tell(Input::Seeds(seeds), now);
         self.publish();
     }
@@ -418,78 +419,78 @@ impl MemberActor {
     fn round(&mut self, ctx: &mut Ctx<Self>) {
         let now = ctx.now();
         let next = now + self.jittered(ROUND_EVERY, ROUND_JITTER);
-        let Some(inside) = &mut self.inside else { return };
-        let regular = inside.round_at <= now;
-        let is_due = regular || inside.look_at.is_some_and(|at| at <= now);
-        if inside.busy || !is_due || !matches!(inside.stage, MemberStage::Joined) {
+        let Some(joined) = &mut self.joined else { return };
+        let regular = joined.round_at <= now;
+        let is_due = regular || joined.look_at.is_some_and(|at| at <= now);
+        if joined.busy || !is_due || !matches!(joined.stage, MemberStage::Joined) {
             return;
         }
         if regular {
-            inside.round_at = next;
+            joined.round_at = next;
         }
-        inside.regular = regular;
-        inside.look_at = None;
-        inside.busy = true;
-        let side = inside.gossip.members().first().unwrap_or(&inside.me);
+        joined.regular = regular;
+        joined.look_at = None;
+        joined.busy = true;
+        let side = joined.gossip.members().first().unwrap_or(&joined.me);
         let round = table::round(
             Arc::clone(&self.shared.options.store),
-            Arc::clone(&inside.me),
+            Arc::clone(&joined.me),
             Arc::clone(&side.address),
-            inside.own,
-            inside.table.gone(),
+            joined.own,
+            joined.table.gone(),
         );
         ctx.spawn_io(round, MemberMsg::Read);
     }
 
     fn read(&mut self, result: StoreResult<TableRead>, now: Timestamp) {
-        self.look_after_start(now);
-        let Some(inside) = &mut self.inside else { return };
-        inside.busy = false;
+        self.schedule_startup_round(now);
+        let Some(joined) = &mut self.joined else { return };
+        joined.busy = false;
         let failed = match result {
             Ok(reading) => {
-                self.take_in(reading, now);
+                self.apply_table(reading, now);
                 None
             }
             Err(error) => {
                 // After a failover the first round fails on a connection to the old server.
-                if inside.regular {
-                    self.look_soon(now);
+                if joined.regular {
+                    self.schedule_early_round(now);
                 }
                 Some(error)
             }
         };
-        self.look_for_problems(failed);
+        self.update_problems(failed);
     }
 
-    fn look_for_problems(&mut self, failed: Option<StoreError>) {
-        let Some(inside) = &mut self.inside else { return };
-        if matches!(inside.stage, MemberStage::Left { .. }) {
+    fn update_problems(&mut self, failed: Option<StoreError>) {
+        let Some(joined) = &mut self.joined else { return };
+        if matches!(joined.stage, MemberStage::Left { .. }) {
             return self.problems.set(Vec::new());
         }
         let mut found: Vec<_> =
             failed.map(|error| ClusterProblem::Database { error: error.to_string() }).into_iter().collect();
-        let address = &inside.me.address;
-        let taken = inside.own == OwnRow::Taken;
+        let address = &joined.me.address;
+        let taken = joined.own == OwnRow::Taken;
         if taken {
             found.push(ClusterProblem::AddressTaken { address: Arc::clone(address) });
         }
-        let mut apart = Vec::new();
-        for address in inside.table.apart().map(|row| Arc::clone(&row.member.address)) {
-            match inside.probes.mismatches.get(&address) {
+        let mut unreachable_rows = Vec::new();
+        for address in joined.table.unreachable_rows().map(|row| Arc::clone(&row.member.address)) {
+            match joined.probes.mismatches.get(&address) {
                 Some(reason) => found.push(ClusterProblem::Tls { address, reason: reason.clone() }),
-                None => apart.push(address),
+                None => unreachable_rows.push(address),
             }
         }
         if taken {
             // Packets for this node go to the other node at its address.
-        } else if inside.gossip.members().len() == 1 && !apart.is_empty() {
-            let answered = apart.iter().any(|other| !inside.refused.contains(other));
-            found.push(ClusterProblem::Alone { address: Arc::clone(address), others: apart, answered });
+        } else if joined.gossip.members().len() == 1 && !unreachable_rows.is_empty() {
+            let answered = unreachable_rows.iter().any(|other| !joined.refused.contains(other));
+            found.push(ClusterProblem::Alone { address: Arc::clone(address), others: unreachable_rows, answered });
         } else {
-            found.extend(apart.into_iter().map(|address| ClusterProblem::Apart { address }));
+            found.extend(unreachable_rows.into_iter().map(|address| ClusterProblem::Apart { address }));
         }
-        let others = inside.gossip.members().iter().map(|member| &member.address);
-        found.extend(others.filter_map(|other| ClusterProblem::clock(other, inside.gossip.behind(other)?)));
+        let others = joined.gossip.members().iter().map(|member| &member.address);
+        found.extend(others.filter_map(|other| ClusterProblem::clock(other, joined.gossip.behind(other)?)));
         // Check the winning side's view. A partitioned node has reported its own problem above.
         let view = self.shared.views.current();
         let is_missing = |service: &Service| !view.members().iter().any(|member| member.runs(*service));
@@ -497,9 +498,9 @@ impl MemberActor {
             found
                 .extend(Service::ALL.into_iter().filter(is_missing).map(|service| ClusterProblem::Missing { service }));
         }
-        if inside.regular {
-            inside.probes.mismatches.retain(|address, _| inside.refused.contains(address));
-            inside.refused.clear();
+        if joined.regular {
+            joined.probes.mismatches.retain(|address, _| joined.refused.contains(address));
+            joined.refused.clear();
         }
         self.problems.set(found);
     }
@@ -507,26 +508,26 @@ impl MemberActor {
     fn leave(&mut self, ctx: &mut Ctx<Self>) {
         self.shared.takes_part.store(false, Ordering::Release);
         self.tell(Input::Leave, ctx.now());
-        if let Some(inside) = &mut self.inside
-            && !matches!(inside.stage, MemberStage::Left { .. })
+        if let Some(joined) = &mut self.joined
+            && !matches!(joined.stage, MemberStage::Left { .. })
         {
-            inside.stage = MemberStage::Left { removed: false };
+            joined.stage = MemberStage::Left { removed: false };
             self.publish();
         }
-        self.take_out(ctx);
+        self.delete_own_row(ctx);
     }
 
     /// After the node has left, deletes its row once no write is in flight. Stops the actor if it is draining.
-    fn take_out(&mut self, ctx: &mut Ctx<Self>) {
-        let Some(inside) = &mut self.inside else { return };
-        if inside.busy {
+    fn delete_own_row(&mut self, ctx: &mut Ctx<Self>) {
+        let Some(joined) = &mut self.joined else { return };
+        if joined.busy {
             return;
         }
-        match (&mut inside.stage, inside.own) {
+        match (&mut joined.stage, joined.own) {
             (MemberStage::Left { removed }, OwnRow::Beat(Some(version))) if !*removed => {
                 *removed = true;
-                inside.busy = true;
-                let (store, address) = (Arc::clone(&self.shared.options.store), Arc::clone(&inside.me.address));
+                joined.busy = true;
+                let (store, address) = (Arc::clone(&self.shared.options.store), Arc::clone(&joined.me.address));
                 ctx.spawn_io(table::remove(store, address, version), |()| MemberMsg::Removed);
             }
             (MemberStage::Left { .. }, _) if self.ending => ctx.stop(),
@@ -535,14 +536,14 @@ impl MemberActor {
     }
 
     fn plan(&self, ctx: &mut Ctx<Self>) {
-        let Some(inside) = &self.inside else { return };
-        let rounds = match &inside.stage {
+        let Some(joined) = &self.joined else { return };
+        let rounds = match &joined.stage {
             MemberStage::Joining(joining) => joining.next_wake(),
-            MemberStage::Joined if inside.busy => None,
-            MemberStage::Joined => Some(inside.look_at.map_or(inside.round_at, |at| at.min(inside.round_at))),
+            MemberStage::Joined if joined.busy => None,
+            MemberStage::Joined => Some(joined.look_at.map_or(joined.round_at, |at| at.min(joined.round_at))),
             MemberStage::Left { .. } => None,
         };
-        if let Some(at) = rounds.into_iter().chain(inside.gossip.next_wake()).min() {
+        if let Some(at) = rounds.into_iter().chain(joined.gossip.next_wake()).min() {
             ctx.set_timer(at);
         }
     }
@@ -571,29 +572,29 @@ impl Actor for MemberActor {
                 self.senders_checked(packets, rows.as_deref().ok(), ctx);
                 self.has_joined(ctx);
             }
-            MemberMsg::ConnectionBroken(address) => self.broken(address, ctx),
+            MemberMsg::ConnectionBroken(address) => self.connection_lost(address, ctx),
             MemberMsg::Probed(address, reason) => self.probed(address, reason, ctx),
             MemberMsg::Watched(rows) => self.watched(rows, ctx),
             MemberMsg::Read(result) => {
                 self.read(result, now);
-                self.take_out(ctx);
+                self.delete_own_row(ctx);
             }
             MemberMsg::Leave(reply) => {
                 self.leave(ctx);
                 reply.send(());
             }
             MemberMsg::Removed => {
-                if let Some(inside) = &mut self.inside {
-                    inside.busy = false;
+                if let Some(joined) = &mut self.joined {
+                    joined.busy = false;
                 }
-                self.take_out(ctx);
+                self.delete_own_row(ctx);
             }
         }
         self.plan(ctx);
     }
 
     fn timer(&mut self, ctx: &mut Ctx<Self>) {
-        if self.inside.is_none() && self.shared.takes_part.load(Ordering::Acquire) {
+        if self.joined.is_none() && self.shared.takes_part.load(Ordering::Acquire) {
             self.enter(ctx);
         }
         let now = ctx.now();
@@ -604,7 +605,7 @@ impl Actor for MemberActor {
     }
 
     fn drain(&mut self, ctx: &mut Ctx<Self>) -> Drained {
-        if self.inside.is_none() {
+        if self.joined.is_none() {
             return Drained::Now;
         }
         self.ending = true;

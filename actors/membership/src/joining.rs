@@ -100,19 +100,19 @@ impl Joining {
         }
     }
 
-    /// `heard`: the members that gossip knows.
-    pub(crate) fn decide(&mut self, heard: &[Arc<Member>], probes: &TlsProbes, now: Timestamp) -> JoinStep {
+    /// `gossip_members`: the members that gossip knows.
+    pub(crate) fn decide(&mut self, gossip_members: &[Arc<Member>], probes: &TlsProbes, now: Timestamp) -> JoinStep {
         self.decided_at = now;
-        let is_heard = |address: &Arc<str>| heard.iter().any(|member| member.address == *address);
+        let is_in_gossip = |address: &Arc<str>| gossip_members.iter().any(|member| member.address == *address);
         // A response from another new node proves nothing: it may have the same wrong settings.
         let has_joined = |address: &Arc<str>| {
             self.running.contains(address) || self.rows.get(address).is_some_and(MemberRow::has_joined)
         };
-        if self.awaited.iter().any(|address| is_heard(address) && has_joined(address)) {
+        if self.awaited.iter().any(|address| is_in_gossip(address) && has_joined(address)) {
             return JoinStep::Join;
         }
         // If a member of the running cluster is reachable, then the other node has the wrong settings.
-        let is_backed = heard.iter().any(|member| has_joined(&member.address));
+        let is_backed = gossip_members.iter().any(|member| has_joined(&member.address));
         let mismatches =
             || probes.mismatches.iter().filter(|(address, _)| !is_backed && self.rows.contains_key(*address));
         if let Some((address, reason)) = mismatches().find(|(address, _)| self.running.contains(*address)) {
@@ -126,7 +126,7 @@ impl Joining {
             return JoinStep::Read;
         }
         let is_probed = probes.in_flight.iter().any(|address| self.rows.contains_key(address));
-        if !is_probed && (self.until <= now || self.awaited.iter().all(is_heard)) {
+        if !is_probed && (self.until <= now || self.awaited.iter().all(is_in_gossip)) {
             JoinStep::Join
         } else {
             JoinStep::Wait

@@ -9,7 +9,7 @@ use perdure_membership::{Service, gossip::Refusal};
 const CLOCK_OFF_MAX: Duration = Duration::from_secs(1);
 
 /// Rounds for which a rejected packet is listed as a problem. Gossip reports it only once.
-const SHOWN_FOR: u32 = 60;
+const TRANSIENT_ROUNDS: u32 = 60;
 
 /// Maximum rejections listed at a time.
 const REFUSALS_MAX: usize = 64;
@@ -130,7 +130,7 @@ impl fmt::Display for ClusterProblem {
                 f.write_str("compare global.tls.internode on both, and use allowPlaintext there to turn TLS on or off")
             }
             Self::OutOfReach { address } => {
-                write!(f, "a node is trying to join but does not answer at the address it announces, {address}; ")?;
+                write!(f, "a node is trying to join but is unreachable at its broadcast address, {address}; ")?;
                 f.write_str("see its global.membership.broadcastAddress and firewalls")
             }
             Self::AddressTaken { address } => {
@@ -145,8 +145,8 @@ impl fmt::Display for ClusterProblem {
                 f.write_str("that is expected of a restore drill, otherwise compare the nodes' datastores")
             }
             Self::Clock { address, off, behind } => {
-                let way = if *behind { "behind" } else { "ahead of" };
-                write!(f, "the clock of the node at {address} is {:.1} s {way} this node's", off.as_secs_f64())
+                let direction = if *behind { "behind" } else { "ahead of" };
+                write!(f, "the clock of the node at {address} is {:.1} s {direction} this node's", off.as_secs_f64())
             }
             Self::Database { error } => write!(f, "the member table cannot be used: {error}"),
             Self::DatabaseChanged => f.write_str(
@@ -189,14 +189,14 @@ impl ClusterProblems {
             Refusal::OwnAddress => ClusterProblem::AddressTaken { address: Arc::clone(me) },
             Refusal::OutOfReach { address } => ClusterProblem::OutOfReach { address },
         };
-        self.show_for_a_while(problem);
+        self.add_transient(problem);
     }
 
-    /// Lists a one-off event for [`SHOWN_FOR`] rounds.
-    pub(crate) fn show_for_a_while(&mut self, problem: ClusterProblem) {
+    /// Lists a one-off event for [`TRANSIENT_ROUNDS`] rounds.
+    pub(crate) fn add_transient(&mut self, problem: ClusterProblem) {
         self.refusals.retain(|(shown, _)| !shown.is_same(&problem));
         if self.refusals.len() < REFUSALS_MAX {
-            self.refusals.push((problem, SHOWN_FOR));
+            self.refusals.push((problem, TRANSIENT_ROUNDS));
         }
     }
 
@@ -259,7 +259,7 @@ mod tests {
         problems.refused(&"a:1".into(), Refusal::OtherCluster { address: "b:1".into(), cluster: "two".into() });
         problems.set(Vec::new());
         assert_eq!(shown(&problems).len(), 1);
-        for _ in 0..SHOWN_FOR {
+        for _ in 0..TRANSIENT_ROUNDS {
             problems.set(Vec::new());
         }
         assert!(shown(&problems).is_empty());

@@ -61,7 +61,7 @@ impl fmt::Debug for Membership {
 }
 
 impl Membership {
-    /// Creates a node that has not joined yet. Connect [`Membership::inlet`] to the transport, then call
+    /// Creates a node that has not joined yet. Connect [`Membership::gossip_events`] to the transport, then call
     /// [`Membership::join`].
     ///
     /// # Errors
@@ -119,7 +119,7 @@ impl Membership {
     }
 
     /// The sink for incoming packets and broken connections.
-    pub fn inlet(&self) -> Arc<dyn GossipEvents> {
+    pub fn gossip_events(&self) -> Arc<dyn GossipEvents> {
         Arc::new(GossipReceiver(self.actor.clone()))
     }
 
@@ -139,7 +139,7 @@ impl GossipEvents for GossipReceiver {
         }
     }
 
-    fn broken(&self, address: &Arc<str>) {
+    fn connection_lost(&self, address: &Arc<str>) {
         if self.0.depth() < PACKETS_MAX {
             // If this hint is lost, the failure is only detected later.
             let _ = self.0.tell(MemberMsg::ConnectionBroken(Arc::clone(address)));

@@ -190,15 +190,15 @@ impl WatchedMember {
 
     /// Returns true if the row changed while gossip did not know its node. A crash-looping node that never joins also
     /// changes its row, and does not count.
-    fn is_apart(&self) -> bool {
+    fn is_unreachable(&self) -> bool {
         !self.is_dead() && self.row.has_joined() && self.lost_at.is_some_and(|version| version != self.row.version)
     }
 }
 
 impl Table {
-    /// Applies a read of the other nodes' rows. `heard` returns true for nodes that gossip knows. An early read (not
+    /// Applies a read of the other nodes' rows. `gossip_members` returns true for nodes that gossip knows. An early read (not
     /// `regular`) does not count against unchanged rows.
-    pub(crate) fn read(&mut self, rows: Vec<MemberRow>, heard: impl Fn(&str) -> bool, regular: bool) {
+    pub(crate) fn read(&mut self, rows: Vec<MemberRow>, gossip_members: impl Fn(&str) -> bool, regular: bool) {
         let mut before = std::mem::take(&mut self.rows);
         for row in rows {
             let address = Arc::clone(&row.member.address);
@@ -209,7 +209,7 @@ impl Table {
             };
             let has_moved = known.as_ref().is_some_and(|known| known.has_moved || known.row.version != row.version);
             let lost_at = match known {
-                _ if heard(&address) => None,
+                _ if gossip_members(&address) => None,
                 Some(WatchedMember { lost_at: Some(version), .. }) => Some(version),
                 Some(_) | None => Some(row.version),
             };
@@ -236,8 +236,8 @@ impl Table {
     }
 
     /// Nodes that are alive but that gossip does not reach.
-    pub(crate) fn apart(&self) -> impl Iterator<Item = &MemberRow> {
-        self.rows.values().filter(|watched| watched.is_apart()).map(|watched| &watched.row)
+    pub(crate) fn unreachable_rows(&self) -> impl Iterator<Item = &MemberRow> {
+        self.rows.values().filter(|watched| watched.is_unreachable()).map(|watched| &watched.row)
     }
 
     /// The members of the side that continues during a partition: the largest side or, on a tie, the one with the
@@ -246,7 +246,7 @@ impl Table {
     /// Correctness does not depend on this. It only stops the sides from repeatedly stealing each other's shards.
     pub(crate) fn larger_side(&self, mine: &[Arc<Member>]) -> Option<Vec<Arc<Member>>> {
         let mut sides = BTreeMap::<&str, Vec<Arc<Member>>>::new();
-        for row in self.apart() {
+        for row in self.unreachable_rows() {
             sides.entry(&row.side).or_default().push(Arc::clone(&row.member));
         }
         let weight = |members: &[Arc<Member>]| {
@@ -267,8 +267,8 @@ mod tests {
         MemberRow { member: Arc::new(member), side: side.into(), version, checks_peers: true }
     }
 
-    fn apart(table: &Table) -> Vec<&str> {
-        table.apart().map(|row| &*row.member.address).collect()
+    fn unreachable_rows(table: &Table) -> Vec<&str> {
+        table.unreachable_rows().map(|row| &*row.member.address).collect()
     }
 
     #[test]
@@ -309,13 +309,13 @@ mod tests {
         let mut table = Table::default();
         table.read(vec![row("a", "a", 1)], |_| true, true);
         table.read(vec![row("a", "a", 2)], |_| false, false);
-        assert_eq!(apart(&table), [""; 0], "it may have written that before it died");
+        assert_eq!(unreachable_rows(&table), [""; 0], "it may have written that before it died");
         table.read(vec![row("a", "a", 2)], |_| false, true);
-        assert_eq!(apart(&table), [""; 0]);
+        assert_eq!(unreachable_rows(&table), [""; 0]);
         table.read(vec![row("a", "a", 3)], |_| false, true);
-        assert_eq!(apart(&table), ["a"]);
+        assert_eq!(unreachable_rows(&table), ["a"]);
         table.read(vec![row("a", "a", 4)], |_| true, true);
-        assert_eq!(apart(&table), [""; 0], "gossip has found it again");
+        assert_eq!(unreachable_rows(&table), [""; 0], "gossip has found it again");
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub(crate) struct ChangeExecutor {
 
 impl ChangeExecutor {
     /// Executes a request and sends its response.
-    pub(crate) async fn carry_out(&self, call: NamespaceCall) {
+    pub(crate) async fn execute(&self, call: NamespaceCall) {
         match call {
             NamespaceCall::Register(ask) => ask.reply.send(self.register(*ask.request).await),
             NamespaceCall::Update(ask) => ask.reply.send(self.update(&ask.request).await.map(Box::new)),
@@ -61,15 +61,15 @@ impl ChangeExecutor {
             return Err(fault::not_set());
         }
         let entry = write::change(&self.shared.store, &self.shared.snapshots, name, edit).await?;
-        self.tell_others(&entry.namespace.id, entry.version).await;
+        self.notify_peers(&entry.namespace.id, entry.version).await;
         Ok(entry)
     }
 
     /// Makes the other nodes refresh the namespace, so that the client can read its write on any of them. Waits for at
     /// most one refresh interval, within which an unreachable node refreshes by itself.
-    pub(crate) async fn tell_others(&self, id: &NamespaceId, version: i64) {
+    pub(crate) async fn notify_peers(&self, id: &NamespaceId, version: i64) {
         if let Some(peer_client) = &self.peer_client {
-            peer_client.tell_of_namespace(id, version, self.settings.refresh_interval).await;
+            peer_client.notify_namespace_change(id, version, self.settings.refresh_interval).await;
         }
     }
 
@@ -99,7 +99,7 @@ impl ChangeExecutor {
         }
         archives::check(&records::Namespace::default(), &record, archives).await?;
         let entry = write::create(store, snapshots, self.new_id(), &name, record).await?;
-        self.tell_others(&entry.namespace.id, entry.version).await;
+        self.notify_peers(&entry.namespace.id, entry.version).await;
         tracing::info!(namespace = name, id = %entry.namespace.id, "namespace registered");
         Ok(ws::RegisterNamespaceResponse {})
     }
@@ -154,7 +154,7 @@ impl ChangeExecutor {
             };
             match write::rewrite(store, snapshots, NamespaceRef::Id(id.as_str()), mark).await {
                 Ok(entry) => {
-                    self.tell_others(&id, entry.version).await;
+                    self.notify_peers(&id, entry.version).await;
                     let name = entry.namespace.name.clone();
                     tracing::info!(namespace = name, %id, "namespace is being deleted");
                     return Ok(os::DeleteNamespaceResponse { deleted_namespace: name });

@@ -5,7 +5,7 @@ use perdure_proto::api::{
     enums::ReplicationState,
     namespace::{
         NamespaceConfig, NamespaceInfo,
-        namespace_info::{Capabilities, Limits as ShownLimits},
+        namespace_info::{Capabilities, Limits as PublicLimits},
     },
     replication::{ClusterReplicationConfig, NamespaceReplicationConfig},
     workflowservice::{DescribeNamespaceResponse, UpdateNamespaceResponse},
@@ -43,7 +43,7 @@ fn info(entry: &CachedNamespace) -> NamespaceInfo {
         data: record.data.clone(),
         id: namespace.id.as_str().to_owned(),
         capabilities: Some(capabilities(&namespace.limits)),
-        limits: Some(ShownLimits {
+        limits: Some(PublicLimits {
             blob_size_limit_error: shown(namespace.limits.blob_size_max),
             memo_size_limit_error: shown(namespace.limits.memo_size_max),
             // Paginated workflow task completions are not supported, so they have no limit of their own.

@@ -11,7 +11,7 @@ pub(crate) fn store(error: &StoreError) -> ServiceError {
     let operation = error.operation;
     match error.kind {
         StoreErrorKind::Unavailable => {
-            ServiceError::unavailable(format!("{operation} operation failed: the store cannot answer now"))
+            ServiceError::unavailable(format!("{operation} operation failed: the store is unavailable"))
         }
         StoreErrorKind::ReadOnly => ServiceError::not_stored(&error.message),
         StoreErrorKind::OutcomeUnknown => {

@@ -41,7 +41,7 @@ struct Owner {
 }
 
 impl Owner {
-    fn go_on(&mut self, ctx: &mut Ctx<Self>) {
+    fn run_next(&mut self, ctx: &mut Ctx<Self>) {
         if self.busy {
             return;
         }
@@ -50,7 +50,7 @@ impl Owner {
             Some(call) => {
                 self.busy = true;
                 let changes = Arc::clone(&self.changes);
-                ctx.spawn_io(async move { changes.carry_out(call).await }, |()| OwnerMsg::Answered);
+                ctx.spawn_io(async move { changes.execute(call).await }, |()| OwnerMsg::Answered);
             }
             None if self.stopping => ctx.stop(),
             None => ctx.set_timer(ctx.now() + IDLE_MAX),
@@ -70,7 +70,7 @@ impl Actor for Owner {
             OwnerMsg::Call(call) => self.waiting.push_back(call),
             OwnerMsg::Answered => self.busy = false,
         }
-        self.go_on(ctx);
+        self.run_next(ctx);
     }
 
     fn timer(&mut self, ctx: &mut Ctx<Self>) {
@@ -81,7 +81,7 @@ impl Actor for Owner {
 
     fn drain(&mut self, ctx: &mut Ctx<Self>) -> Drained {
         self.stopping = true;
-        self.go_on(ctx);
+        self.run_next(ctx);
         Drained::Later
     }
 }

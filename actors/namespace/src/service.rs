@@ -344,7 +344,7 @@ impl NamespaceDeletions for Namespaces {
         let Shared { store, snapshots, .. } = &*self.shared;
         store.delete_namespace(id).await.map_err(|error| fault::store(&error))?;
         snapshots.forget(std::slice::from_ref(id));
-        self.changes.tell_others(id, REMOVED).await;
+        self.changes.notify_peers(id, REMOVED).await;
         Ok(())
     }
 }

@@ -128,11 +128,11 @@ impl Snapshots {
             }
         });
         // `rcu` returns the previous maps.
-        let is_news = replaced.by_id.get(id).is_none_or(|known| known.version < fresh.version);
-        if is_news && fresh.record.deletion.is_some() {
+        let is_newer = replaced.by_id.get(id).is_none_or(|known| known.version < fresh.version);
+        if is_newer && fresh.record.deletion.is_some() {
             lock(&self.on_deletion).iter().for_each(|tell| tell());
         }
-        if is_news && fresh.namespace.limits != self.limits(&fresh.namespace.name) {
+        if is_newer && fresh.namespace.limits != self.limits(&fresh.namespace.name) {
             // The limits changed after the entry was built, and that refresh may have missed the entry.
             self.refresh_limits();
         }

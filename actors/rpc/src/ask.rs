@@ -86,7 +86,7 @@ impl<Q, R: Send + 'static> Ask<Q, R> {
 
     /// Intercepts an error response: `hold` receives the error and a callback that sends an error to the caller.
     #[must_use]
-    pub fn refusing_through(mut self, hold: impl FnOnce(ServiceError, RejectFn) + Send + 'static) -> Self {
+    pub fn intercept_error(mut self, hold: impl FnOnce(ServiceError, RejectFn) + Send + 'static) -> Self {
         self.reply = self.reply.through(move |reply, answer, delivery| match answer {
             Err(error) => hold(error, Box::new(move |error| reply.send(Err(error)))),
             answer => reply.deliver(answer, delivery),
@@ -168,11 +168,11 @@ macro_rules! calls {
 
             /// Intercepts an error response: `hold` receives the error and a callback that sends it to the caller.
             #[must_use]
-            pub fn refusing_through(
+            pub fn intercept_error(
                 self,
                 hold: impl FnOnce(::perdure_kernel::ServiceError, $crate::RejectFn) + Send + 'static,
             ) -> Self {
-                match self { $(Self::$name(ask) => Self::$name(ask.refusing_through(hold)),)* }
+                match self { $(Self::$name(ask) => Self::$name(ask.intercept_error(hold)),)* }
             }
 
             /// Lets `amend` modify an error just before the caller receives it.

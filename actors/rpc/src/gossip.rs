@@ -18,5 +18,5 @@ pub trait GossipEvents: Send + Sync + 'static {
 
     /// A connection to the node at this internal address broke or could not be established. May be called for every
     /// failure.
-    fn broken(&self, address: &Arc<str>);
+    fn connection_lost(&self, address: &Arc<str>);
 }

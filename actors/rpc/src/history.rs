@@ -19,7 +19,7 @@ use crate::{
     ask::calls,
     maintenance::{AwaitHandOver, DescribeShard, RemoveRun, RepairRun, ShardDescription, TakeOver},
     other_workflows::{ChildClosed, ChildStart, ExternalCancel, ExternalSignal, FirstTask, ParentClosed},
-    peer_client::{Destination, UnownedCall, carry},
+    peer_client::{Destination, UnownedCall, forward_unowned},
 };
 
 /// Identifies the target execution of a call.
@@ -283,7 +283,7 @@ impl HistoryClient {
     fn send_to_shard(&self, shard: ShardId, call: Addressed) {
         if let Some((Addressed { address, call }, owner)) = self.directory.shard(shard).offer(call) {
             let to = ToShard { client: self.clone(), shard, address };
-            carry(self.directory.peer_client(), UnownedCall { to, call, owner });
+            forward_unowned(self.directory.peer_client(), UnownedCall { to, call, owner });
         }
     }
 
@@ -300,7 +300,7 @@ impl HistoryClient {
     {
         let act = Act { input: Box::new(input) };
         let Acted(reply) = self.ask(to, caller, Box::new(act), permit).await?;
-        let foreign = |_| ServiceError::new(ErrorKind::Internal, "an execution of another archetype answered");
+        let foreign = |_| ServiceError::new(ErrorKind::Internal, "the reply belongs to another archetype");
         reply.downcast().map(|reply| *reply).map_err(foreign)
     }
 
@@ -322,16 +322,16 @@ impl HistoryClient {
     }
 
     /// Notifies a shard's new owner that the previous owner has released it.
-    pub fn pass_on(&self, shard: ShardId) {
-        self.tell_shard(shard, TakeOver);
+    pub fn announce_release(&self, shard: ShardId) {
+        self.notify_shard(shard, TakeOver);
     }
 
     /// Notifies a shard's new owner that the previous owner is alive and has begun to release it.
     pub fn announce_hand_over(&self, shard: ShardId) {
-        self.tell_shard(shard, AwaitHandOver);
+        self.notify_shard(shard, AwaitHandOver);
     }
 
-    fn tell_shard<Q>(&self, shard: ShardId, request: Q)
+    fn notify_shard<Q>(&self, shard: ShardId, request: Q)
     where
         HistoryCall: From<Ask<Q, ()>>,
     {
@@ -386,7 +386,7 @@ impl Destination for ToShard {
         self.shard.0.into()
     }
 
-    fn nobody(&self) -> ServiceError {
+    fn no_owner_error(&self) -> ServiceError {
         ServiceError::unavailable(format!("shard {} has no owner or is restarting; try again", self.shard))
     }
 }

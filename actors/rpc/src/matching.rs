@@ -14,7 +14,7 @@ use perdure_runtime::{Permit, Reply};
 use crate::{
     Ask, Assignment, Caller, PeerClient, QueueKind, QueueName, Route, WorkersCall,
     ask::calls,
-    peer_client::{Destination, UnownedCall, carry},
+    peer_client::{Destination, UnownedCall, forward_unowned},
     routes::queue_place,
 };
 
@@ -236,12 +236,12 @@ impl MatchingClient {
     pub fn send_to_partition(&self, queue: &QueueName, call: MatchingCall) {
         if let Some((call, owner)) = self.offer(queue, call) {
             let to = ToQueue { client: self.clone(), queue: queue.clone() };
-            carry(self.directory.peer_client(), UnownedCall { to, call, owner });
+            forward_unowned(self.directory.peer_client(), UnownedCall { to, call, owner });
         }
     }
 
     /// Notifies a partition's new owner that this node has left tasks in its backlog.
-    pub fn pass_on(&self, caller: Caller, left: TakeQueueOver) {
+    pub fn announce_release(&self, caller: Caller, left: TakeQueueOver) {
         let is_elsewhere = |peer_client: PeerClient| {
             matches!(queue_place(&peer_client.views().current(), &left.queue), Assignment::There(_))
         };
@@ -331,7 +331,7 @@ impl MatchingClient {
         let (ask, answer) = Ask::new(caller, request, permit);
         let to = ToWorkers { client: self.clone(), namespace_id: namespace_id.clone() };
         if let Some(not_here) = to.offer(ask.into()) {
-            carry(self.directory.peer_client(), not_here);
+            forward_unowned(self.directory.peer_client(), not_here);
         }
         answer.await
     }
@@ -362,7 +362,7 @@ impl Destination for ToQueue {
         hash.finish64()
     }
 
-    fn nobody(&self) -> ServiceError {
+    fn no_owner_error(&self) -> ServiceError {
         ServiceError::unavailable(format!("task queue {} is not ready; try again", self.queue))
     }
 }
@@ -389,7 +389,7 @@ impl Destination for ToWorkers {
         0
     }
 
-    fn nobody(&self) -> ServiceError {
+    fn no_owner_error(&self) -> ServiceError {
         ServiceError::unavailable("the worker registry is not ready; try again")
     }
 }

@@ -11,7 +11,7 @@ use perdure_proto::{
 use crate::{
     Ask, Caller, PeerClient, Route,
     ask::calls,
-    peer_client::{Destination, UnownedCall, carry},
+    peer_client::{Destination, UnownedCall, forward_unowned},
 };
 
 calls! {
@@ -71,7 +71,7 @@ impl NamespaceClient {
         let (ask, answer) = Ask::new(Caller::server(Arc::clone(&NOBODYS)), request, None);
         let to = ToNamespace { client: self.clone(), name: name.to_owned() };
         if let Some(not_here) = to.offer(ask.into()) {
-            carry(self.directory.peer_client(), not_here);
+            forward_unowned(self.directory.peer_client(), not_here);
         }
         answer.await
     }
@@ -99,7 +99,7 @@ impl Destination for ToNamespace {
         0
     }
 
-    fn nobody(&self) -> ServiceError {
+    fn no_owner_error(&self) -> ServiceError {
         ServiceError::unavailable(format!("namespace {} cannot be changed now; try again", self.name))
     }
 }

@@ -43,7 +43,7 @@ impl SentCall for DirectCall {
         self.0.send(end);
     }
 
-    fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>) {
-        self.0.on_closed(told);
+    fn on_abandoned(&self, callback: Box<dyn FnOnce() + Send>) {
+        self.0.on_closed(callback);
     }
 }

@@ -59,7 +59,7 @@ pub(crate) trait Destination: Send + Sized + 'static {
     fn spread(&self) -> u64;
 
     /// The error returned if no owner accepted the call in time.
-    fn nobody(&self) -> ServiceError;
+    fn no_owner_error(&self) -> ServiceError;
 }
 
 /// A call that no local owner accepted.
@@ -73,10 +73,10 @@ pub(crate) struct UnownedCall<D: Destination> {
 }
 
 /// Forwards a call that no local owner accepted. Without a peer client this is a single node, and the call fails.
-pub(crate) fn carry<D: Destination>(peer_client: Option<PeerClient>, call: UnownedCall<D>) {
+pub(crate) fn forward_unowned<D: Destination>(peer_client: Option<PeerClient>, call: UnownedCall<D>) {
     match peer_client {
         Some(peer_client) => peer_client.forward(call, CallProgress::default()),
-        None => call.call.refuse(call.to.nobody()),
+        None => call.call.refuse(call.to.no_owner_error()),
     }
 }
 
@@ -114,11 +114,11 @@ impl PeerClient {
     /// actor that uses the client.
     pub fn new(system: &ActorSystem, peers: Peers, views: Views, archetypes: Arc<Registry>, stage: u32) -> Self {
         let holding = system.spawn(Placement::Hash(0), Supervision::new("held calls", stage), RetryQueue::default);
-        let (told, connected) = (holding.clone(), peers.clone());
+        let (callback, connected) = (holding.clone(), peers.clone());
         views.clone().follow(system, Placement::Thread(0), "views", move |view| {
             connected.keep(|address| view.member(address).is_some());
             // If the retry queue is restarting, it has no calls to resume.
-            let _ = told.tell(PeerClientMsg::ViewChanged);
+            let _ = callback.tell(PeerClientMsg::ViewChanged);
         });
         let clock = Arc::clone(system.clock());
         Self(Arc::new(PeerClientInner { peers, views, archetypes, clock, holding, meters: Meters::new() }))
@@ -185,7 +185,7 @@ impl PeerClient {
         let deadline = call.caller().deadline.unwrap_or(Timestamp::MAX);
         let until = *call_progress.until.get_or_insert(deadline.min(now + HOLD_MAX));
         if now >= until {
-            return call.refuse(to.nobody());
+            return call.refuse(to.no_owner_error());
         }
         let at = until.min(now + call_progress.pause.max(PAUSE_FIRST));
         call_progress.pause = (call_progress.pause * 2).clamp(PAUSE_FIRST, PAUSE_MAX);
@@ -197,7 +197,7 @@ impl PeerClient {
                 }
             }
             Resume::Again => {}
-            Resume::GiveUp => call.refuse(to.nobody()),
+            Resume::GiveUp => call.refuse(to.no_owner_error()),
         });
         if let Err(Gone(PeerClientMsg::Hold(held))) =
             self.0.holding.tell(PeerClientMsg::Hold(QueuedRetry { at, resume }))
@@ -247,7 +247,9 @@ impl<D: Destination> SentCall for PendingCall<D> {
                 None
             }
             CallEnd::Unreached => None,
-            CallEnd::NotTaken(_) if call_progress.redirects >= REDIRECTS_MAX => return refuse(packed, to.nobody()),
+            CallEnd::NotTaken(_) if call_progress.redirects >= REDIRECTS_MAX => {
+                return refuse(packed, to.no_owner_error());
+            }
             CallEnd::NotTaken(owner) => {
                 call_progress.redirects += 1;
                 // Follow the first redirect immediately. Further ones mean that views differ, so back off.
@@ -262,8 +264,8 @@ impl<D: Destination> SentCall for PendingCall<D> {
         }
     }
 
-    fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>) {
-        self.packed.remote_caller.on_abandoned(told);
+    fn on_abandoned(&self, callback: Box<dyn FnOnce() + Send>) {
+        self.packed.remote_caller.on_abandoned(callback);
     }
 }
 

@@ -67,7 +67,7 @@ enum ChannelState<T> {
 
 /// Tracks the delivery of a response that must not be lost silently, and moves with that response. It calls back with
 /// `Arrived` when acknowledged, or with `Lost` if it is dropped first.
-#[must_use = "dropping it says that the answer got lost"]
+#[must_use = "dropping it reports the response as lost"]
 pub struct Delivery(Option<Box<dyn FnOnce(DeliveryOutcome) + Send>>);
 
 /// Whether a response was delivered.
@@ -82,16 +82,16 @@ pub enum DeliveryOutcome {
 impl Delivery {
     /// Calls `lost` if the response is not delivered.
     pub fn new(lost: impl FnOnce() + Send + 'static) -> Self {
-        Self::telling(|delivery_outcome| {
+        Self::with_callback(|delivery_outcome| {
             if delivery_outcome == DeliveryOutcome::Lost {
                 lost();
             }
         })
     }
 
-    /// Calls `told` with the delivery outcome.
-    pub fn telling(told: impl FnOnce(DeliveryOutcome) + Send + 'static) -> Self {
-        Self(Some(Box::new(told)))
+    /// Calls `callback` with the delivery outcome.
+    pub fn with_callback(callback: impl FnOnce(DeliveryOutcome) + Send + 'static) -> Self {
+        Self(Some(Box::new(callback)))
     }
 
     /// An untracked delivery, for a response that may be lost.
@@ -106,16 +106,16 @@ impl Delivery {
 
     /// Acknowledges the delivery.
     pub fn arrived(mut self) {
-        if let Some(told) = self.0.take() {
-            told(DeliveryOutcome::Arrived);
+        if let Some(callback) = self.0.take() {
+            callback(DeliveryOutcome::Arrived);
         }
     }
 }
 
 impl Drop for Delivery {
     fn drop(&mut self) {
-        if let Some(told) = self.0.take() {
-            told(DeliveryOutcome::Lost);
+        if let Some(callback) = self.0.take() {
+            callback(DeliveryOutcome::Lost);
         }
     }
 }
@@ -205,25 +205,25 @@ impl<T> Reply<T> {
         }
     }
 
-    /// Calls `told` once, on the caller's thread, when the caller stops waiting or calls [`Answer::hurry`] before the
-    /// response. If that has already happened, calls it immediately. Costs one allocation and no task; `told` usually
+    /// Calls `callback` once, on the caller's thread, when the caller stops waiting or calls [`Answer::hurry`] before the
+    /// response. If that has already happened, calls it immediately. Costs one allocation and no task; `callback` usually
     /// tells an actor to drop the request. A second call replaces the first callback.
-    pub fn on_closed(&self, told: impl FnOnce() + Send + 'static) {
+    pub fn on_closed(&self, callback: impl FnOnce() + Send + 'static) {
         let state = match &self.route {
             Some(ReplyTarget::Channel(state)) => state,
-            Some(ReplyTarget::Through(through)) => return through.reply.on_closed(told),
-            Some(ReplyTarget::Watched(watched)) => return watched.reply.on_closed(told),
+            Some(ReplyTarget::Through(through)) => return through.reply.on_closed(callback),
+            Some(ReplyTarget::Watched(watched)) => return watched.reply.on_closed(callback),
             Some(ReplyTarget::Callback(_)) | None => return,
         };
         match &mut *lock(state) {
             ChannelState::Open { on_closed, hurried: false, .. } => {
-                *on_closed = Some(Box::new(told));
+                *on_closed = Some(Box::new(callback));
                 return;
             }
             ChannelState::Answered(..) => return,
             ChannelState::Open { hurried: true, .. } | ChannelState::Closed => {}
         }
-        told();
+        callback();
     }
 }
 
@@ -297,7 +297,7 @@ impl<T> fmt::Debug for Reply<T> {
 }
 
 /// The future of an answer. See [`Reply::channel`].
-#[must_use = "dropping it tells the other side that nobody waits"]
+#[must_use = "dropping it cancels the wait"]
 pub struct Answer<T> {
     state: Arc<Mutex<ChannelState<T>>>,
 }
@@ -312,15 +312,15 @@ impl<T> Answer<T> {
     /// Requests an early response. The holder of the reply is notified as if the caller had stopped waiting, and may
     /// respond immediately with what it has. The caller must still await the response.
     pub fn hurry(&self) {
-        let told = match &mut *lock(&self.state) {
+        let callback = match &mut *lock(&self.state) {
             ChannelState::Open { on_closed, hurried, .. } => {
                 *hurried = true;
                 on_closed.take()
             }
             ChannelState::Answered(..) | ChannelState::Closed => None,
         };
-        if let Some(told) = told {
-            told();
+        if let Some(callback) = callback {
+            callback();
         }
     }
 
@@ -373,7 +373,7 @@ impl<T> Future for Answer<T> {
 
 /// See [`Answer::with_delivery`].
 #[derive(Debug)]
-#[must_use = "dropping it tells the other side that nobody waits"]
+#[must_use = "dropping it cancels the wait"]
 pub struct WithDelivery<T>(Answer<T>);
 
 impl<T> WithDelivery<T> {
@@ -395,7 +395,7 @@ impl<T> Drop for Answer<T> {
     fn drop(&mut self) {
         let state = std::mem::replace(&mut *lock(&self.state), ChannelState::Closed);
         match state {
-            ChannelState::Open { on_closed: Some(told), .. } => told(),
+            ChannelState::Open { on_closed: Some(callback), .. } => callback(),
             ChannelState::Answered(answer, delivery) => {
                 drop(answer);
                 drop(delivery);
@@ -445,22 +445,22 @@ mod tests {
 
     #[test]
     fn asker_goes_away() {
-        let told = Arc::new(AtomicUsize::new(0));
-        let count = |told: &Arc<AtomicUsize>| {
-            let told = Arc::clone(told);
+        let callback = Arc::new(AtomicUsize::new(0));
+        let count = |callback: &Arc<AtomicUsize>| {
+            let callback = Arc::clone(callback);
             move || {
-                told.fetch_add(1, Ordering::SeqCst);
+                callback.fetch_add(1, Ordering::SeqCst);
             }
         };
         let (reply, answer) = Reply::channel();
-        reply.on_closed(count(&told));
+        reply.on_closed(count(&callback));
         assert!(!reply.is_closed());
         drop(answer);
         assert!(reply.is_closed());
-        assert_eq!(told.load(Ordering::SeqCst), 1);
+        assert_eq!(callback.load(Ordering::SeqCst), 1);
         // Already closed: the callback runs immediately.
-        reply.on_closed(count(&told));
-        assert_eq!(told.load(Ordering::SeqCst), 2);
+        reply.on_closed(count(&callback));
+        assert_eq!(callback.load(Ordering::SeqCst), 2);
         assert_eq!(reply.offer(5), Err(5));
     }
 
@@ -499,19 +499,19 @@ mod tests {
 
     #[test]
     fn a_response_disarms_on_closed() {
-        let told = Arc::new(AtomicUsize::new(0));
+        let callback = Arc::new(AtomicUsize::new(0));
         let (reply, mut answer) = Reply::channel();
         reply.on_closed({
-            let told = Arc::clone(&told);
+            let callback = Arc::clone(&callback);
             move || {
-                told.fetch_add(1, Ordering::SeqCst);
+                callback.fetch_add(1, Ordering::SeqCst);
             }
         });
         assert_eq!(reply.offer(5), Ok(()));
         assert_eq!(answer.try_take(), Some(Ok(5)));
         drop(answer);
-        assert_eq!(told.load(Ordering::SeqCst), 0);
-        assert_eq!(Arc::strong_count(&told), 1);
+        assert_eq!(callback.load(Ordering::SeqCst), 0);
+        assert_eq!(Arc::strong_count(&callback), 1);
     }
 
     #[test]
@@ -550,20 +550,20 @@ mod tests {
 
     #[test]
     fn a_response_still_arrives_after_hurry() {
-        let told = Arc::new(AtomicUsize::new(0));
+        let callback = Arc::new(AtomicUsize::new(0));
         let tell = || {
-            let told = Arc::clone(&told);
+            let callback = Arc::clone(&callback);
             move || {
-                told.fetch_add(1, Ordering::SeqCst);
+                callback.fetch_add(1, Ordering::SeqCst);
             }
         };
         let (reply, mut answer) = Reply::channel();
         reply.on_closed(tell());
         answer.hurry();
-        assert_eq!((told.load(Ordering::SeqCst), reply.is_closed()), (1, false));
+        assert_eq!((callback.load(Ordering::SeqCst), reply.is_closed()), (1, false));
         // A callback registered after `hurry` runs too.
         reply.on_closed(tell());
-        assert_eq!(told.load(Ordering::SeqCst), 2);
+        assert_eq!(callback.load(Ordering::SeqCst), 2);
         reply.send(5);
         assert_eq!(answer.try_take(), Some(Ok(5)));
     }

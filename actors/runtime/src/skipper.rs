@@ -49,9 +49,9 @@ impl TimeSkipper {
         }))
     }
 
-    /// Calls `told` after every jump, so that code waiting for a wall-clock time can recheck the clock.
-    pub fn on_jump(&self, told: impl Fn() + Send + Sync + 'static) {
-        lock(&self.0.followers).push(Box::new(told));
+    /// Calls `callback` after every jump, so that code waiting for a wall-clock time can recheck the clock.
+    pub fn on_jump(&self, callback: impl Fn() + Send + Sync + 'static) {
+        lock(&self.0.followers).push(Box::new(callback));
     }
 
     /// Takes a lock. While any lock is held, time passes normally.
@@ -136,7 +136,7 @@ impl TimeSkipper {
         };
         // The callbacks may read the clock, so run them outside the lock.
         if jumped {
-            lock(&self.0.followers).iter().for_each(|told| told());
+            lock(&self.0.followers).iter().for_each(|callback| callback());
         }
         if woke {
             self.0.woken.notify_waiters();
@@ -163,7 +163,7 @@ impl fmt::Debug for TimeSkipper {
 
 /// A guard that keeps the clock from jumping. See [`TimeSkipper::hold`].
 #[derive(Debug)]
-#[must_use = "the clock goes on when it is dropped"]
+#[must_use = "the clock resumes when it is dropped"]
 pub struct ClockHold(TimeSkipper);
 
 impl Drop for ClockHold {

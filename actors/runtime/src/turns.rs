@@ -14,7 +14,7 @@ use perdure_kernel::{Random, random::SplitMix};
 use tokio::task::JoinHandle;
 
 /// A runnable task yields with a probability of one in this number.
-const GIVES_WAY: u64 = 4;
+const YIELD_PROBABILITY: u64 = 4;
 
 /// No panic is scheduled.
 const NEVER: u64 = u64::MAX;
@@ -51,12 +51,12 @@ impl Turns {
         left == 0
     }
 
-    fn gives_way(&self) -> bool {
+    fn should_yield(&self) -> bool {
         // A simulation runs on one thread, so load and store need not be atomic together.
         let mut random = SplitMix::new(self.0.seed.load(Ordering::Relaxed));
         let drawn = random.next_u64();
         self.0.seed.store(drawn, Ordering::Relaxed);
-        drawn.is_multiple_of(GIVES_WAY)
+        drawn.is_multiple_of(YIELD_PROBABILITY)
     }
 }
 
@@ -73,7 +73,7 @@ where
 
 async fn in_turn(turns: Turns, mut future: Pin<Box<dyn Future<Output = ()>>>) {
     poll_fn(|cx| {
-        if turns.gives_way() {
+        if turns.should_yield() {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }

@@ -35,16 +35,16 @@ impl Violations {
     }
 
     /// Records a violation. Returns true unless the invariant's previous violation had the same subject.
-    fn add(&self, broken: InvariantViolation, at: Timestamp) -> bool {
+    fn add(&self, reported: InvariantViolation, at: Timestamp) -> bool {
         let mut all = lock(&self.0);
-        match all.get_mut(&broken.invariant) {
+        match all.get_mut(&reported.invariant) {
             Some(violation) => {
-                let news = violation.last.about != broken.about;
-                *violation = Violation { count: violation.count + 1, last: broken, at };
-                news
+                let is_new = violation.last.about != reported.about;
+                *violation = Violation { count: violation.count + 1, last: reported, at };
+                is_new
             }
             None => {
-                all.insert(broken.invariant, Violation { count: 1, last: broken, at });
+                all.insert(reported.invariant, Violation { count: 1, last: reported, at });
                 true
             }
         }
@@ -59,11 +59,11 @@ impl fmt::Debug for Violations {
 
 impl ActorSystem {
     /// Reports an invariant violation. Consecutive violations for the same subject are counted but logged only once.
-    pub fn report_violation(&self, broken: InvariantViolation) {
-        let InvariantViolation { invariant, about, found } = &broken;
+    pub fn report_violation(&self, reported: InvariantViolation) {
+        let InvariantViolation { invariant, about, found } = &reported;
         metrics::counter!("invariants_broken_total", "invariant" => invariant.name()).increment(1);
         let (invariant, about, found) = (invariant.name(), about.clone(), found.clone());
-        if self.violations().add(broken, self.clock().now()) {
+        if self.violations().add(reported, self.clock().now()) {
             tracing::error!(invariant, about, found, "an invariant was violated: see docs/operating/checking.md");
         }
     }
@@ -76,17 +76,17 @@ mod tests {
     #[test]
     fn each_invariant_keeps_its_latest_violation() {
         let violations = Violations::default();
-        let broken =
+        let reported =
             |invariant, about: &str| InvariantViolation { invariant, about: about.to_owned(), found: "gap".to_owned() };
         let at = Timestamp::from_nanos;
         assert!(violations.all().is_empty());
-        assert!(violations.add(broken(Invariant::EventsAreContiguous, "a"), at(1)));
-        assert!(!violations.add(broken(Invariant::EventsAreContiguous, "a"), at(2)));
-        assert!(violations.add(broken(Invariant::EventsAreContiguous, "b"), at(3)));
-        assert!(violations.add(broken(Invariant::OneOpenRun, "b"), at(4)));
+        assert!(violations.add(reported(Invariant::EventsAreContiguous, "a"), at(1)));
+        assert!(!violations.add(reported(Invariant::EventsAreContiguous, "a"), at(2)));
+        assert!(violations.add(reported(Invariant::EventsAreContiguous, "b"), at(3)));
+        assert!(violations.add(reported(Invariant::OneOpenRun, "b"), at(4)));
         let expected = [
-            Violation { count: 3, last: broken(Invariant::EventsAreContiguous, "b"), at: at(3) },
-            Violation { count: 1, last: broken(Invariant::OneOpenRun, "b"), at: at(4) },
+            Violation { count: 3, last: reported(Invariant::EventsAreContiguous, "b"), at: at(3) },
+            Violation { count: 1, last: reported(Invariant::OneOpenRun, "b"), at: at(4) },
         ];
         assert_eq!(violations.all(), expected);
     }

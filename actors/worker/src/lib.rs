@@ -9,6 +9,7 @@
 //!
 //! Jobs read stores and call shards. They never write a shard's data: only a run's shard changes the run.
 
+mod cursor;
 pub mod deletion;
 mod expected;
 mod lease;
@@ -16,6 +17,5 @@ mod pace;
 pub mod rebuild;
 pub mod scavenger;
 mod service;
-mod walk;
 
 pub use service::{Jobs, JobsParts, SettingsSource, WorkerSettings};

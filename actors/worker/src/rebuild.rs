@@ -14,7 +14,7 @@ use perdure_persistence::{
 };
 use perdure_visibility::Query;
 
-use crate::{expected::expected, pace::RateLimiter, walk::ExecutionCursor};
+use crate::{cursor::ExecutionCursor, expected::expected, pace::RateLimiter};
 
 /// Runs and records per read, and records per write.
 const PAGE: usize = 500;
@@ -39,7 +39,7 @@ pub struct Rebuild {
     /// The archetypes that this server knows.
     pub archetypes: Arc<Registry>,
     /// The visibility store to rebuild.
-    pub lists: Arc<dyn SeparateVisibility>,
+    pub visibility_store: Arc<dyn SeparateVisibility>,
     /// Maximum runs read per second; 0 means no limit.
     pub rate: u32,
 }
@@ -92,7 +92,7 @@ impl Rebuild {
             let Some(last) = namespaces.last() else { return Ok(rebuilt) };
             after = Some(last.id.clone());
             for namespace in namespaces {
-                self.remove_strays(&namespace.id, &mut pace, &mut rebuilt, &mut progress).await?;
+                self.remove_orphans(&namespace.id, &mut pace, &mut rebuilt, &mut progress).await?;
             }
         }
     }
@@ -116,7 +116,7 @@ impl Rebuild {
                 }
                 let ahead = self.put(shard, keys, &mut rebuilt).await?;
                 if !ahead.is_empty() {
-                    forgotten = forgotten.max(Some(self.lists.forget_visibility(&ahead).await?));
+                    forgotten = forgotten.max(Some(self.visibility_store.forget_visibility(&ahead).await?));
                 }
                 progress(&rebuilt);
             }
@@ -158,7 +158,7 @@ impl Rebuild {
         rebuilt.rows += changes.len() as u64;
         let keys: Vec<ExecutionKey> = changes.iter().map(|change| change.key().clone()).collect();
         self.write(changes).await?;
-        let found = self.lists.visibility_versions(&keys).await?;
+        let found = self.visibility_store.visibility_versions(&keys).await?;
         let mut ahead = Vec::new();
         for ((key, written), found) in keys.into_iter().zip(written).zip(found) {
             // A running cluster may have changed both since the run was read.
@@ -172,7 +172,7 @@ impl Rebuild {
     }
 
     /// Removes orphaned records, whose runs were deleted without an update to this visibility store.
-    async fn remove_strays(
+    async fn remove_orphans(
         &self,
         namespace: &NamespaceId,
         pace: &mut RateLimiter,
@@ -182,7 +182,7 @@ impl Rebuild {
         let everything = Query { filter: None, group_by: None };
         let mut after: Option<Position> = None;
         loop {
-            let page = self.lists.list_visibility(namespace, &everything, after.as_ref(), PAGE).await?;
+            let page = self.visibility_store.list_visibility(namespace, &everything, after.as_ref(), PAGE).await?;
             for _ in &page.records {
                 pace.step().await;
             }
@@ -211,7 +211,7 @@ impl Rebuild {
         let mut tries = 0;
         loop {
             tries += 1;
-            let Err(error) = self.lists.rewrite_visibility(changes.clone()).await else { return Ok(()) };
+            let Err(error) = self.visibility_store.rewrite_visibility(changes.clone()).await else { return Ok(()) };
             let passes = error.kind.may_pass() || error.kind == StoreErrorKind::OutcomeUnknown;
             if !passes || tries == TRIES {
                 return Err(error);

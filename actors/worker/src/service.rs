@@ -31,7 +31,7 @@ pub struct JobsParts {
     /// The database.
     pub store: SharedStore,
     /// Whether the database also holds the visibility records.
-    pub lists: bool,
+    pub checks_visibility: bool,
     /// The client for history shards.
     pub history: HistoryClient,
     /// Lists and removes the namespaces that are being deleted.
@@ -51,7 +51,7 @@ pub struct JobsParts {
 /// State shared by the job actors.
 pub(crate) struct Shared {
     pub(crate) store: SharedStore,
-    pub(crate) lists: bool,
+    pub(crate) checks_visibility: bool,
     pub(crate) history: HistoryClient,
     pub(crate) namespaces: Arc<dyn NamespaceDeletions>,
     pub(crate) archetypes: Arc<Registry>,
@@ -104,10 +104,11 @@ impl fmt::Debug for Jobs {
 impl Jobs {
     /// Spawns the actors. Deletions that a previous stop interrupted are resumed.
     pub fn start(system: &ActorSystem, parts: JobsParts) -> Self {
-        let JobsParts { store, lists, history, namespaces, archetypes, views, settings, stage, seed } = parts;
+        let JobsParts { store, checks_visibility, history, namespaces, archetypes, views, settings, stage, seed } =
+            parts;
         let shared = Arc::new(Shared {
             store,
-            lists,
+            checks_visibility,
             history,
             namespaces,
             archetypes,
@@ -122,13 +123,13 @@ impl Jobs {
             move || Deletions::new(Arc::clone(&shared))
         });
         // A restarting actor checks for deletions when it starts.
-        let look = move || drop(deletions.tell(deletion::DeletionMsg::Look));
+        let inspect = move || drop(deletions.tell(deletion::DeletionMsg::Rescan));
         if let Some(views) = views {
             // The jobs of a node that left resume on another node.
-            let look = look.clone();
-            views.follow(system, Placement::Hash(1), "jobs' owners", move |_| look());
+            let inspect = inspect.clone();
+            views.follow(system, Placement::Hash(1), "jobs' owners", move |_| inspect());
         }
-        shared.namespaces.on_deletion(Box::new(look));
+        shared.namespaces.on_deletion(Box::new(inspect));
         let scavenger = system.spawn(Placement::Hash(2), Supervision::new("scavenger", stage), {
             let shared = Arc::clone(&shared);
             move || Scavenger::new(Arc::clone(&shared), seed)

@@ -128,7 +128,7 @@ impl World {
         });
         let parts = JobsParts {
             store: Arc::clone(&store) as SharedStore,
-            lists: true,
+            checks_visibility: true,
             history: HistoryClient::new(Arc::new(Shards(shard.recipient()))),
             namespaces: Arc::clone(&namespaces) as _,
             archetypes: Arc::default(),
@@ -281,7 +281,7 @@ fn a_failed_deletion_reports_its_error_and_is_retried() {
 #[test]
 fn rows_without_runs_count_when_they_stay() {
     run(async {
-        let (store, lists, found) = (Arc::new(MemoryStore::new()), Arc::new(MemoryStore::new()), Found::default());
+        let (store, index, found) = (Arc::new(MemoryStore::new()), Arc::new(MemoryStore::new()), Found::default());
         let row = |run_id: &str| VisibilityRecord {
             key: ExecutionKey::workflow(&"some".into(), "order", run_id),
             type_name: String::new(),
@@ -296,18 +296,18 @@ fn rows_without_runs_count_when_they_stay() {
             search_attributes: Arc::default(),
         };
         let put = |run_id| VisibilityChange::Put { record: Box::new(row(run_id)), version: 1 };
-        lists.write_visibility(vec![put("gone"), put("going")]).await.unwrap();
+        index.write_visibility(vec![put("gone"), put("going")]).await.unwrap();
         let check = VisibilityCheck {
             store: store as SharedStore,
             shard_map: Arc::new(ShardMap::uniform(1)),
             archetypes: Arc::default(),
-            lists: Arc::clone(&lists) as _,
+            visibility_store: Arc::clone(&index) as _,
             rate: 0,
         };
         let removal = async {
             pass(Duration::from_secs(1)).await;
             let key = row("going").key;
-            lists.write_visibility(vec![VisibilityChange::Remove { key }]).await.unwrap();
+            index.write_visibility(vec![VisibilityChange::Remove { key }]).await.unwrap();
         };
         let (summary, ()) = tokio::join!(check.run(Box::new(found.clone())), removal);
         let summary = summary.unwrap();

@@ -97,7 +97,7 @@ impl<'a> Open<'a> {
     }
 
     /// Checks that each acknowledged operation left one event.
-    async fn hold_against_history(&self, what: &str, acknowledged: u64, counted: impl Fn(&HistoryEvent) -> bool) {
+    async fn check_against_history(&self, what: &str, acknowledged: u64, counted: impl Fn(&HistoryEvent) -> bool) {
         match self.events_in_history(counted).await {
             Ok(found) if found == acknowledged => {}
             Ok(found) => self.context.tally.lock().violation(format!(
@@ -158,7 +158,7 @@ pub(super) async fn signal(context: ThreadContext, slot: usize) {
             }
         }
         open.finish().await;
-        open.hold_against_history("signals", acknowledged, |event| signal_name(event) == Some(COUNTED)).await;
+        open.check_against_history("signals", acknowledged, |event| signal_name(event) == Some(COUNTED)).await;
     }
 }
 
@@ -183,7 +183,7 @@ pub(super) async fn update(context: ThreadContext, slot: usize) {
         }
         open.finish().await;
         let completed = |event: &HistoryEvent| messages::is(event, EventType::WorkflowExecutionUpdateCompleted);
-        open.hold_against_history("updates", acknowledged, completed).await;
+        open.check_against_history("updates", acknowledged, completed).await;
     }
 }
 

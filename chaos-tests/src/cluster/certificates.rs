@@ -52,8 +52,9 @@ impl ClusterCertificates {
     pub(super) fn client(&self) -> Result<Option<Arc<ClientSide>>, String> {
         let file = |name: &str| Item::from(self.folder.join(name).display().to_string());
         let client = ClientTls { root_ca_files: vec![file("ca.pem")], ..ClientTls::default() };
-        let shown = ServerTls { cert_file: file("client.pem"), key_file: file("client.key"), ..ServerTls::default() };
-        let side = ClientSide::new(&client, &shown).map_err(|problem| problem.cause.to_string())?;
+        let own_certificate =
+            ServerTls { cert_file: file("client.pem"), key_file: file("client.key"), ..ServerTls::default() };
+        let side = ClientSide::new(&client, &own_certificate).map_err(|problem| problem.cause.to_string())?;
         Ok(side.map(Arc::new))
     }
 

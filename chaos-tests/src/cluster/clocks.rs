@@ -76,8 +76,8 @@ mod tests {
         clocks.set(1, ClockSkew::Behind(Duration::from_secs(DAY))).unwrap();
         clocks.set(3, ClockSkew::Ahead(Duration::from_secs(2 * DAY))).unwrap();
         let [behind, right, ahead] = [1, 2, 3].map(|node| {
-            let told = Command::new("date").arg("+%s").envs(clocks.variables(node)).output().unwrap();
-            String::from_utf8(told.stdout).unwrap().trim().parse::<u64>().unwrap()
+            let reported = Command::new("date").arg("+%s").envs(clocks.variables(node)).output().unwrap();
+            String::from_utf8(reported.stdout).unwrap().trim().parse::<u64>().unwrap()
         });
         assert_eq!(((right - behind) / DAY, (ahead - right) / DAY), (1, 2));
     }

@@ -34,10 +34,10 @@ pub(super) const USER: &str = "perdure";
 pub(super) const NAME: &str = "perdure";
 
 /// Timeout of startup and of shutdown.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 /// Interval between readiness checks.
-pub(super) const LOOK_PAUSE: Duration = Duration::from_millis(50);
+pub(super) const CHECK_PAUSE: Duration = Duration::from_millis(50);
 
 /// The id of the user `nobody`: PostgreSQL refuses to run as root.
 const NOBODY: &str = "65534";
@@ -83,7 +83,7 @@ impl TestDatabase {
         }
         let secret = self.home.join("password");
         fs::write(&secret, &self.password).map_err(failed)?;
-        give_away(&self.home).await?;
+        chown_to_unprivileged(&self.home).await?;
         let flags = ["-U", USER, "-A", "scram-sha-256", "-E", "UTF8", "--locale=C", "--nosync", "--pwfile"];
         let mut command = self.program("initdb").and(flags).and([secret]).and(["-D"]).and([self.data()]).command();
         // The database user may not have access to the current directory.
@@ -129,12 +129,12 @@ impl TestDatabase {
         let options = options.iter().flat_map(|option| ["-c", option]);
         let words = self.program("postgres").and(["-D"]).and([&data]).and(options);
         let mut process = Process::start(words.command().current_dir("/"), &self.log())?;
-        let give_up = Instant::now() + PATIENCE;
+        let give_up = Instant::now() + TIMEOUT_MAX;
         while !is_ready(&data, process.pid()) {
             if process.ended().is_some() || Instant::now() > give_up {
                 return Err(format!("the database does not start:\n{}", tail(&self.log())));
             }
-            sleep(LOOK_PAUSE).await;
+            sleep(CHECK_PAUSE).await;
         }
         self.process.replace(Some(process));
         Ok(())
@@ -144,7 +144,7 @@ impl TestDatabase {
     pub(super) async fn end(&self, signal: Signal) {
         let process = self.process.take();
         if let Some(process) = process {
-            process.end(signal, PATIENCE).await;
+            process.end(signal, TIMEOUT_MAX).await;
         }
     }
 
@@ -175,7 +175,7 @@ impl TestDatabase {
     }
 
     /// Frees the disk space again.
-    pub(super) fn make_room(&self) -> Result<(), String> {
+    pub(super) fn free_disk(&self) -> Result<(), String> {
         fs::remove_file(self.filler()).map_err(|error| format!("the database's disk: {error}"))
     }
 
@@ -215,7 +215,7 @@ pub(super) fn unprivileged(program: &Path) -> CommandLine {
 }
 
 /// Changes the owner of a directory to the user that [`unprivileged`] programs run as.
-pub(super) async fn give_away(folder: &Path) -> Result<(), String> {
+pub(super) async fn chown_to_unprivileged(folder: &Path) -> Result<(), String> {
     if is_root() {
         run(CommandLine::new(["chown", "-R", NOBODY]).and([folder]).command()).await?;
     }

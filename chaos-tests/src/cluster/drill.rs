@@ -52,7 +52,7 @@ impl Drill {
         let address = format!("{}:", own.hosts.address(node.number));
         let until = Instant::now() + lasts;
         loop {
-            self.is_apart(&address, &own.nodes).await?;
+            self.is_isolated(&address, &own.nodes).await?;
             if Instant::now() >= until {
                 break;
             }
@@ -71,7 +71,7 @@ impl Drill {
 
     /// Checks that the drill's node and the live nodes have not joined. `address` is the prefix of the internal address
     /// of the drill's node. A node that is down is skipped.
-    async fn is_apart(&self, address: &str, live: &[Rc<ClusterNode>]) -> Result<(), String> {
+    async fn is_isolated(&self, address: &str, live: &[Rc<ClusterNode>]) -> Result<(), String> {
         if let Some(end) = self.node.failed() {
             return Err(format!("{} {end}", self.node.name));
         }

@@ -192,8 +192,9 @@ impl FaultRunner<'_> {
                         (format!("{percent}% packet loss between {ends}"), LinkFault::LostAtTimes(percent))
                     }
                 };
-                let _lasting = self.timeline.begin(NETWORK, text);
-                let _link_fault = own.hosts.wires().map(|wires| wires.inject(ways(own, &group, how, from), link_fault));
+                let _span_guard = self.timeline.begin(NETWORK, text);
+                let _link_fault =
+                    own.hosts.wires().map(|wires| wires.inject(links(own, &group, how, from), link_fault));
                 sleep(lasts).await;
             }
             self.timeline.mark(NETWORK, format!("{names}: recovered"));
@@ -232,7 +233,7 @@ impl FaultRunner<'_> {
                 let _full = self.timeline.begin(DATABASE, "disk full");
                 database.fill().await?;
                 sleep(lasts).await;
-                database.make_room()?;
+                database.free_disk()?;
                 // PostgreSQL exits when it cannot write its WAL; `supervise` restarts it.
             }
         }
@@ -279,7 +280,7 @@ impl FaultRunner<'_> {
 
     async fn command(&self, run: &str, undo: Option<&str>, lasts: Duration) -> Result<(), String> {
         {
-            let _lasting = self.timeline.begin(COMMAND, run);
+            let _span_guard = self.timeline.begin(COMMAND, run);
             shell(run).await?;
             sleep(lasts).await;
         }
@@ -292,22 +293,22 @@ impl FaultRunner<'_> {
 }
 
 /// The directed links between a group of nodes and the other end.
-fn ways(own: &TemporaryCluster, group: &[&Rc<ClusterNode>], how: ToNetwork, from: From) -> Vec<DirectedLink> {
+fn links(own: &TemporaryCluster, group: &[&Rc<ClusterNode>], how: ToNetwork, from: From) -> Vec<DirectedLink> {
     let is_other = |number: u8| match from {
         From::One(other) => number == other,
         From::Others | From::Database => true,
     };
     let pairs = group.iter().flat_map(|one| own.nodes.iter().map(move |other| (one.number, other.number)));
     let pairs = pairs.filter(|(one, other)| one != other && is_other(*other));
-    let mut ways: Vec<DirectedLink> = match how {
+    let mut links: Vec<DirectedLink> = match how {
         ToNetwork::Mute => pairs.collect(),
         ToNetwork::Part | ToNetwork::Delay(_) | ToNetwork::Lose(_) => {
             pairs.flat_map(|(one, other)| [(one, other), (other, one)]).collect()
         }
     };
-    ways.sort_unstable();
-    ways.dedup();
-    ways
+    links.sort_unstable();
+    links.dedup();
+    links
 }
 
 /// Runs a user's command.

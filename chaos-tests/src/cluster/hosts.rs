@@ -75,7 +75,7 @@ pub fn enter(plan: &plan::Plan) -> Result<plan::Hosts, String> {
         left.args(["--user", "--map-root-user"]);
     }
     left.args(["--net", "--mount", "--"]);
-    match (try_out(&left), plan.needs_hosts().or(plan.hosts.map(|_| "hosts: apart"))) {
+    match (probe_support(&left), plan.needs_hosts().or(plan.hosts.map(|_| "hosts: apart"))) {
         (Ok(()), _) => {
             let program =
                 env::current_exe().map_err(|error| format!("cannot find the path of this program: {error}"))?;
@@ -90,7 +90,7 @@ pub fn enter(plan: &plan::Plan) -> Result<plan::Hosts, String> {
 }
 
 /// Checks that a process started with this `unshare` command can create hosts.
-fn try_out(left: &Command) -> Result<(), String> {
+fn probe_support(left: &Command) -> Result<(), String> {
     let mut tried = Command::new(left.get_program());
     let script = "ip link add switch type bridge; ip link add net0 type vxlan id 1 dstport 4789 dev switch";
     let output = tried.args(left.get_args()).args(["sh", "-ec", script]).stdin(Stdio::null()).output();
@@ -98,8 +98,8 @@ fn try_out(left: &Command) -> Result<(), String> {
     if output.status.success() {
         return Ok(());
     }
-    let told = String::from_utf8_lossy(&output.stderr);
-    Err(told.lines().next().unwrap_or("unshare fails").trim().to_owned())
+    let reported = String::from_utf8_lossy(&output.stderr);
+    Err(reported.lines().next().unwrap_or("unshare fails").trim().to_owned())
 }
 
 impl NetworkNamespaces {

@@ -1,12 +1,12 @@
 //! Chaos plans and their limits.
 
-mod written;
+mod raw;
 
 use std::{fmt, time::Duration};
 
 use serde::Deserialize;
 
-use written::RawPlan;
+use raw::RawPlan;
 
 /// The most nodes of a temporary cluster.
 pub const NODES_MAX: u8 = 9;

@@ -14,7 +14,7 @@ use tokio::{
 };
 
 use super::{
-    database::{self, LOOK_PAUSE, PATIENCE, USER, give_away, unprivileged},
+    database::{self, CHECK_PAUSE, TIMEOUT_MAX, USER, chown_to_unprivileged, unprivileged},
     process::{Process, tail},
 };
 
@@ -47,7 +47,7 @@ impl Pooler {
         let program = folders.map(|folder| folder.join("pgbouncer")).find(|program| program.is_file());
         let program = program.ok_or("PgBouncer is missing. On Debian: apt-get install pgbouncer")?;
         configure(&home, address, password).map_err(|error| format!("{}: {error}", home.display()))?;
-        give_away(&home).await?;
+        chown_to_unprivileged(&home).await?;
         let pooler = Self { program, home, address, process: RefCell::default() };
         pooler.start().await?;
         Ok(pooler)
@@ -58,12 +58,12 @@ impl Pooler {
         let log = self.home.with_extension("log");
         let mut command = unprivileged(&self.program).and([self.home.join(CONFIGURATION)]).command();
         let mut process = Process::start(command.current_dir("/"), &log)?;
-        let give_up = Instant::now() + PATIENCE;
+        let give_up = Instant::now() + TIMEOUT_MAX;
         while TcpStream::connect((self.address, PORT)).await.is_err() {
             if process.ended().is_some() || Instant::now() > give_up {
                 return Err(format!("the pooler does not start:\n{}", tail(&log)));
             }
-            sleep(LOOK_PAUSE).await;
+            sleep(CHECK_PAUSE).await;
         }
         self.process.replace(Some(process));
         Ok(())
@@ -73,7 +73,7 @@ impl Pooler {
     pub(super) async fn kill(&self) {
         let process = self.process.take();
         if let Some(process) = process {
-            process.end(Signal::KILL, PATIENCE).await;
+            process.end(Signal::KILL, TIMEOUT_MAX).await;
         }
     }
 

@@ -64,9 +64,9 @@ pub(super) async fn run(mut command: Command) -> Result<(), String> {
     if output.status.success() {
         return Ok(());
     }
-    let told = String::from_utf8_lossy(&output.stderr);
-    let told = told.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no error output");
-    Err(format!("{program} failed: {told}"))
+    let reported = String::from_utf8_lossy(&output.stderr);
+    let reported = reported.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no error output");
+    Err(format!("{program} failed: {reported}"))
 }
 
 /// A long-running child process.
@@ -78,9 +78,9 @@ pub(super) struct Process {
 impl Process {
     /// Starts a guarded command. Its output is appended to `log`.
     pub(super) fn start(command: &mut Command, log: &Path) -> Result<Self, String> {
-        let told = |error: std::io::Error| format!("{}: {error}", log.display());
-        let file = OpenOptions::new().create(true).append(true).open(log).map_err(told)?;
-        command.stdout(file.try_clone().map_err(told)?).stderr(file);
+        let reported = |error: std::io::Error| format!("{}: {error}", log.display());
+        let file = OpenOptions::new().create(true).append(true).open(log).map_err(reported)?;
+        command.stdout(file.try_clone().map_err(reported)?).stderr(file);
         let program = command.as_std().get_program().to_string_lossy().into_owned();
         let child = command.spawn().map_err(|error| format!("{program}: {error}"))?;
         let pid = child.id().and_then(|pid| Pid::from_raw(pid.cast_signed()));

@@ -47,13 +47,13 @@ const ENDS_WITHIN: Duration = Duration::from_secs(180);
 const AUDIT_WITHIN: Duration = Duration::from_secs(600);
 
 /// Interval between checks for new violations.
-const LOOKED_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// Checks between two progress lines.
 const LOOKS_A_LINE: u32 = 10;
 
 /// The most violations that are printed. The report lists more.
-const TOLD_MAX: usize = 20;
+const REPORTED_MAX: usize = 20;
 
 /// The timeline lane of clients.
 const CLIENTS: &str = "clients";
@@ -105,8 +105,8 @@ const CLEANUP_TIMEOUT: Duration = Duration::from_secs(20);
 const STOPPED: &str = "it was interrupted";
 
 /// Runs a plan. Must be called inside a `LocalSet`. `stop` ends the run early.
-pub async fn run(options: Options, say: ProgressFn, stop: impl Future<Output = ()>) -> (RunResult, Summary) {
-    let (timeline, mut random, mut folder) = (Timeline::new(say), SplitMix::new(options.seed), None);
+pub async fn run(options: Options, log: ProgressFn, stop: impl Future<Output = ()>) -> (RunResult, Summary) {
+    let (timeline, mut random, mut folder) = (Timeline::new(log), SplitMix::new(options.seed), None);
     tokio::pin!(stop);
     let run = tokio::select! {
         biased;
@@ -124,7 +124,7 @@ pub async fn run(options: Options, say: ProgressFn, stop: impl Future<Output = (
         () = &mut stop => Err(STOPPED.to_owned()),
     };
     if followed.is_err() {
-        found.broken = run.workload.broken_so_far();
+        found.broken = run.workload.violations_so_far();
     }
     found.calls = run.calls();
     found.stalls = run.workload.stalls(timeline.began());
@@ -233,8 +233,8 @@ impl<'a> PlanRun<'a> {
             }
         };
         let Plan { workflows, activities, workers, lasts, .. } = options.plan;
-        let (calm, lists_lag) = (options.plan.is_calm(), own.is_none());
-        let load = Load { workflows, activities, workers, within: lasts, calm, operators: false, lists_lag };
+        let (calm, visibility_lags) = (options.plan.is_calm(), own.is_none());
+        let load = Load { workflows, activities, workers, within: lasts, calm, operators: false, visibility_lags };
         let counts = Counts::showing(token);
         // Ids must be unique: an existing cluster may have those of an earlier run with the same seed.
         let fresh = if own.is_some() { 0 } else { SystemClock::new().time_of_day().as_nanos().cast_unsigned() };
@@ -270,13 +270,13 @@ impl<'a> PlanRun<'a> {
 
     /// Runs clients, workers and faults until everything has finished, then audits the result.
     async fn follow(&self, options: &Options, found: &mut RunData, seed: u64) -> Result<(), String> {
-        let told = BTreeSet::new();
-        let told = std::cell::RefCell::new(told);
+        let reported = BTreeSet::new();
+        let reported = std::cell::RefCell::new(reported);
         tokio::select! {
             biased;
             worked = self.work(&options.plan, seed) => found.broken.extend(worked?),
             minded = self.supervise() => minded?,
-            () = self.tell(&told) => {}
+            () = self.tell(&reported) => {}
         }
         let (begun, ended) = self.workload.progress();
         found.facts.push(("Workflows and activities", format!("{ended} of {begun} finished")));
@@ -291,7 +291,7 @@ impl<'a> PlanRun<'a> {
             found.broken.extend(check_database(channel.clone()).await);
         }
         found.checked = self.workload.checked();
-        self.tell_broken(&found.broken, &told);
+        self.print_violations(&found.broken, &reported);
         Ok(())
     }
 
@@ -305,7 +305,7 @@ impl<'a> PlanRun<'a> {
         // For an existing cluster, the clock skew and the duration of a command's effect are unknown.
         if self.own.is_some() {
             let skew = if plan.needs_clocks() { 2 * plan::SHIFT_MAX } else { Duration::ZERO };
-            self.workload.hold_timers_to(TimerTolerance::after_faults(SystemClock::new().time_of_day(), skew));
+            self.workload.set_timer_tolerance(TimerTolerance::after_faults(SystemClock::new().time_of_day(), skew));
         }
         self.timeline.mark(CLIENTS, "waiting for all executions to finish");
         match timeout(ENDS_WITHIN, working).await {
@@ -332,11 +332,11 @@ impl<'a> PlanRun<'a> {
     }
 
     /// Prints progress, and each violation as it is found. Never returns.
-    async fn tell(&self, told: &std::cell::RefCell<BTreeSet<String>>) {
+    async fn tell(&self, reported: &std::cell::RefCell<BTreeSet<String>>) {
         loop {
             for _ in 0..LOOKS_A_LINE {
-                sleep(LOOKED_EVERY).await;
-                self.tell_broken(&self.workload.broken_so_far(), told);
+                sleep(POLL_EVERY).await;
+                self.print_violations(&self.workload.violations_so_far(), reported);
             }
             let ((begun, ended), calls) = (self.workload.progress(), self.workload.calls().values().sum::<u64>());
             let text = format!("{ended} of {begun} workflows and activities finished, {calls} calls");
@@ -344,10 +344,10 @@ impl<'a> PlanRun<'a> {
         }
     }
 
-    fn tell_broken(&self, broken: &[InvariantViolation], told: &std::cell::RefCell<BTreeSet<String>>) {
-        let mut told = told.borrow_mut();
+    fn print_violations(&self, broken: &[InvariantViolation], reported: &std::cell::RefCell<BTreeSet<String>>) {
+        let mut reported = reported.borrow_mut();
         for text in broken.iter().map(InvariantViolation::to_string) {
-            if told.len() < TOLD_MAX && told.insert(text.clone()) {
+            if reported.len() < REPORTED_MAX && reported.insert(text.clone()) {
                 self.timeline.mark("violation", text);
             }
         }

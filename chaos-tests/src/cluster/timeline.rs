@@ -15,7 +15,7 @@ pub type ProgressFn = Box<dyn Fn(&str)>;
 /// The timeline of a run.
 pub(super) struct Timeline {
     began: Instant,
-    say: ProgressFn,
+    log: ProgressFn,
     marks: RefCell<Vec<Mark>>,
     spans: RefCell<Vec<FaultSpan>>,
 }
@@ -29,8 +29,8 @@ pub(super) struct SpanGuard<'a> {
 }
 
 impl Timeline {
-    pub(super) fn new(say: ProgressFn) -> Self {
-        Self { began: Instant::now(), say, marks: RefCell::default(), spans: RefCell::default() }
+    pub(super) fn new(log: ProgressFn) -> Self {
+        Self { began: Instant::now(), log, marks: RefCell::default(), spans: RefCell::default() }
     }
 
     pub(super) fn began(&self) -> Instant {
@@ -46,10 +46,10 @@ impl Timeline {
 
     /// Starts a span.
     pub(super) fn begin(&self, lane: &str, text: impl Into<String>) -> SpanGuard<'_> {
-        let lasting =
+        let span_guard =
             SpanGuard { timeline: self, from: self.began.elapsed(), lane: lane.to_owned(), text: text.into() };
-        self.tell(lasting.from, lane, &lasting.text);
-        lasting
+        self.tell(span_guard.from, lane, &span_guard.text);
+        span_guard
     }
 
     /// Prints a progress line that is left out of the report.
@@ -63,7 +63,7 @@ impl Timeline {
     }
 
     fn tell(&self, at: Duration, lane: &str, text: &str) {
-        (self.say)(&format!("{:>8.1} s  {lane:<9} {text}", at.as_secs_f64()));
+        (self.log)(&format!("{:>8.1} s  {lane:<9} {text}", at.as_secs_f64()));
     }
 }
 

@@ -75,15 +75,15 @@ impl Wires {
             late: BinaryHeap::new(),
             count: 0,
         };
-        let goes_on = Arc::clone(&needed);
-        thread::Builder::new().name("wires".to_owned()).spawn(move || relay.carry(&goes_on))?;
+        let keeps_running = Arc::clone(&needed);
+        thread::Builder::new().name("wires".to_owned()).spawn(move || relay.carry(&keeps_running))?;
         Ok(Self { link_faults, next: std::cell::Cell::new(0), needed })
     }
 
     /// Injects a fault on these links until the guard is dropped.
-    pub(super) fn inject(&self, ways: Vec<DirectedLink>, link_fault: LinkFault) -> LinkFaultGuard {
+    pub(super) fn inject(&self, links: Vec<DirectedLink>, link_fault: LinkFault) -> LinkFaultGuard {
         let id = self.next.replace(self.next.get() + 1);
-        lock(&self.link_faults).insert(id, (ways, link_fault));
+        lock(&self.link_faults).insert(id, (links, link_fault));
         LinkFaultGuard { link_faults: Arc::clone(&self.link_faults), id }
     }
 }
@@ -169,9 +169,9 @@ impl Relay {
     }
 
     /// The delay of a packet on this link, or `None` if it is dropped.
-    fn link_fault(&mut self, way: DirectedLink) -> Option<Duration> {
+    fn link_fault(&mut self, link: DirectedLink) -> Option<Duration> {
         let mut late = Duration::ZERO;
-        for (_, link_fault) in lock(&self.link_faults).values().filter(|(ways, _)| ways.contains(&way)) {
+        for (_, link_fault) in lock(&self.link_faults).values().filter(|(links, _)| links.contains(&link)) {
             match link_fault {
                 LinkFault::Lost => return None,
                 LinkFault::LostAtTimes(percent) if self.random.below(100) < u64::from(*percent) => return None,

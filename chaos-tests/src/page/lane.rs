@@ -44,7 +44,7 @@ pub(super) enum LabelMode {
     /// All that fit.
     Texts,
     /// Only those that mention the subject of a violation.
-    BrokenOnly,
+    ViolationsOnly,
 }
 
 /// A rendered lane.

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{World, host::Host, store::StoreCondition};
 use crate::workload::{
     Workload,
-    reached::{Coverage, unreached},
+    coverage::{Coverage, unreached},
 };
 
 /// Interval between the starts of two faults, in milliseconds: the minimum and the random range above it.
@@ -174,7 +174,7 @@ async fn inject_one(
             between(world, fault, (&one, &other), &mut random, until).await;
         }
         FaultKind::CutClients => {
-            world.trace.say("client", format!("loses its connections to {}", one.name));
+            world.trace.log("client", format!("loses its connections to {}", one.name));
             world.network.cut(super::CLIENT, &one.public);
         }
         FaultKind::StoreFails | FaultKind::StoreSlow | FaultKind::StoreAway | FaultKind::StoreFull => {
@@ -182,7 +182,7 @@ async fn inject_one(
         }
         FaultKind::SetClock => {
             let by = i64::try_from(random.below(2 * CLOCK_MS)).unwrap_or(0) - i64::try_from(CLOCK_MS).unwrap_or(0);
-            world.trace.say(&one.name, format!("clock jumps by {by} ms"));
+            world.trace.log(&one.name, format!("clock jumps by {by} ms"));
             one.wall.set(by * 1_000_000);
         }
     }
@@ -192,7 +192,7 @@ async fn inject_one(
 async fn to_process(world: &World, fault: FaultKind, host: &Host, random: &mut SplitMix, until: Instant) {
     match fault {
         FaultKind::Stop => {
-            world.trace.say(&host.name, "stops gracefully");
+            world.trace.log(&host.name, "stops gracefully");
             host.want(false);
             host.stop().await;
             sleep_until(until).await;
@@ -206,7 +206,7 @@ async fn to_process(world: &World, fault: FaultKind, host: &Host, random: &mut S
             world.trace.end(still, &host.name, "resumed");
         }
         FaultKind::Panic => {
-            world.trace.say(&host.name, "one of its actors will panic");
+            world.trace.log(&host.name, "one of its actors will panic");
             host.panic_after(random.below(200));
         }
         _ => {
@@ -232,11 +232,11 @@ async fn between(world: &World, fault: FaultKind, (one, other): (&Host, &Host), 
         }
         _ if a == b => {}
         FaultKind::PartOneWay => {
-            let unheard = world.trace.begin(&one.name, format!("cannot send to {}", other.name));
+            let muted = world.trace.begin(&one.name, format!("cannot send to {}", other.name));
             network.mute(a, b, true);
             sleep_until(until).await;
             network.mute(a, b, false);
-            world.trace.end(unheard, &one.name, format!("can send to {} again", other.name));
+            world.trace.end(muted, &one.name, format!("can send to {} again", other.name));
         }
         FaultKind::Slow => {
             let delay = Duration::from_millis(random.below(SLOW_MS));
@@ -247,7 +247,7 @@ async fn between(world: &World, fault: FaultKind, (one, other): (&Host, &Host), 
             world.trace.end(far, &one.name, format!("has normal latency to {}", other.name));
         }
         FaultKind::Cut => {
-            world.trace.say(&one.name, format!("loses its connections to {}", other.name));
+            world.trace.log(&one.name, format!("loses its connections to {}", other.name));
             network.cut(a, b);
         }
         _ => {
@@ -277,11 +277,11 @@ async fn to_store(world: &World, fault: FaultKind, random: &mut SplitMix, until:
             (format!("fails {failing} of 1000 calls"), StoreCondition { failing, ..fair })
         }
     };
-    let unwell = world.trace.begin("store", text);
+    let degraded = world.trace.begin("store", text);
     *lock(&world.store_condition) = store_condition;
     // Limit the duration, because nothing makes progress meanwhile.
     sleep_until(until.min(Instant::now() + Duration::from_secs(5))).await;
     *lock(&world.store_condition) = fair;
     sleep(Duration::ZERO).await;
-    world.trace.end(unwell, "store", "recovered");
+    world.trace.end(degraded, "store", "recovered");
 }

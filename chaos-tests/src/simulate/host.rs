@@ -118,7 +118,7 @@ impl Host {
                     sleep(START_PAUSE).await;
                 }
                 ProcessExit::Failed(why) => {
-                    world.trace.say(&self.name, format!("did not start: {why}"));
+                    world.trace.log(&self.name, format!("did not start: {why}"));
                     sleep(START_PAUSE).await;
                 }
             }
@@ -136,7 +136,7 @@ impl Host {
         let (done, mut ended) = oneshot::channel();
         let tasks = LocalSet::new();
         let slot = {
-            let way = StoreConnection::new(world, seed.rotate_left(11), alive);
+            let link = StoreConnection::new(world, seed.rotate_left(11), alive);
             let clock = Arc::new(ProcessClock::new(&self.wall));
             let (store, network) = (Arc::clone(&world.store), &world.network);
             let (internal, public) = (self.internal.clone(), self.public.clone());
@@ -144,7 +144,7 @@ impl Host {
             let shards = world.shards;
             move || NodeSlot {
                 system: ActorSystem::simulated(clock, turns),
-                store: Arc::new(Decorated::with(store, way)),
+                store: Arc::new(Decorated::with(store, link)),
                 internal,
                 peers,
                 public,

@@ -42,7 +42,7 @@ pub use trace::{Event, elapsed};
 use crate::{
     operators::{agree, check_database},
     page::Transfer,
-    workload::{Load, Workload, reached::Coverage, timers::TimerTolerance},
+    workload::{Load, Workload, coverage::Coverage, timers::TimerTolerance},
 };
 use host::Host;
 use leases::LeaseLog;
@@ -140,7 +140,7 @@ impl Default for Options {
                 within: Duration::from_secs(100),
                 calm: false,
                 operators: true,
-                lists_lag: false,
+                visibility_lags: false,
             },
             recorded: false,
         }
@@ -222,28 +222,28 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
     });
     let until = began + options.rages;
     let mut reached = faults::inject(&world, &workload, options.profile, SplitMix::new(random.next_u64()), until).await;
-    world.trace.say("all", "faults have ended");
-    workload.hold_timers_to(if load.calm {
+    world.trace.log("all", "faults have ended");
+    workload.set_timer_tolerance(if load.calm {
         TimerTolerance { since: BEGINS, within: CALM_TIMERS_WITHIN }
     } else {
         TimerTolerance::after_faults(BEGINS + began.elapsed(), world.hosts.iter().map(|host| host.wall.moved()).sum())
     });
     if timeout(ENDS_WITHIN, working).await.is_err() {
         broken.extend(workload.unfinished());
-        world.trace.say("client", "timed out");
+        world.trace.log("client", "timed out");
     } else {
-        world.trace.say("client", "finished");
+        world.trace.log("client", "finished");
         agree(&channels, options.nodes).await;
     }
     broken.extend(workload.audit(ENDS_WITHIN).await);
     broken.extend(check_database(channels[0].clone()).await);
     broken.extend(world.hosts.iter().flat_map(|host| host.report_violation()));
     broken.extend(lock(&world.leases).broken());
-    world.trace.say("all", "done");
+    world.trace.log("all", "done");
     let (lasted, events, calls) = (began.elapsed(), world.trace.taken(), workload.calls());
     hosts.iter().for_each(tokio::task::JoinHandle::abort);
-    let told = events.iter().map(Event::to_string).chain(broken.iter().map(InvariantViolation::to_string));
-    let fingerprint = fingerprint(told.chain([format!("{calls:?} {lasted:?}")]));
+    let reported = events.iter().map(Event::to_string).chain(broken.iter().map(InvariantViolation::to_string));
+    let fingerprint = fingerprint(reported.chain([format!("{calls:?} {lasted:?}")]));
     reached.extend(workload.reached());
     let messages = traffic.map_or_else(Vec::new, |traffic| traffic.taken());
     Outcome { seed, broken, events, lasted, calls, reached, messages, fingerprint }

@@ -11,7 +11,7 @@ use std::{
     thread,
 };
 
-use crate::workload::reached::Coverage;
+use crate::workload::coverage::Coverage;
 
 use super::{Options, Outcome, Program, simulate};
 

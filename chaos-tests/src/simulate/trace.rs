@@ -56,13 +56,13 @@ impl Trace {
         Self { events: Rc::default() }
     }
 
-    pub(super) fn say(&self, place: &str, text: impl Into<String>) {
+    pub(super) fn log(&self, place: &str, text: impl Into<String>) {
         self.end(None, place, text);
     }
 
     /// Records an event that begins a span.
     pub(super) fn begin(&self, place: &str, text: impl Into<String>) -> OpenSpan {
-        self.say(place, text);
+        self.log(place, text);
         OpenSpan(self.events.borrow().len() - 1)
     }
 

@@ -34,7 +34,7 @@ use super::{
 const LOOKS: usize = 12;
 
 /// Interval between those checks.
-const LOOK_PAUSE: Duration = Duration::from_millis(150);
+const CHECK_PAUSE: Duration = Duration::from_millis(150);
 
 /// Each kind of action is applied to one in this many workflows.
 const ONE_IN: u64 = 10;
@@ -108,12 +108,12 @@ impl OperatedWorkflow {
             OperatorAction::FastForward(by) => self.fast_forward(by).await,
             OperatorAction::Activity(hold) => {
                 if let Some((run_id, activity_id)) = self.pending().await {
-                    self.tend_activity(hold, &run_id, &activity_id).await;
+                    self.operate_activity(hold, &run_id, &activity_id).await;
                 }
             }
             OperatorAction::ActivityExecution(hold) => {
                 if let Some((run_id, activity_id)) = self.pending().await {
-                    self.tend_execution(hold, &run_id, &activity_id).await;
+                    self.operate_execution(hold, &run_id, &activity_id).await;
                 }
             }
         }
@@ -142,11 +142,11 @@ impl OperatedWorkflow {
         let answer = self.workload.retry(self.retry_options(), &request, rpc!(pause_workflow_execution)).await;
         self.expected("pause", answer, &[]);
         sleep(hold).await;
-        self.let_go().await;
+        self.unpause().await;
     }
 
     /// Unpauses the workflow. A task in flight may have continued it as a new run, which is not paused.
-    async fn let_go(&self) {
+    async fn unpause(&self) {
         let request = UnpauseWorkflowExecutionRequest {
             namespace: self.namespace(),
             workflow_id: self.workflow_id.clone(),
@@ -158,7 +158,7 @@ impl OperatedWorkflow {
 
     /// Undoes pauses that took effect after their unpause: a request with an unknown outcome may arrive late.
     pub(super) async fn release(&self) {
-        self.let_go().await;
+        self.unpause().await;
         let request = UnpauseActivityRequest {
             namespace: self.namespace(),
             execution: Some(execution(&self.workflow_id, "")),
@@ -183,9 +183,9 @@ impl OperatedWorkflow {
         };
         let answer = self.workload.retry(self.retry_options(), &request, rpc!(update_workflow_execution_options)).await;
         let Some(response) = self.expected("change its options", answer, &[]) else { return };
-        let told = response.workflow_execution_options.and_then(|options| options.priority);
-        if told != priority {
-            let found = format!("its priority was set to {priority:?}, but the response has {told:?}");
+        let reported = response.workflow_execution_options.and_then(|options| options.priority);
+        if reported != priority {
+            let found = format!("its priority was set to {priority:?}, but the response has {reported:?}");
             self.workload.broken(Invariant::NothingAcknowledgedIsLost, &self.workflow_id, found);
         }
     }
@@ -250,12 +250,12 @@ impl OperatedWorkflow {
             if let Some(pending) = described.pending_activities.into_iter().next() {
                 return Some((run_id, pending.activity_id));
             }
-            sleep(LOOK_PAUSE).await;
+            sleep(CHECK_PAUSE).await;
         }
         None
     }
 
-    async fn tend_activity(&self, hold: Duration, run_id: &str, activity_id: &str) {
+    async fn operate_activity(&self, hold: Duration, run_id: &str, activity_id: &str) {
         let named = || (self.namespace(), Some(execution(&self.workflow_id, run_id)), activity_id.to_owned());
         let (namespace, execution, id) = named();
         let request = PauseActivityRequest {
@@ -282,7 +282,7 @@ impl OperatedWorkflow {
         let options = self.expected("change an activity", answer, &TOO_LATE).map(|response| response.activity_options);
         self.has_more_time(activity_id, options);
 
-        self.workload.0.ledger.borrow_mut().restarts_attempts(run_id, activity_id);
+        self.workload.0.journal.borrow_mut().restarts_attempts(run_id, activity_id);
         let (namespace, execution, id) = named();
         let request =
             ResetActivityRequest { namespace, execution, activity: Some(Reset::Id(id)), ..Default::default() };
@@ -296,7 +296,7 @@ impl OperatedWorkflow {
         self.expected("unpause an activity", answer, &TOO_LATE);
     }
 
-    async fn tend_execution(&self, hold: Duration, run_id: &str, activity_id: &str) {
+    async fn operate_execution(&self, hold: Duration, run_id: &str, activity_id: &str) {
         let named = || (self.namespace(), self.workflow_id.clone(), run_id.to_owned(), activity_id.to_owned());
         let (namespace, workflow_id, run_id, activity_id) = named();
         let request = PauseActivityExecutionRequest {
@@ -326,7 +326,7 @@ impl OperatedWorkflow {
         self.has_more_time(&request.activity_id, options);
 
         let (namespace, workflow_id, run_id, activity_id) = named();
-        self.workload.0.ledger.borrow_mut().restarts_attempts(&run_id, &activity_id);
+        self.workload.0.journal.borrow_mut().restarts_attempts(&run_id, &activity_id);
         let request =
             ResetActivityExecutionRequest { namespace, workflow_id, run_id, activity_id, ..Default::default() };
         let answer = self.workload.retry(self.retry_options(), &request, rpc!(reset_activity_execution)).await;
@@ -339,11 +339,11 @@ impl OperatedWorkflow {
         self.expected("unpause an activity", answer, &TOO_LATE);
     }
 
-    /// Checks the updated timeout. `told` is `None` if the update came too late.
-    fn has_more_time(&self, activity_id: &str, told: Option<Option<ActivityOptions>>) {
-        let Some(told) = told else { return };
-        if told.as_ref().and_then(|options| options.start_to_close_timeout) != more_time().start_to_close_timeout {
-            let found = format!("activity {activity_id} was given {LONGER:?}, but the response has {told:?}");
+    /// Checks the updated timeout. `reported` is `None` if the update came too late.
+    fn has_more_time(&self, activity_id: &str, reported: Option<Option<ActivityOptions>>) {
+        let Some(reported) = reported else { return };
+        if reported.as_ref().and_then(|options| options.start_to_close_timeout) != more_time().start_to_close_timeout {
+            let found = format!("activity {activity_id} was given {LONGER:?}, but the response has {reported:?}");
             self.workload.broken(Invariant::NothingAcknowledgedIsLost, &self.workflow_id, found);
         }
     }

@@ -18,10 +18,10 @@ use tonic::Code;
 use super::{
     Workload,
     calls::{Rpc, SHORT_CALL},
-    cluster, deletions, heartbeats, histories,
-    ledger::{Ending, RunPart, Standalone, StartedWorkflow},
+    cluster, coverage, deletions, heartbeats, histories,
+    journal::{Ending, RunPart, Standalone, StartedWorkflow},
     messages::{execution, text},
-    reached, reads, standalone, task_queues, timers, updates, visibility,
+    reads, standalone, task_queues, timers, updates, visibility,
 };
 
 /// How long the audit retries one call.
@@ -44,27 +44,27 @@ pub(super) type Runs = BTreeMap<String, RunHistory>;
 
 pub(super) async fn audit(workload: &Workload) {
     // Wait for all runs to close first: a history that still grows cannot be checked.
-    let shown = visibility::settled(workload).await;
+    let listed_runs = visibility::settled(workload).await;
     let runs = read_all(workload).await;
     for (run_id, run) in &runs {
-        workload.reach(reached::steps(&run.events));
+        workload.reach(coverage::steps(&run.events));
         verify_run(workload, run_id, run);
     }
     verify_results(workload, &runs);
     verify_children(workload, &runs);
-    let workflows = std::mem::take(&mut workload.0.ledger.borrow_mut().workflows);
+    let workflows = std::mem::take(&mut workload.0.journal.borrow_mut().workflows);
     for (workflow_id, workflow) in &workflows {
         verify_workflow(workload, workflow_id, workflow, &runs);
         if let Some(end) = workflow.end.as_ref().filter(|_| workflow.deleted) {
             deletions::verify(workload, workflow_id, &end.run_id).await;
         }
     }
-    let activities = std::mem::take(&mut workload.0.ledger.borrow_mut().activities);
+    let activities = std::mem::take(&mut workload.0.journal.borrow_mut().activities);
     for (activity_id, activity) in &activities {
         verify_activity(workload, activity_id, activity).await;
     }
-    if let Some(shown) = shown {
-        visibility::verify(workload, &runs, &shown).await;
+    if let Some(listed_runs) = listed_runs {
+        visibility::verify(workload, &runs, &listed_runs).await;
     }
     visibility::verify_activities(workload, &activities).await;
     reads::verify(workload, &runs).await;
@@ -76,12 +76,12 @@ pub(super) async fn audit(workload: &Workload) {
 /// Reads every acknowledged run, and the successors and children of each.
 async fn read_all(workload: &Workload) -> Runs {
     let mut next: Vec<WorkflowExecution> = {
-        let ledger = workload.0.ledger.borrow();
+        let journal = workload.0.journal.borrow();
         let acknowledged = |(id, workflow): (&String, &StartedWorkflow)| {
             let runs = workflow.left.iter().chain(&workflow.run_id).map(|run_id| execution(id, run_id));
             runs.collect::<Vec<_>>()
         };
-        ledger.workflows.iter().filter(|(_, workflow)| !workflow.deleted).flat_map(acknowledged).collect()
+        journal.workflows.iter().filter(|(_, workflow)| !workflow.deleted).flat_map(acknowledged).collect()
     };
     let (mut runs, mut asked) = (Runs::new(), BTreeSet::new());
     while !next.is_empty() {
@@ -193,7 +193,7 @@ fn verify_children(workload: &Workload, runs: &Runs) {
     }
     // The children of a run that was replaced by a reset keep running.
     let left: BTreeSet<String> =
-        workload.0.ledger.borrow().workflows.values().filter_map(|workflow| workflow.left.clone()).collect();
+        workload.0.journal.borrow().workflows.values().filter_map(|workflow| workflow.left.clone()).collect();
     let events = |run_id: &str| runs.get(run_id).map(|run| &*run.events);
     for (run_id, run) in runs.iter().filter(|(run_id, _)| !left.contains(*run_id)) {
         for found in histories::outlived_by(&run.events, events) {
@@ -224,23 +224,26 @@ pub(super) fn result_of(events: &[HistoryEvent], event: &HistoryEvent) -> Option
 /// Checks that each recorded result was sent for that task, and that each acknowledged result is recorded exactly once.
 fn verify_results(workload: &Workload, runs: &Runs) {
     let mut own = BTreeMap::<String, usize>::new();
-    let mut strange = Vec::new();
-    let ledger = workload.0.ledger.borrow();
-    let left: BTreeMap<&String, &String> =
-        ledger.workflows.values().filter_map(|workflow| workflow.run_id.as_ref().zip(workflow.left.as_ref())).collect();
+    let mut unexpected = Vec::new();
+    let journal = workload.0.journal.borrow();
+    let left: BTreeMap<&String, &String> = journal
+        .workflows
+        .values()
+        .filter_map(|workflow| workflow.run_id.as_ref().zip(workflow.left.as_ref()))
+        .collect();
     for (run_id, run) in runs {
         for (part, result) in run.events.iter().filter_map(|event| result_of(&run.events, event)) {
-            match ledger.results.get(&result) {
+            match journal.results.get(&result) {
                 Some(sent) if sent.part == part && sent.run_id == *run_id => *own.entry(result).or_default() += 1,
                 // Inherited from the run that the reset replaced.
                 Some(sent) if sent.part == part && left.get(run_id) == Some(&&sent.run_id) => {}
                 sent => {
-                    strange.push((run.workflow_id.clone(), format!("run {run_id}: {part:?} has {result}: {sent:?}")))
+                    unexpected.push((run.workflow_id.clone(), format!("run {run_id}: {part:?} has {result}: {sent:?}")))
                 }
             }
         }
     }
-    let acknowledged = ledger.results.iter().filter(|(_, sent)| sent.acknowledged && runs.contains_key(&sent.run_id));
+    let acknowledged = journal.results.iter().filter(|(_, sent)| sent.acknowledged && runs.contains_key(&sent.run_id));
     let missing: Vec<_> = acknowledged.filter(|(result, _)| own.get(*result) != Some(&1)).collect();
     let missing: Vec<_> = missing
         .into_iter()
@@ -252,8 +255,8 @@ fn verify_results(workload: &Workload, runs: &Runs) {
             )
         })
         .collect();
-    drop(ledger);
-    for (about, found) in strange {
+    drop(journal);
+    for (about, found) in unexpected {
         workload.broken(Invariant::ResultsCountOnce, &about, found);
     }
     for (about, found) in missing {
@@ -326,21 +329,23 @@ fn verify_workflow(workload: &Workload, workflow_id: &str, workflow: &StartedWor
             format!("the signal {signal} was acknowledged but is not in the history"),
         );
     }
-    for (update, told) in workflow.updates.iter().filter_map(|(update, told)| Some((update, told.as_ref()?))) {
-        let elsewhere = || workflow.left.as_ref().is_some_and(|left| told_in(runs, left, update, told));
-        if !outcomes.get(update).is_some_and(|outcomes| outcomes.contains(told)) && !elsewhere() {
+    for (update, reported) in
+        workflow.updates.iter().filter_map(|(update, reported)| Some((update, reported.as_ref()?)))
+    {
+        let elsewhere = || workflow.left.as_ref().is_some_and(|left| is_recorded_in(runs, left, update, reported));
+        if !outcomes.get(update).is_some_and(|outcomes| outcomes.contains(reported)) && !elsewhere() {
             let found =
-                format!("its client received {told} for {update}, but the history has {:?}", outcomes.get(update));
+                format!("its client received {reported} for {update}, but the history has {:?}", outcomes.get(update));
             broken(Invariant::NothingAcknowledgedIsLost, found);
         }
     }
 }
 
 /// True if the run that a reset replaced has the update outcome that the client received.
-fn told_in(runs: &Runs, run_id: &str, update: &str, told: &str) -> bool {
+fn is_recorded_in(runs: &Runs, run_id: &str, update: &str, reported: &str) -> bool {
     runs.get(run_id).is_some_and(|run| {
         let mut results = run.events.iter().filter_map(|event| result_of(&run.events, event));
-        results.any(|(part, result)| part == RunPart::Update(update.to_owned()) && result == told)
+        results.any(|(part, result)| part == RunPart::Update(update.to_owned()) && result == reported)
     })
 }
 
@@ -376,7 +381,7 @@ async fn verify_activity(workload: &Workload, activity_id: &str, activity: &Stan
         workload.broken(Invariant::NothingAcknowledgedIsLost, activity_id, found);
     }
     let Some(Ok(result)) = outcome else { return };
-    let sent = workload.0.ledger.borrow().results.get(&result).cloned();
+    let sent = workload.0.journal.borrow().results.get(&result).cloned();
     if sent.as_ref().is_none_or(|sent| sent.run_id != *run_id) {
         workload.broken(
             Invariant::ResultsCountOnce,

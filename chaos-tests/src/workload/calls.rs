@@ -109,7 +109,7 @@ pub fn may_retry(status: &Status) -> bool {
         | Code::Cancelled
         | Code::Aborted
         | Code::ResourceExhausted => true,
-        Code::FailedPrecondition => tells_of_no_writes(status),
+        Code::FailedPrecondition => is_read_only_error(status),
         Code::Ok
         | Code::InvalidArgument
         | Code::NotFound
@@ -124,7 +124,7 @@ pub fn may_retry(status: &Status) -> bool {
 
 /// True if the call was rejected because the database is full. That needs an operator, so the code is not a retryable
 /// one; here the fault is reverted, so a retry helps. A multi-operation has the reason in its details.
-fn tells_of_no_writes(status: &Status) -> bool {
+fn is_read_only_error(status: &Status) -> bool {
     const TEXT: &str = "the database takes no writes now";
     status.message().contains(TEXT) || status.details().windows(TEXT.len()).any(|part| part == TEXT.as_bytes())
 }

@@ -43,7 +43,7 @@ impl Workload {
         let schedule =
             DeleteScheduleRequest { namespace: namespace(), schedule_id: self.schedule_id(), ..Default::default() };
         if_there(rpc.delete_schedule(schedule).await)?;
-        let activities: Vec<String> = self.0.ledger.borrow().activities.keys().cloned().collect();
+        let activities: Vec<String> = self.0.journal.borrow().activities.keys().cloned().collect();
         for activity_id in activities {
             let (namespace, reason) = (namespace(), REASON.to_owned());
             let request = TerminateActivityExecutionRequest { namespace, activity_id, reason, ..Default::default() };

@@ -25,7 +25,7 @@ use super::{
     calls::{RETRY_PAUSE, SHORT_CALL, WAIT},
     commands::{TASK_TIMEOUT, input},
     deletions,
-    ledger::{ChainEnd, Ending},
+    journal::{ChainEnd, Ending},
     messages,
     script::Script,
     updates,
@@ -35,7 +35,7 @@ use super::{
 const PAUSE_MS: u64 = 1500;
 
 /// How long a query is retried.
-const QUERY_PATIENCE: Duration = Duration::from_secs(20);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One in this many completed workflows is deleted.
 const DELETED_ONE_IN: u64 = 12;
@@ -66,7 +66,7 @@ pub(super) async fn session(workload: Workload, number: u32, mut random: SplitMi
     if ending == Ending::CompletesAfterReset {
         script.make_repeatable();
     }
-    workload.0.ledger.borrow_mut().workflows.entry(workflow_id.clone()).or_default().ending = ending;
+    workload.0.journal.borrow_mut().workflows.entry(workflow_id.clone()).or_default().ending = ending;
     let mut session = Session { workload, number: number as usize, workflow_id, random };
     let mut signals: Vec<String> =
         (0..signals).map(|index| format!("{}/signal-{index}", session.workflow_id)).collect();
@@ -138,8 +138,8 @@ impl Session {
         self.workload.refused(&self.workflow_id, what, status);
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut super::ledger::StartedWorkflow) -> T) -> T {
-        change(self.workload.0.ledger.borrow_mut().workflows.entry(self.workflow_id.clone()).or_default())
+    fn change<T>(&self, change: impl FnOnce(&mut super::journal::StartedWorkflow) -> T) -> T {
+        change(self.workload.0.journal.borrow_mut().workflows.entry(self.workflow_id.clone()).or_default())
     }
 
     /// Starts the workflow by a plain start, signal-with-start or update-with-start. Signal-with-start consumes one of
@@ -213,18 +213,19 @@ impl Session {
                 Err(status) if status.code() == Code::FailedPrecondition => Vec::new(),
                 Err(status) => return Err(status),
             };
-            let (mut run_id, mut told) = (String::new(), None);
+            let (mut run_id, mut reported) = (String::new(), None);
             for response in responses {
                 match response.response {
                     Some(response::Response::StartWorkflow(started)) => run_id = started.run_id,
                     Some(response::Response::UpdateWorkflow(updated)) => {
-                        told = updates::success(updated.outcome.as_ref()).map(|result| messages::text(Some(result)));
+                        reported =
+                            updates::success(updated.outcome.as_ref()).map(|result| messages::text(Some(result)));
                     }
                     None => {}
                 }
             }
-            if told.is_some() {
-                self.change(|workflow| workflow.updates.insert(update_id, told));
+            if reported.is_some() {
+                self.change(|workflow| workflow.updates.insert(update_id, reported));
                 return Ok(run_id);
             }
             sleep(RETRY_PAUSE).await;
@@ -261,12 +262,13 @@ impl Session {
                 // The long poll timed out. The update continues under the same id.
                 Ok(response) if response.outcome.is_none() => {}
                 Ok(response) => {
-                    let told = updates::success(response.outcome.as_ref()).map(|result| messages::text(Some(result)));
-                    if told.is_none() {
+                    let reported =
+                        updates::success(response.outcome.as_ref()).map(|result| messages::text(Some(result)));
+                    if reported.is_none() {
                         let found = format!("update {update_id} failed: {:?}", response.outcome);
                         self.workload.broken(Invariant::RefusalsAreFair, &self.workflow_id, found);
                     }
-                    return drop(self.change(|workflow| workflow.updates.insert(update_id.to_owned(), told)));
+                    return drop(self.change(|workflow| workflow.updates.insert(update_id.to_owned(), reported)));
                 }
                 // The workflow task has failed several times in a row, so updates are rejected for now.
                 Err(status) if status.code() == Code::FailedPrecondition => {}
@@ -286,7 +288,7 @@ impl Session {
             ..Default::default()
         };
         let call = |mut rpc: super::Rpc, request| async move { rpc.query_workflow(request).await };
-        let answer = self.workload.retry((self.number, QUERY_PATIENCE, SHORT_CALL), &request, call).await;
+        let answer = self.workload.retry((self.number, QUERY_TIMEOUT, SHORT_CALL), &request, call).await;
         // A query fails if no worker answers in time, which is allowed.
         let Ok(response) = answer.result else { return };
         // The workflow is paused.

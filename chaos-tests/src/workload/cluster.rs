@@ -34,7 +34,7 @@ pub(super) async fn verify(workload: &Workload) {
     }
     let request = GetSearchAttributesRequest::default();
     let answer = workload.retry(within, &request, rpc!(get_search_attributes)).await;
-    if workload.answered(ABOUT, "get search attributes", answer, &[]).is_some_and(|told| told.keys.is_empty()) {
+    if workload.answered(ABOUT, "get search attributes", answer, &[]).is_some_and(|reported| reported.keys.is_empty()) {
         workload.broken(Invariant::ListsAgree, ABOUT, "it has no search attributes");
     }
 }

@@ -12,7 +12,7 @@ use tonic::Code;
 use super::{
     RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, rpc},
-    ledger::ChainEnd,
+    journal::ChainEnd,
     messages::execution,
 };
 

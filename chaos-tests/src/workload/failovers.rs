@@ -99,7 +99,7 @@ impl Workload {
     /// Records the next phase of a failover.
     pub(crate) fn enter(&self, phase: FailoverPhase) {
         self.0.failovers.enter(phase);
-        self.0.ledger.borrow_mut().at_risk = phase == FailoverPhase::Lagging;
+        self.0.journal.borrow_mut().at_risk = phase == FailoverPhase::Lagging;
         if phase == FailoverPhase::FailedOver {
             // The manual tells operators to do this: workers have cached histories that no longer exist.
             self.restart_workers();

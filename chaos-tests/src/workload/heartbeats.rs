@@ -93,14 +93,14 @@ pub(super) async fn verify(workload: &Workload) {
         loop {
             record(workload, 0, &name, status).await;
             let (described, listed, counted) = known(workload, &name).await;
-            let as_told = match status {
+            let as_requested = match status {
                 WorkerStatus::Running => {
                     described == Some(heartbeat(workload, &name, status)) && listed.contains(&name)
                 }
                 _ => !listed.contains(&name),
             };
             // Other workers may start or stop between two calls.
-            if as_told && counted == listed.len() {
+            if as_requested && counted == listed.len() {
                 break;
             }
             if Instant::now() > give_up {

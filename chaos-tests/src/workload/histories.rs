@@ -19,14 +19,14 @@ const CHILDREN_END_WITHIN: Duration = Duration::from_secs(1);
 
 /// The violations in a run's events.
 pub(super) fn violations(events: &[HistoryEvent]) -> Vec<(Invariant, String)> {
-    let twice = begun_twice(events).into_iter().chain(refused_children(events));
+    let twice = duplicate_ids(events).into_iter().chain(refused_children(events));
     let twice = twice.map(|found| (Invariant::RequestsCountOnce, found));
     let tries = wrong_attempts(events).into_iter().map(|found| (Invariant::TriesFollowPolicies, found));
     twice.chain(tries).collect()
 }
 
 /// Finds duplicate ids. Workers give each activity, timer and child of a run a unique id, and accept each update once.
-fn begun_twice(events: &[HistoryEvent]) -> Vec<String> {
+fn duplicate_ids(events: &[HistoryEvent]) -> Vec<String> {
     let mut begun = BTreeSet::new();
     let ids = events.iter().filter_map(|event| {
         let id = match event.attributes.as_ref()? {

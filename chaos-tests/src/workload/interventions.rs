@@ -43,7 +43,7 @@ impl ActivityClient {
     }
 
     /// Moves the activity from a task queue that no worker polls to the workload's queue, and resets it.
-    pub(super) async fn put_right(&self) {
+    pub(super) async fn move_to_polled_queue(&self) {
         let (namespace, activity_id, run_id) = self.names();
         let request = PauseActivityExecutionRequest {
             namespace,
@@ -69,9 +69,9 @@ impl ActivityClient {
         };
         let answer = self.workload.retry(self.retry_options(), &request, rpc!(update_activity_execution_options)).await;
         let options = self.expected("change options", answer).and_then(|response| response.activity_options);
-        let told = options.and_then(|options| options.task_queue).map(|queue| queue.name);
-        if told.as_ref().is_some_and(|told| told != queue) {
-            let found = format!("it was moved to {queue}, but the response has {told:?}");
+        let reported = options.and_then(|options| options.task_queue).map(|queue| queue.name);
+        if reported.as_ref().is_some_and(|reported| reported != queue) {
+            let found = format!("it was moved to {queue}, but the response has {reported:?}");
             self.workload.broken(Invariant::NothingAcknowledgedIsLost, &self.activity_id, found);
         }
 

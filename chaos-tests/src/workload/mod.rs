@@ -3,7 +3,7 @@
 //! A workflow's input describes what it does ([`script`]), so any worker can continue it from its history (`progress`).
 //! Clients start, signal, update, query, reset, cancel and terminate workflows, and retry each call until it is
 //! answered (`client`). Workers disappear in the middle of tasks (`worker`). Operators interfere with both (`actions`,
-//! `interventions`, `namespaces`). The [`ledger`] records what was acknowledged, and at the end the `audit` reads
+//! `interventions`, `namespaces`). The [`journal`] records what was acknowledged, and at the end the `audit` reads
 //! everything back through every read API.
 //!
 //! Some seed calls every RPC that is served: `perdure simulate` lists those that no seed called.
@@ -18,17 +18,17 @@ mod cleanup;
 mod client;
 mod cluster;
 mod commands;
+pub mod coverage;
 mod deletions;
 pub(crate) mod failovers;
 mod heartbeats;
 mod histories;
 mod interventions;
+pub mod journal;
 pub mod latencies;
-pub mod ledger;
 pub mod messages;
 mod namespaces;
 mod progress;
-pub mod reached;
 mod reads;
 mod reports;
 mod rules;
@@ -63,10 +63,10 @@ use tokio::{
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
 use calls::{CallOutcome, Counts, OperatorRpc, Rpc, SHORT_CALL, may_retry, until_acknowledged, with_deadline};
+use coverage::{Coverage, error_code};
 use failovers::Failovers;
+use journal::Journal;
 use latencies::Latencies;
-use ledger::Journal;
-use reached::{Coverage, error_code};
 use stalls::Stalls;
 use timers::TimerTolerance;
 
@@ -77,7 +77,7 @@ const RETRY_LIMIT: Duration = Duration::from_secs(600);
 
 /// How far a separate visibility store may lag: longer than any fault.
 const LISTED_WITHIN: Duration = Duration::from_secs(240);
-const LISTS_ASKED_EVERY: Duration = Duration::from_millis(500);
+const VISIBILITY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The size and options of a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,7 +97,7 @@ pub struct Load {
     /// these APIs enabled.
     pub operators: bool,
     /// True if visibility may be in a separate, eventually consistent store.
-    pub lists_lag: bool,
+    pub visibility_lags: bool,
 }
 
 /// The state that clients and workers share. Cheap to clone; clones share it.
@@ -116,7 +116,7 @@ struct Shared {
     timer_tolerance: Cell<Option<TimerTolerance>>,
     failovers: Failovers,
     random: RefCell<SplitMix>,
-    ledger: RefCell<Journal>,
+    journal: RefCell<Journal>,
     reached: RefCell<Coverage>,
     workers: RefCell<Vec<JoinHandle<()>>>,
 }
@@ -149,7 +149,7 @@ impl Workload {
             timer_tolerance: Cell::new(None),
             failovers: Failovers::default(),
             random: RefCell::new(SplitMix::new(seed)),
-            ledger: RefCell::default(),
+            journal: RefCell::default(),
             reached: RefCell::default(),
             workers: RefCell::default(),
         }))
@@ -204,16 +204,16 @@ impl Workload {
     /// Declares that shards and task queues move only because nodes join or stop gracefully. Such moves must not fail a
     /// worker's call, so a workflow task that is dispatched twice becomes a violation.
     pub fn expect_planned_moves(&self) {
-        self.0.ledger.borrow_mut().workflow_tasks.get_or_insert_default();
+        self.0.journal.borrow_mut().workflow_tasks.get_or_insert_default();
     }
 
     /// Exempts the workflow tasks dispatched so far from [`Self::expect_planned_moves`].
     pub(crate) fn allow_repeats_of_dispatched_tasks(&self) {
-        self.0.ledger.borrow_mut().workflow_tasks.iter_mut().for_each(BTreeSet::clear);
+        self.0.journal.borrow_mut().workflow_tasks.iter_mut().for_each(BTreeSet::clear);
     }
 
     /// Makes the audit check for late timers. The caller must know when the faults ended.
-    pub fn hold_timers_to(&self, timer_tolerance: TimerTolerance) {
+    pub fn set_timer_tolerance(&self, timer_tolerance: TimerTolerance) {
         self.0.timer_tolerance.set(Some(timer_tolerance));
     }
 
@@ -224,15 +224,15 @@ impl Workload {
         if audited.is_err() {
             self.broken(Invariant::EverythingEnds, "the audit", format!("timed out after {limit:?}"));
         }
-        self.0.ledger.borrow().broken.clone()
+        self.0.journal.borrow().broken.clone()
     }
 
     /// A violation for everything that is unfinished, for use when [`run`](Self::run) has timed out.
     pub fn unfinished(&self) -> Vec<InvariantViolation> {
-        let ledger = self.0.ledger.borrow();
-        let workflows = ledger.workflows.iter().filter(|(_, workflow)| workflow.end.is_none());
+        let journal = self.0.journal.borrow();
+        let workflows = journal.workflows.iter().filter(|(_, workflow)| workflow.end.is_none());
         let workflows = workflows.map(|(id, workflow)| (id, format!("{workflow:?}")));
-        let activities = ledger.activities.iter().filter(|(_, activity)| activity.outcome.is_none());
+        let activities = journal.activities.iter().filter(|(_, activity)| activity.outcome.is_none());
         let activities = activities.map(|(id, activity)| (id, format!("{activity:?}")));
         let invariant = Invariant::EverythingEnds;
         let unfinished = workflows.chain(activities);
@@ -246,16 +246,16 @@ impl Workload {
     }
 
     /// The violations found so far.
-    pub fn broken_so_far(&self) -> Vec<InvariantViolation> {
-        self.0.ledger.borrow().broken.clone()
+    pub fn violations_so_far(&self) -> Vec<InvariantViolation> {
+        self.0.journal.borrow().broken.clone()
     }
 
     /// The numbers of workflows and activities that were started and that have finished.
     pub fn progress(&self) -> (usize, usize) {
-        let ledger = self.0.ledger.borrow();
-        let workflows = ledger.workflows.values().filter(|workflow| workflow.end.is_some()).count();
-        let activities = ledger.activities.values().filter(|activity| activity.outcome.is_some()).count();
-        (ledger.workflows.len() + ledger.activities.len(), workflows + activities)
+        let journal = self.0.journal.borrow();
+        let workflows = journal.workflows.values().filter(|workflow| workflow.end.is_some()).count();
+        let activities = journal.activities.values().filter(|activity| activity.outcome.is_some()).count();
+        (journal.workflows.len() + journal.activities.len(), workflows + activities)
     }
 
     /// The latencies of calls other than long polls.
@@ -283,7 +283,7 @@ impl Workload {
         let is_checked = |invariant: &Invariant| match invariant {
             // These are not visible through the API.
             Invariant::OneOpenRun | Invariant::OldLeasesWriteNothing => false,
-            Invariant::TasksAreGivenOnce => self.0.load.calm || self.0.ledger.borrow().workflow_tasks.is_some(),
+            Invariant::TasksAreGivenOnce => self.0.load.calm || self.0.journal.borrow().workflow_tasks.is_some(),
             Invariant::TimersAreNotLate => self.0.timer_tolerance.get().is_some(),
             // The clients for lossy failovers delete nothing.
             Invariant::DeletedIsGone => !self.0.failovers.are_expected(),
@@ -302,7 +302,7 @@ impl Workload {
     }
 
     fn broken(&self, invariant: Invariant, about: &str, found: impl Into<String>) {
-        self.0.ledger.borrow_mut().record_violation(invariant, about, found);
+        self.0.journal.borrow_mut().record_violation(invariant, about, found);
     }
 
     /// Records an unexpected error as a violation.
@@ -329,10 +329,10 @@ impl Workload {
     async fn is_listed(&self, about: &str, look: impl AsyncFn() -> Option<String>) {
         let give_up = Instant::now() + LISTED_WITHIN;
         while let Some(lack) = look().await {
-            if !self.0.load.lists_lag || Instant::now() >= give_up {
+            if !self.0.load.visibility_lags || Instant::now() >= give_up {
                 return self.broken(Invariant::ListsAgree, about, lack);
             }
-            sleep(LISTS_ASKED_EVERY).await;
+            sleep(VISIBILITY_POLL_INTERVAL).await;
         }
     }
 
@@ -363,6 +363,9 @@ impl Workload {
                 // Calls with longer deadlines are long polls, whose latency means nothing.
                 if deadline <= SHORT_CALL {
                     let answered = result.as_ref().err().is_none_or(|status| !may_retry(status));
+                    if let Some(status) = result.as_ref().err().filter(|_| !answered) {
+                        tracing::debug!(rpc = latencies::rpc::<Q>(), %status, "a call failed");
+                    }
                     self.0.latencies.note::<Q>(began, answered);
                     self.0.stalls.record(latencies::rpc::<Q>(), since, !answered);
                 }

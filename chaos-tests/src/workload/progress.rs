@@ -85,7 +85,7 @@ impl Progress {
     }
 
     /// Applies those events that are new. Returns false if there is a gap before them.
-    pub(super) fn go_on_with<'e>(&mut self, events: impl IntoIterator<Item = &'e HistoryEvent>) -> bool {
+    pub(super) fn apply_events<'e>(&mut self, events: impl IntoIterator<Item = &'e HistoryEvent>) -> bool {
         events.into_iter().all(|event| {
             if event.event_id == self.last_event + 1 {
                 self.take(event);
@@ -137,7 +137,7 @@ mod tests {
         let events = [4, 5, 6].map(|event_id| HistoryEvent { event_id, ..Default::default() });
         for (last_event, expected) in [(2, (false, 2)), (3, (true, 6)), (5, (true, 6)), (9, (true, 9))] {
             let mut progress = Progress { last_event, ..Progress::default() };
-            assert_eq!((progress.go_on_with(&events), progress.last_event), expected);
+            assert_eq!((progress.apply_events(&events), progress.last_event), expected);
         }
     }
 }

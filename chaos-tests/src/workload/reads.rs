@@ -16,7 +16,7 @@ use super::{
     Workload,
     audit::{PAGE_SIZE, RETRY_LIMIT, RunHistory, Runs, closed_as, result_of},
     calls::{SHORT_CALL, rpc},
-    ledger::RunPart,
+    journal::RunPart,
     messages::{execution, text},
     updates,
 };
@@ -98,10 +98,10 @@ async fn verify_updates(workload: &Workload, run_id: &str, run: &RunHistory) {
         };
         let answer = workload.retry(WITHIN, &request, rpc!(poll_workflow_execution_update)).await;
         let Some(response) = workload.answered(&run.workflow_id, "poll an update", answer, &[]) else { continue };
-        let told = updates::success(response.outcome.as_ref()).map(|told| text(Some(told)));
-        if told.as_ref() != Some(&result) {
+        let reported = updates::success(response.outcome.as_ref()).map(|reported| text(Some(reported)));
+        if reported.as_ref() != Some(&result) {
             let found =
-                format!("update {update_id} of run {run_id} has the result {result}, but a poll returns {told:?}");
+                format!("update {update_id} of run {run_id} has the result {result}, but a poll returns {reported:?}");
             workload.broken(Invariant::StoredStateAgrees, &run.workflow_id, found);
         }
     }

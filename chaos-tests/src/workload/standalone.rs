@@ -13,7 +13,7 @@ use super::{
     RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, WAIT, rpc},
     commands::{ATTEMPT_TIMEOUT, TYPE, retries},
-    ledger::Standalone,
+    journal::Standalone,
     messages,
     script::ActivityScript,
 };
@@ -66,7 +66,7 @@ pub(super) async fn session(workload: Workload, number: u32) {
     let Some(client) = start(workload, number, planned_end).await else { return };
     match planned_end {
         ActivityPlan::Completes | ActivityPlan::IsDeleted => {}
-        ActivityPlan::GoesAstray => client.put_right().await,
+        ActivityPlan::GoesAstray => client.move_to_polled_queue().await,
         ActivityPlan::IsCancelled => {
             sleep(LEFT_ALONE).await;
             client.cancel().await;
@@ -89,7 +89,7 @@ pub(super) async fn start_plain(workload: Workload, number: u32) -> Option<Activ
 
 async fn start(workload: Workload, number: u32, planned_end: ActivityPlan) -> Option<ActivityClient> {
     let activity_id = format!("{}-activity-{number}", workload.0.queue);
-    workload.0.ledger.borrow_mut().activities.entry(activity_id.clone()).or_default();
+    workload.0.journal.borrow_mut().activities.entry(activity_id.clone()).or_default();
     let queue = match planned_end {
         ActivityPlan::GoesAstray => format!("{}-nobody", workload.0.queue),
         ActivityPlan::Completes | ActivityPlan::IsCancelled | ActivityPlan::IsTerminated | ActivityPlan::IsDeleted => {
@@ -120,7 +120,7 @@ async fn start(workload: Workload, number: u32, planned_end: ActivityPlan) -> Op
 
 impl ActivityClient {
     pub(super) fn change(&self, change: impl FnOnce(&mut Standalone)) {
-        change(self.workload.0.ledger.borrow_mut().activities.entry(self.activity_id.clone()).or_default());
+        change(self.workload.0.journal.borrow_mut().activities.entry(self.activity_id.clone()).or_default());
     }
 
     async fn wait(&self, planned_end: ActivityPlan) {

@@ -93,9 +93,9 @@ async fn verify_config(workload: &Workload) {
         return;
     }
     let Some(described) = describe(workload, &queue, TaskQueueType::Activity).await else { return };
-    let told = described.config.and_then(|config| config.queue_rate_limit).and_then(|told| told.rate_limit);
-    if told != Some(limit) {
-        let found = format!("it was limited to {limit:?}, but reports {told:?}");
+    let reported = described.config.and_then(|config| config.queue_rate_limit).and_then(|reported| reported.rate_limit);
+    if reported != Some(limit) {
+        let found = format!("it was limited to {limit:?}, but reports {reported:?}");
         workload.broken(Invariant::NothingAcknowledgedIsLost, &queue, found);
     }
 }

@@ -24,7 +24,7 @@ use super::{
     Workload,
     audit::{PAGE_SIZE, RETRY_LIMIT, Runs, closed_as, read},
     calls::{SHORT_CALL, rpc},
-    ledger::Standalone,
+    journal::Standalone,
     messages::execution,
 };
 
@@ -47,19 +47,19 @@ pub(super) type ListedRun = BTreeMap<String, (String, WorkflowExecutionStatus)>;
 pub(super) async fn settled(workload: &Workload) -> Option<ListedRun> {
     let give_up = Instant::now() + ORPHANS_END_WITHIN;
     loop {
-        let shown = list(workload).await?;
-        let open = shown.values().any(|(_, status)| *status == WorkflowExecutionStatus::Running);
+        let listed_runs = list(workload).await?;
+        let open = listed_runs.values().any(|(_, status)| *status == WorkflowExecutionStatus::Running);
         if !open || Instant::now() > give_up {
-            return Some(shown);
+            return Some(listed_runs);
         }
         sleep(Duration::from_secs(1)).await;
     }
 }
 
 /// Checks that visibility has the correct status of every run.
-pub(super) async fn verify(workload: &Workload, runs: &Runs, shown: &ListedRun) {
+pub(super) async fn verify(workload: &Workload, runs: &Runs, listed_runs: &ListedRun) {
     for (run_id, (workflow_id, _)) in
-        shown.iter().filter(|(_, (_, status))| *status == WorkflowExecutionStatus::Running)
+        listed_runs.iter().filter(|(_, (_, status))| *status == WorkflowExecutionStatus::Running)
     {
         let events = read(workload, &execution(workflow_id, run_id)).await.unwrap_or_default();
         let mut found =
@@ -73,15 +73,15 @@ pub(super) async fn verify(workload: &Workload, runs: &Runs, shown: &ListedRun) 
     }
     for (run_id, run) in runs {
         let is = run.events.last().map(HistoryEvent::event_type).and_then(closed_as);
-        let shown = shown.get(run_id).map(|(_, status)| *status);
-        if is != shown {
-            let found = format!("run {run_id} is {is:?}, but {shown:?} in visibility");
+        let listed_runs = listed_runs.get(run_id).map(|(_, status)| *status);
+        if is != listed_runs {
+            let found = format!("run {run_id} is {is:?}, but {listed_runs:?} in visibility");
             workload.broken(Invariant::ListsAgree, &run.workflow_id, found);
         }
     }
-    verify_scan(workload, shown).await;
-    verify_counts(workload, shown).await;
-    verify_older_lists(workload, shown).await;
+    verify_scan(workload, listed_runs).await;
+    verify_counts(workload, listed_runs).await;
+    verify_legacy_list_calls(workload, listed_runs).await;
 }
 
 /// The types of a run's last events, newest first.
@@ -115,11 +115,11 @@ fn query(workload: &Workload) -> String {
 }
 
 /// Adds a page of results. A duplicate run is a violation.
-fn add(workload: &Workload, shown: &mut ListedRun, page: Vec<WorkflowExecutionInfo>) {
+fn add(workload: &Workload, listed_runs: &mut ListedRun, page: Vec<WorkflowExecutionInfo>) {
     for info in page {
         let status = info.status();
         let WorkflowExecution { workflow_id, run_id } = info.execution.unwrap_or_default();
-        if shown.insert(run_id.clone(), (workflow_id, status)).is_some() {
+        if listed_runs.insert(run_id.clone(), (workflow_id, status)).is_some() {
             workload.broken(Invariant::ListsAgree, &run_id, "it is listed twice");
         }
     }
@@ -132,23 +132,23 @@ async fn list(workload: &Workload) -> Option<ListedRun> {
         page_size: PAGE_SIZE,
         ..Default::default()
     };
-    let mut shown = ListedRun::new();
+    let mut listed_runs = ListedRun::new();
     loop {
         let answer = workload.retry(WITHIN, &request, rpc!(list_workflow_executions)).await;
         let page = workload.answered(ABOUT, "list executions", answer, &[])?;
-        add(workload, &mut shown, page.executions);
+        add(workload, &mut listed_runs, page.executions);
         if page.next_page_token.is_empty() {
-            return Some(shown);
+            return Some(listed_runs);
         }
         request.next_page_token = page.next_page_token;
     }
 }
 
-async fn verify_scan(workload: &Workload, shown: &ListedRun) {
+async fn verify_scan(workload: &Workload, listed_runs: &ListedRun) {
     let request = ScanWorkflowExecutionsRequest {
         namespace: workload.0.namespace.clone(),
         query: query(workload),
-        page_size: i32::try_from(shown.len() + 1).unwrap_or(i32::MAX),
+        page_size: i32::try_from(listed_runs.len() + 1).unwrap_or(i32::MAX),
         ..Default::default()
     };
     let answer = workload.retry(WITHIN, &request, rpc!(scan_workflow_executions)).await;
@@ -156,13 +156,13 @@ async fn verify_scan(workload: &Workload, shown: &ListedRun) {
     let mut scanned = ListedRun::new();
     add(workload, &mut scanned, page.executions);
     // A server may cap the page size.
-    if scanned != *shown && page.next_page_token.is_empty() {
-        let found = format!("list and scan differ: {} and {} runs", shown.len(), scanned.len());
+    if scanned != *listed_runs && page.next_page_token.is_empty() {
+        let found = format!("list and scan differ: {} and {} runs", listed_runs.len(), scanned.len());
         workload.broken(Invariant::ListsAgree, ABOUT, found);
     }
 }
 
-async fn verify_counts(workload: &Workload, shown: &ListedRun) {
+async fn verify_counts(workload: &Workload, listed_runs: &ListedRun) {
     let request = CountWorkflowExecutionsRequest {
         namespace: workload.0.namespace.clone(),
         query: format!("{} GROUP BY ExecutionStatus", query(workload)),
@@ -170,20 +170,20 @@ async fn verify_counts(workload: &Workload, shown: &ListedRun) {
     let answer = workload.retry(WITHIN, &request, rpc!(count_workflow_executions)).await;
     let Some(counted) = workload.answered(ABOUT, "count executions", answer, &[]) else { return };
     let mut by_status = BTreeMap::<WorkflowExecutionStatus, i64>::new();
-    shown.values().for_each(|(_, status)| *by_status.entry(*status).or_default() += 1);
+    listed_runs.values().for_each(|(_, status)| *by_status.entry(*status).or_default() += 1);
     let mut listed: Vec<i64> = by_status.into_values().collect();
     let mut groups: Vec<i64> = counted.groups.iter().map(|group| group.count).collect();
     listed.sort_unstable();
     groups.sort_unstable();
-    if groups != listed || usize::try_from(counted.count).ok() != Some(shown.len()) {
+    if groups != listed || usize::try_from(counted.count).ok() != Some(listed_runs.len()) {
         let found = format!("by status {listed:?} runs are listed, and {groups:?} counted, {} in all", counted.count);
         workload.broken(Invariant::ListsAgree, ABOUT, found);
     }
 }
 
 /// Checks the legacy list APIs, which take no query, for one workflow.
-async fn verify_older_lists(workload: &Workload, shown: &ListedRun) {
-    let Some((workflow_id, _)) = shown.values().next() else { return };
+async fn verify_legacy_list_calls(workload: &Workload, listed_runs: &ListedRun) {
+    let Some((workflow_id, _)) = listed_runs.values().next() else { return };
     let filter = || WorkflowExecutionFilter { workflow_id: workflow_id.clone(), run_id: String::new() };
     let request = ListOpenWorkflowExecutionsRequest {
         namespace: workload.0.namespace.clone(),
@@ -201,7 +201,7 @@ async fn verify_older_lists(workload: &Workload, shown: &ListedRun) {
     let closed = workload.answered(workflow_id, "list closed executions", answer, &[]).unwrap_or_default().executions;
     let is_open = |status: &WorkflowExecutionStatus| *status == WorkflowExecutionStatus::Running;
     let expected = |wanted: bool| {
-        let own = shown.values().filter(|(id, status)| id == workflow_id && is_open(status) == wanted);
+        let own = listed_runs.values().filter(|(id, status)| id == workflow_id && is_open(status) == wanted);
         own.count()
     };
     if (open.len(), closed.len()) != (expected(true), expected(false)) {
@@ -225,18 +225,18 @@ pub(super) async fn verify_activities(workload: &Workload, activities: &BTreeMap
         page_size: PAGE_SIZE,
         ..Default::default()
     };
-    let mut shown = BTreeMap::new();
+    let mut listed_runs = BTreeMap::new();
     loop {
         let answer = workload.retry(WITHIN, &request, rpc!(list_activity_executions)).await;
         let Some(page) = workload.answered(ABOUT, "list activities", answer, &[]) else { return };
-        shown.extend(page.executions.into_iter().map(|info| (info.activity_id.clone(), info)));
+        listed_runs.extend(page.executions.into_iter().map(|info| (info.activity_id.clone(), info)));
         if page.next_page_token.is_empty() {
             break;
         }
         request.next_page_token = page.next_page_token;
     }
     for (activity_id, activity) in activities {
-        let info = shown.get(activity_id).filter(|info| !activity.is_restarted_as(&info.run_id));
+        let info = listed_runs.get(activity_id).filter(|info| !activity.is_restarted_as(&info.run_id));
         let status = info.map(|info| info.status());
         let fits = match &activity.outcome {
             Some(_) if activity.deleted => status.is_none(),
@@ -253,8 +253,8 @@ pub(super) async fn verify_activities(workload: &Workload, activities: &BTreeMap
     let request = CountActivityExecutionsRequest { namespace: namespace(), query };
     let answer = workload.retry(WITHIN, &request, rpc!(count_activity_executions)).await;
     let Some(counted) = workload.answered(ABOUT, "count activities", answer, &[]) else { return };
-    if usize::try_from(counted.count).ok() != Some(shown.len()) {
-        let found = format!("{} activities are listed, and {} counted", shown.len(), counted.count);
+    if usize::try_from(counted.count).ok() != Some(listed_runs.len()) {
+        let found = format!("{} activities are listed, and {} counted", listed_runs.len(), counted.count);
         workload.broken(Invariant::ListsAgree, ABOUT, found);
     }
 }

@@ -25,7 +25,7 @@ use super::{
     Workload,
     calls::{POLL, RETRY_PAUSE, Rpc, SHORT_CALL, with_deadline},
     heartbeats,
-    ledger::RunPart,
+    journal::RunPart,
     messages,
     progress::Progress,
     reports::ActivityReporter,
@@ -37,7 +37,7 @@ use super::{
 const POLLS: usize = 2;
 
 /// The lifetime of a worker in seconds: the minimum and the random range above it.
-const STAYS: (u64, u64) = (15, 60);
+const LIFETIME_SECONDS: (u64, u64) = (15, 60);
 
 /// How long a response is retried. After that, its task has timed out anyway.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -70,7 +70,7 @@ pub(super) async fn keep(workload: Workload, slot: u32) {
             known: RefCell::default(),
             random: RefCell::new(SplitMix::new(random.next_u64())),
         });
-        let stays = Duration::from_secs(STAYS.0 + random.below(STAYS.1));
+        let lifetime = Duration::from_secs(LIFETIME_SECONDS.0 + random.below(LIFETIME_SECONDS.1));
         let mut polls = JoinSet::new();
         polls.spawn_local(heartbeats::arrive(workload.clone(), slot as usize, name.clone()));
         for index in 0..POLLS {
@@ -81,7 +81,7 @@ pub(super) async fn keep(workload: Workload, slot: u32) {
         polls.spawn_local(Rc::clone(&worker).workflow_tasks(slot as usize, true));
         polls.spawn_local(Rc::clone(&worker).nexus_tasks(slot as usize));
         // Its polls and its tasks in flight are dropped with it.
-        let _ = timeout(stays, async { while polls.join_next().await.is_some() {} }).await;
+        let _ = timeout(lifetime, async { while polls.join_next().await.is_some() {} }).await;
         drop(polls);
         if random.below(2) == 0 {
             heartbeats::leave(&workload, slot as usize, &name, &sticky).await;
@@ -150,7 +150,7 @@ impl Worker {
     ) -> Option<PollWorkflowTaskQueueResponse> {
         let execution = task.workflow_execution.clone().unwrap_or_default();
         let run_id = execution.run_id.clone();
-        self.workload.0.ledger.borrow_mut().given_workflow_task(&task);
+        self.workload.0.journal.borrow_mut().given_workflow_task(&task);
         let progress = self.progress(turn, &task).await?;
         let signals = progress.signals().to_string();
         if task.query.is_some() {
@@ -166,13 +166,13 @@ impl Worker {
             return None;
         }
         if self.one_in(ONE_IN) {
-            self.give_back(turn, task).await;
+            self.fail_task(turn, task).await;
             return None;
         }
-        let ledger = &self.workload.0.ledger;
+        let journal = &self.workload.0.journal;
         let mut results = Vec::new();
         let mut result = |part| {
-            let result = ledger.borrow_mut().result(&run_id, part);
+            let result = journal.borrow_mut().result(&run_id, part);
             results.push(result.clone());
             result
         };
@@ -206,7 +206,7 @@ impl Worker {
             self.known.borrow_mut().remove(&run_id);
             return None;
         };
-        results.iter().for_each(|result| ledger.borrow_mut().acknowledge(result));
+        results.iter().for_each(|result| journal.borrow_mut().acknowledge(result));
         if self.one_in(FORGETS_ONE_IN) {
             self.forget(turn, task.workflow_execution).await;
         } else {
@@ -264,7 +264,7 @@ impl Worker {
         }
         // A node that has lost the shard without noticing returns a stale history. SDKs drop such a task too.
         let own = task.history.iter().flat_map(|history| &history.events);
-        let is_whole = progress.go_on_with(own) && progress.last_event >= task.started_event_id;
+        let is_whole = progress.apply_events(own) && progress.last_event >= task.started_event_id;
         if !is_whole {
             tracing::debug!(execution.run_id, progress.last_event, task.started_event_id, "the history is incomplete");
         }
@@ -294,7 +294,7 @@ impl Worker {
         let _ = self.workload.node(turn).respond_query_task_completed(with_deadline(request, SHORT_CALL)).await;
     }
 
-    async fn give_back(&self, turn: usize, task: PollWorkflowTaskQueueResponse) {
+    async fn fail_task(&self, turn: usize, task: PollWorkflowTaskQueueResponse) {
         let request = RespondWorkflowTaskFailedRequest {
             namespace: self.workload.0.namespace.clone(),
             identity: self.name.clone(),
@@ -331,8 +331,8 @@ impl Worker {
         let task: ActivityScript = serde_json::from_str(&messages::text(given.input.as_ref())).unwrap_or_default();
         let by_ids = self.one_in(BY_IDS_ONE_IN);
         let reporter = ActivityReporter::new(&self.workload, turn, &self.name, &given, by_ids);
-        let (ledger, run_id) = (&self.workload.0.ledger, &reporter.run_id);
-        ledger.borrow_mut().given(run_id, &given.activity_id, given.attempt, self.workload.0.load.calm);
+        let (journal, run_id) = (&self.workload.0.journal, &reporter.run_id);
+        journal.borrow_mut().given(run_id, &given.activity_id, given.attempt, self.workload.0.load.calm);
         let attempt = u32::try_from(given.attempt).unwrap_or(0);
         if attempt <= task.fails {
             return reporter.fails(messages::failure()).await;
@@ -348,9 +348,9 @@ impl Worker {
                 None => return,
             }
         }
-        let result = ledger.borrow_mut().result(run_id, RunPart::Activity(given.activity_id));
+        let result = journal.borrow_mut().result(run_id, RunPart::Activity(given.activity_id));
         if reporter.completes(&result).await {
-            ledger.borrow_mut().acknowledge(&result);
+            journal.borrow_mut().acknowledge(&result);
         }
     }
 }

@@ -299,7 +299,7 @@ pub(super) fn exclusive(
     problems: &mut Problems,
 ) {
     if file.is_given() && data.is_given() {
-        told_twice(section, file_key, data, data_key, problems);
+        check_file_or_data(section, file_key, data, data_key, problems);
     }
     base64(section, data, data_key, problems);
 }
@@ -311,14 +311,14 @@ fn exclusive_lists(
     problems: &mut Problems,
 ) {
     if let (Some(_), Some(data)) = (first_given(files), first_given(data)) {
-        told_twice(section, files_key, data, data_key, problems);
+        check_file_or_data(section, files_key, data, data_key, problems);
     }
     for data in data {
         base64(section, data, data_key, problems);
     }
 }
 
-fn told_twice(section: &Origin, file_key: &str, data: &Item<String>, data_key: &str, problems: &mut Problems) {
+fn check_file_or_data(section: &Origin, file_key: &str, data: &Item<String>, data_key: &str, problems: &mut Problems) {
     problems.contradiction(
         data.place(section),
         format!("{} and {} exclude each other; remove one of them", section.key(file_key), section.key(data_key)),

@@ -16,13 +16,13 @@ use super::{HandlerResult, MenuSection, Page, PageError, execution, parts};
 use crate::{
     address::UrlBuilder,
     caller::{IDENTITY, ask},
-    events,
+    display, events,
     history::{self, EVENTS_MAX, EventView, RunRef},
     page_request::PageRequest,
     payload::{self, Extent},
     reply::PageResponse,
     state::reset_point,
-    values, words,
+    values,
 };
 
 /// An action on an execution.
@@ -144,7 +144,7 @@ fn consequence(action: ExecutionAction, workflow: &str, pending: usize) -> Vec<S
             "{workflow} receives a cancellation request. Its code may finish its work, clean up, or ignore it."
         )],
         ExecutionAction::Terminate => {
-            let in_flight = words::many(
+            let in_flight = display::many(
                 i64::try_from(pending).unwrap_or(i64::MAX),
                 "activity or child workflow is pending",
                 "activities and child workflows are pending",
@@ -239,7 +239,7 @@ async fn reset_points(visit: &PageRequest, run: &RunRef) -> Result<ResetPoints, 
     let points = events.iter().enumerate().filter(|(_, event)| is_point(event)).map(|(index, event)| {
         let next = events.get(index + 1);
         let next = next.map(|next| format!("before: {} {}", events::name(next), events::about(next)));
-        (event.event_id, words::beginning(next.as_deref().unwrap_or("last event"), 80))
+        (event.event_id, display::beginning(next.as_deref().unwrap_or("last event"), 80))
     });
     let mut points: Vec<_> = points.collect();
     if let Some(chosen) = chosen.filter(|chosen| !points.iter().any(|(event, _)| event == chosen)) {

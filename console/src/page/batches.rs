@@ -13,9 +13,9 @@ use super::{
 use crate::{
     address::{UrlBuilder, token_text},
     caller::{IDENTITY, ask},
+    display,
     page_request::PageRequest,
     reply::PageResponse,
-    words,
 };
 
 /// Batch operations per page.
@@ -59,8 +59,8 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
                                 td { (state(info.state())) }
                                 td.main { a href=(own.clone().to(&info.job_id)) { (info.job_id) } }
                                 td data-name="Type" { (does(info.operation_type())) }
-                                td data-name="Started" { (words::moment_of(info.start_time.as_ref(), visit.now)) }
-                                td data-name="Ended" { (words::moment_of(info.close_time.as_ref(), visit.now)) }
+                                td data-name="Started" { (display::moment_of(info.start_time.as_ref(), visit.now)) }
+                                td data-name="Ended" { (display::moment_of(info.close_time.as_ref(), visit.now)) }
                             }
                         }
                     }
@@ -83,7 +83,7 @@ fn state(state: State) -> Markup {
 }
 
 fn does(kind: BatchOperationType) -> String {
-    words::plain(kind.as_str_name(), "BATCH_OPERATION_TYPE_")
+    display::plain(kind.as_str_name(), "BATCH_OPERATION_TYPE_")
 }
 
 /// Shows one batch operation, or stops it on POST.
@@ -118,16 +118,16 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Resu
         div #batch data-live {
             div.title { h1 { (does(batch.operation_type())) } (state(batch.state())) }
             p.wait.(severity) {
-                "Processed " (words::count(done + failed)) " of " (words::many(all, "workflow", "workflows"))
-                @if failed > 0 { "; " (words::count(failed)) " failed" } "."
+                "Processed " (display::count(done + failed)) " of " (display::many(all, "workflow", "workflows"))
+                @if failed > 0 { "; " (display::count(failed)) " failed" } "."
             }
             progress.progress max=(all.max(1)) value=(done + failed) { (done + failed) }
             (parts::facts([
                 ("Filter", html! { @if !batch.query.is_empty() { a href=(executions) { code { (batch.query) } } } }),
                 ("Reason", parts::text(&batch.reason)),
                 ("Identity", parts::text(&batch.identity)),
-                ("Started", words::time_of(batch.start_time.as_ref())),
-                ("Ended", words::time_of(batch.close_time.as_ref())),
+                ("Started", display::time_of(batch.start_time.as_ref())),
+                ("Ended", display::time_of(batch.close_time.as_ref())),
                 ("Job ID", html! { code { (id) } }),
             ]))
         }

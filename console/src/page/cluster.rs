@@ -17,7 +17,7 @@ use super::{
         TableColumn::{Number, Text},
     },
 };
-use crate::{caller::ask, page_request::PageRequest, words};
+use crate::{caller::ask, display, page_request::PageRequest};
 
 /// Maximum shards shown. Each costs a call.
 const SHARDS_MAX: u32 = 64;
@@ -47,9 +47,9 @@ pub(crate) async fn page(visit: &PageRequest) -> Result<Page, PageError> {
                 ("Shards", parts::text(cluster.shards.to_string())),
                 ("Last database check", match check {
                     Some(check) => html! {
-                        (words::moment_of(check.ended.as_ref(), visit.now)) ", "
-                        (words::many(check.findings as i64, "finding", "findings")) " in "
-                        (words::many(check.runs as i64, "run", "runs"))
+                        (display::moment_of(check.ended.as_ref(), visit.now)) ", "
+                        (display::many(check.findings as i64, "finding", "findings")) " in "
+                        (display::many(check.runs as i64, "run", "runs"))
                     },
                     None => html! {
                         span.quiet { "none since startup; " code { "perdure db check --address" } " runs one" }
@@ -62,14 +62,14 @@ pub(crate) async fn page(visit: &PageRequest) -> Result<Page, PageError> {
             h2 { "This node" }
             (parts::facts([
                 ("Requests in flight", html! {
-                    (words::count(node.requests as i64)) " of " (words::count(node.requests_max as i64))
+                    (display::count(node.requests as i64)) " of " (display::count(node.requests_max as i64))
                 }),
                 ("Actors", html! {
-                    (words::count(node.actors as i64))
-                    span.quiet { " on " (words::many(node.threads.into(), "thread", "threads")) }
+                    (display::count(node.actors as i64))
+                    span.quiet { " on " (display::many(node.threads.into(), "thread", "threads")) }
                 }),
-                ("Task queue partitions", parts::text(words::count(node.task_queues as i64))),
-                ("Memory", parts::text(words::bytes(node.resident_bytes))),
+                ("Task queue partitions", parts::text(display::count(node.task_queues as i64))),
+                ("Memory", parts::text(display::bytes(node.resident_bytes))),
             ]))
             h2 { "Shards" }
             (shards_table(visit, &shards))
@@ -86,12 +86,12 @@ fn problems(cluster: &DescribeClusterResponse, node: &DescribeNodeResponse, shar
     let mut problems = cluster.problems.clone();
     let silent = cluster.nodes.iter().filter(|node| node.told.is_none() && !node.internal_address.is_empty());
     problems.extend(silent.map(|node| format!("The node at {} is not responding.", node.internal_address)));
-    let own = node.breaches.iter().map(|breach| (node.address.as_str(), breach));
+    let own = node.breaches.iter().map(|violation| (node.address.as_str(), violation));
     let others = cluster.nodes.iter().filter(|other| other.public_address != node.address);
     let others = others.flat_map(|node| {
-        node.told.iter().flat_map(|told| &told.breaches).map(|breach| (node.internal_address.as_str(), breach))
+        node.told.iter().flat_map(|told| &told.breaches).map(|violation| (node.internal_address.as_str(), violation))
     });
-    problems.extend(own.chain(others).map(|(address, breach)| broken(address, breach)));
+    problems.extend(own.chain(others).map(|(address, violation)| violation_text(address, violation)));
     for (number, shard) in shards {
         match shard {
             None => problems.push(format!("Shard {number} is not responding: its executions are blocked.")),
@@ -102,17 +102,17 @@ fn problems(cluster: &DescribeClusterResponse, node: &DescribeNodeResponse, shar
         }
     }
     if let Some(check) = node.last_check.as_ref().filter(|check| check.findings > check.repaired) {
-        let left = words::many((check.findings - check.repaired) as i64, "finding", "findings");
+        let left = display::many((check.findings - check.repaired) as i64, "finding", "findings");
         problems.push(format!("The last database check left {left} unrepaired."));
     }
     problems
 }
 
-fn broken(address: &str, breach: &Breach) -> String {
-    let times = words::many(breach.count as i64, "time", "times");
+fn violation_text(address: &str, violation: &Breach) -> String {
+    let times = display::many(violation.count as i64, "time", "times");
     format!(
         "The node at {address} found invariant {} violated {times}, most recently for {}: {}. Please report this.",
-        breach.invariant, breach.about, breach.found
+        violation.invariant, violation.about, violation.found
     )
 }
 
@@ -143,9 +143,9 @@ fn nodes(visit: &PageRequest, nodes: &[ClusterNode], own: &DescribeNodeResponse)
                         td data-name="Version" { (told.map_or(own.version.as_str(), |told| told.version.as_str())) }
                         td.number data-name="Shards" { (node.shards) }
                         td.number data-name="Memory" {
-                            (words::bytes(told.map_or(own.resident_bytes, |told| told.resident_bytes)))
+                            (display::bytes(told.map_or(own.resident_bytes, |told| told.resident_bytes)))
                         }
-                        td data-name="Started" { (words::moment_of(node.started.as_ref(), visit.now)) }
+                        td data-name="Started" { (display::moment_of(node.started.as_ref(), visit.now)) }
                     }
                 }
             }
@@ -171,11 +171,11 @@ fn shards_table(visit: &PageRequest, shards: &[ShardRow]) -> Markup {
                             }
                             td.main { "Shard " (number) }
                             td data-name="Owner" { (shard.owner) }
-                            td.number data-name="Reloads" { (words::count(shard.renewals as i64)) }
-                            td.number data-name="Cached executions" { (words::count(shard.executions as i64)) }
-                            td.number data-name="Tasks" { (words::count(shard.tasks as i64)) }
-                            td.number data-name="Timers" { (words::count(shard.timers as i64)) }
-                            td data-name="Next timer" { (words::moment_of(shard.next_timer.as_ref(), visit.now)) }
+                            td.number data-name="Reloads" { (display::count(shard.renewals as i64)) }
+                            td.number data-name="Cached executions" { (display::count(shard.executions as i64)) }
+                            td.number data-name="Tasks" { (display::count(shard.tasks as i64)) }
+                            td.number data-name="Timers" { (display::count(shard.timers as i64)) }
+                            td data-name="Next timer" { (display::moment_of(shard.next_timer.as_ref(), visit.now)) }
                         } @else {
                             td { (parts::badge("Unreachable", "s-bad")) }
                             td.main colspan="7" { "Shard " (number) }

@@ -20,7 +20,7 @@ use super::{
 use crate::{
     address::{UrlBuilder, token_text},
     caller::{ServiceCaller, ask},
-    events,
+    display, events,
     history::{self, EVENTS_MAX, EventPage, RunRef},
     page_request::PageRequest,
     payload::{self, Extent},
@@ -28,7 +28,6 @@ use crate::{
     spans::spans,
     values,
     waits::{self, DiagnosisInput, QueueStatus, Wait},
-    words,
 };
 
 /// Maximum pending activities listed. The timeline shows all those on the history page.
@@ -140,7 +139,7 @@ pub(crate) async fn page(
 fn severity(wait: &Wait) -> &'static str {
     match wait.severity {
         waits::DiagnosisLevel::Done => "done",
-        waits::DiagnosisLevel::Well => "well",
+        waits::DiagnosisLevel::Healthy => "well",
         waits::DiagnosisLevel::Troubled => "troubled",
         waits::DiagnosisLevel::Stuck => "stuck",
     }
@@ -208,7 +207,7 @@ fn facts(
                 span.pair {
                     span.quiet { (name) } " "
                     @if payload::is_readable(value) {
-                        (words::beginning(payload::text(value).trim_matches('"'), 200))
+                        (display::beginning(payload::text(value).trim_matches('"'), 200))
                     } @else {
                         (payload::one(value, Extent::Cut))
                     }
@@ -216,14 +215,14 @@ fn facts(
             }
         }
     };
-    let length = words::many(info.history_length, "event", "events");
+    let length = display::many(info.history_length, "event", "events");
     parts::facts([
         ("Type", parts::text(events::workflow(info.r#type.as_ref()))),
         ("Task queue", queue),
-        ("Started", words::time_of(info.start_time.as_ref())),
-        ("Ended", words::time_of(info.close_time.as_ref())),
-        ("Duration", parts::text(super::executions::took(info, visit))),
-        ("History", html! { (length) span.quiet { ", " (words::bytes(info.history_size_bytes.unsigned_abs())) } }),
+        ("Started", display::time_of(info.start_time.as_ref())),
+        ("Ended", display::time_of(info.close_time.as_ref())),
+        ("Duration", parts::text(super::executions::duration_or_age(info, visit))),
+        ("History", html! { (length) span.quiet { ", " (display::bytes(info.history_size_bytes.unsigned_abs())) } }),
         ("Run ID", html! { code { (run_id) } }),
         ("Parent", parent),
         ("Pending children", children),
@@ -252,12 +251,12 @@ fn activities(visit: &PageRequest, pending: &[PendingActivityInfo]) -> Markup {
                             td data-name="Next" { (next(info, visit.now)) }
                             td data-name="Last failure" {
                                 @if let Some(failure) = &info.last_failure {
-                                    (words::beginning(&values::failure_text(failure), 300))
+                                    (display::beginning(&values::failure_text(failure), 300))
                                 }
                                 @if info.heartbeat_details.is_some() {
                                     details id={ "h-" (info.activity_id) } {
                                         summary {
-                                            "Heartbeat " (words::moment_of(info.last_heartbeat_time.as_ref(), visit.now))
+                                            "Heartbeat " (display::moment_of(info.last_heartbeat_time.as_ref(), visit.now))
                                         }
                                         (payload::all(info.heartbeat_details.as_ref(), Extent::Cut))
                                     }
@@ -273,7 +272,7 @@ fn activities(visit: &PageRequest, pending: &[PendingActivityInfo]) -> Markup {
 }
 
 fn state(info: &PendingActivityInfo, now: Timestamp) -> (&'static str, &'static str) {
-    let waits = words::timestamp(info.next_attempt_schedule_time.as_ref()).is_some_and(|next| next > now);
+    let waits = display::timestamp(info.next_attempt_schedule_time.as_ref()).is_some_and(|next| next > now);
     match info.state() {
         _ if info.paused => ("Paused", "s-stuck"),
         PendingActivityState::Started => ("Running", "s-running"),
@@ -284,12 +283,12 @@ fn state(info: &PendingActivityInfo, now: Timestamp) -> (&'static str, &'static 
 }
 
 fn next(info: &PendingActivityInfo, now: Timestamp) -> Markup {
-    match words::timestamp(info.next_attempt_schedule_time.as_ref()).filter(|next| *next > now) {
-        Some(next) => html! { "retry " (words::moment(next, now)) },
+    match display::timestamp(info.next_attempt_schedule_time.as_ref()).filter(|next| *next > now) {
+        Some(next) => html! { "retry " (display::moment(next, now)) },
         None => {
             html! {
                 @if info.last_started_time.is_some() {
-                    "started " (words::moment_of(info.last_started_time.as_ref(), now))
+                    "started " (display::moment_of(info.last_started_time.as_ref(), now))
                 }
             }
         }
@@ -309,7 +308,7 @@ fn events_of(
     let next =
         (!shown.next.is_empty()).then(|| address.clone().with("order", own).with("page", &token_text(&shown.next)));
     let beginning = (!is_first).then(|| address.clone().with("order", own));
-    let began = words::timestamp(info.start_time.as_ref()).unwrap_or_default();
+    let began = display::timestamp(info.start_time.as_ref()).unwrap_or_default();
     let in_order: Vec<&HistoryEvent> = match order {
         Order::Oldest => shown.events.iter().collect(),
         Order::Newest => shown.events.iter().rev().collect(),
@@ -318,12 +317,12 @@ fn events_of(
         (Some(first), Some(last)) if !shown.next.is_empty() || !is_first => {
             format!(
                 "{} to {} of {}",
-                words::count(first.event_id),
-                words::count(last.event_id),
-                words::count(info.history_length)
+                display::count(first.event_id),
+                display::count(last.event_id),
+                display::count(info.history_length)
             )
         }
-        _ => words::count(info.history_length),
+        _ => display::count(info.history_length),
     };
     let source = HistorySource::Execution(address.clone());
     html! {

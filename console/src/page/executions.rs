@@ -25,11 +25,11 @@ use crate::{
     Console,
     address::{UrlBuilder, token_text},
     caller::ask,
+    display,
     events::workflow,
     page_request::PageRequest,
     payload,
     reply::PageResponse,
-    words,
 };
 
 /// Executions per page.
@@ -108,7 +108,7 @@ fn statuses(namespace: &str, filter: &FilterForm<'_>, counted: &CountWorkflowExe
     let chip = |status: &str, text: &str, count: i64| {
         html! {
             a href=(filter.address(namespace, status)) aria-current=[(filter.status == status).then_some("true")] {
-                (text) " " b { (words::count(count)) }
+                (text) " " b { (display::count(count)) }
             }
         }
     };
@@ -141,8 +141,8 @@ pub(crate) fn table(visit: &PageRequest, namespace: &str, executions: &[Workflow
                         td.main { (parts::execution(namespace, &execution.workflow_id, &execution.run_id)) }
                         td data-name="Type" { (workflow(info.r#type.as_ref())) }
                         td data-name="Task queue" { (info.task_queue) }
-                        td data-name="Started" { (words::moment_of(info.start_time.as_ref(), visit.now)) }
-                        td.number data-name="Duration" { (took(info, visit)) }
+                        td data-name="Started" { (display::moment_of(info.start_time.as_ref(), visit.now)) }
+                        td.number data-name="Duration" { (duration_or_age(info, visit)) }
                     }
                 }
             }
@@ -151,13 +151,13 @@ pub(crate) fn table(visit: &PageRequest, namespace: &str, executions: &[Workflow
 }
 
 /// The execution's duration, or its age if it is still open.
-pub(crate) fn took(info: &WorkflowExecutionInfo, visit: &PageRequest) -> String {
-    let Some(start) = words::timestamp(info.start_time.as_ref()) else { return String::new() };
-    match words::timestamp(info.close_time.as_ref()) {
-        Some(close) => words::duration(close.since(start)),
+pub(crate) fn duration_or_age(info: &WorkflowExecutionInfo, visit: &PageRequest) -> String {
+    let Some(start) = display::timestamp(info.start_time.as_ref()) else { return String::new() };
+    match display::timestamp(info.close_time.as_ref()) {
+        Some(close) => display::duration(close.since(start)),
         None => match visit.now.since(start).as_secs() {
             0 => "just started".to_owned(),
-            seconds => format!("{} so far", words::duration(Duration::from_secs(seconds))),
+            seconds => format!("{} so far", display::duration(Duration::from_secs(seconds))),
         },
     }
 }

@@ -16,10 +16,10 @@ use super::{
 };
 use crate::{
     caller::{ServiceCaller, ask},
+    display,
     failures::{FailureCounts, FailureSource},
     history,
     page_request::PageRequest,
-    words,
 };
 
 /// Maximum executions examined. Each costs a call.
@@ -40,8 +40,8 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Page, P
     };
     let executions = ask!(caller, workflows, list_workflow_executions, request)?.executions;
     let looked_at = executions.len();
-    let looks = executions.into_iter().map(|info| look(caller, namespace, info));
-    let tally = stream::iter(looks).buffer_unordered(CALLS_AT_ONCE);
+    let reads = executions.into_iter().map(|info| read_failure(caller, namespace, info));
+    let tally = stream::iter(reads).buffer_unordered(CALLS_AT_ONCE);
     let tally = tally.fold(FailureCounts::default(), async |mut tally, found| {
         match found {
             Some(FailureData::Open(described)) => tally.open(&described),
@@ -75,13 +75,13 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Page, P
                                     FailureSource::Code(name) => { (name) " " span.quiet { "workflow code" } }
                                 }
                             }
-                            td data-name="Sample failure" { (words::beginning(&failures.text, 200)) }
+                            td data-name="Sample failure" { (display::beginning(&failures.text, 200)) }
                             td data-name="Workflow" {
                                 (parts::execution(namespace, &failures.example.workflow_id, &failures.example.run_id))
                             }
                             td.number data-name="Retrying" { (failures.trying) }
                             td.number data-name="Failed" { (failures.failed) }
-                            td.number data-name="Failed attempts" { (words::count(failures.attempts)) }
+                            td.number data-name="Failed attempts" { (display::count(failures.attempts)) }
                         }
                     }
                 }
@@ -98,7 +98,7 @@ enum FailureData {
 }
 
 /// Reads an execution's failure data; `None` if that fails, for example because it was deleted.
-async fn look(caller: &ServiceCaller, namespace: &str, info: WorkflowExecutionInfo) -> Option<FailureData> {
+async fn read_failure(caller: &ServiceCaller, namespace: &str, info: WorkflowExecutionInfo) -> Option<FailureData> {
     let id = info.execution.clone().unwrap_or_default();
     let run = execution::run(namespace, &id.workflow_id, &id.run_id);
     if info.status() == WorkflowExecutionStatus::Failed {

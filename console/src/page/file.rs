@@ -11,17 +11,16 @@ use super::{
 };
 use crate::{
     address::UrlBuilder,
-    events,
+    display, events,
     file::{self, EVENTS_MAX, FilePage, SIZE_MAX},
     page_request::PageRequest,
-    words,
 };
 
 /// Renders the file picker, and the history if a file was uploaded.
 pub(crate) async fn page(visit: &PageRequest) -> Result<Page, PageError> {
-    let shown = match &visit.file {
-        Some(file) => match shown(visit, &file.bytes).await {
-            Ok(shown) => shown,
+    let rendered = match &visit.file {
+        Some(file) => match rendered(visit, &file.bytes).await {
+            Ok(rendered) => rendered,
             Err(why) => html! { p.mistake role="alert" { (why) } },
         },
         None => html! {},
@@ -30,17 +29,17 @@ pub(crate) async fn page(visit: &PageRequest) -> Result<Page, PageError> {
         h1 { "Import history" }
         p.lead {
             "A file from " code { "temporal workflow show --output json" } " or from " em { "Download" }
-            " on a workflow's page, up to " (words::bytes(SIZE_MAX as u64)) ". It is not stored."
+            " on a workflow's page, up to " (display::bytes(SIZE_MAX as u64)) ". It is not stored."
         }
         input type="file" id="history" aria-label="History file" accept=".json,application/json,text/plain"
             data-token=(visit.form_token) data-max=(SIZE_MAX);
         noscript { p.mistake { "This page needs JavaScript." } }
-        div #file aria-live="polite" { (shown) }
+        div #file aria-live="polite" { (rendered) }
     };
     Ok(Page::new(MenuSection::Elsewhere, "", "Import history", body))
 }
 
-async fn shown(visit: &PageRequest, bytes: &[u8]) -> Result<Markup, String> {
+async fn rendered(visit: &PageRequest, bytes: &[u8]) -> Result<Markup, String> {
     let text = file::text(bytes).await?;
     if let Ok(id) = visit.parameter("event").parse() {
         let found = file::moment(&text, id).await?.ok_or_else(|| format!("The file has no event {id}."))?;
@@ -58,7 +57,7 @@ async fn shown(visit: &PageRequest, bytes: &[u8]) -> Result<Markup, String> {
 
 fn history(part: &FilePage, from: usize) -> Markup {
     let FilePage { length, first, last, events } = part;
-    let at = |event: Option<&HistoryEvent>| event.and_then(|event| words::timestamp(event.event_time.as_ref()));
+    let at = |event: Option<&HistoryEvent>| event.and_then(|event| display::timestamp(event.event_time.as_ref()));
     let began = at(first.as_ref()).unwrap_or_default();
     let end = at(last.as_ref()).unwrap_or_default();
     let has_ended =
@@ -68,7 +67,7 @@ fn history(part: &FilePage, from: usize) -> Markup {
         _ => None,
     });
     let queue = started.and_then(|started| started.task_queue.as_ref()).map(|queue| queue.name.as_str());
-    let count = |number: usize| words::count(i64::try_from(number).unwrap_or(i64::MAX));
+    let count = |number: usize| display::count(i64::try_from(number).unwrap_or(i64::MAX));
     let there = |from: usize| UrlBuilder::file().with("from", &from.to_string());
     let next = from + EVENTS_MAX;
     html! {
@@ -76,9 +75,9 @@ fn history(part: &FilePage, from: usize) -> Markup {
         (parts::facts([
             ("Workflow ID", parts::text(started.map(|started| started.workflow_id.as_str()).unwrap_or_default())),
             ("Task queue", parts::text(queue.unwrap_or_default())),
-            ("Started", if began == Timestamp::default() { html! {} } else { words::time(began) }),
-            (if has_ended { "Ended" } else { "Last event" }, words::time(end)),
-            ("Duration", parts::text(words::duration(end.since(began)))),
+            ("Started", if began == Timestamp::default() { html! {} } else { display::time(began) }),
+            (if has_ended { "Ended" } else { "Last event" }, display::time(end)),
+            ("Duration", parts::text(display::duration(end.since(began)))),
         ]))
         (line(events, false, end))
         (data(&HistorySource::File, first.as_ref(), last.as_ref()))

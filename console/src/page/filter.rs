@@ -11,8 +11,8 @@ use super::parts;
 use crate::{
     address::UrlBuilder,
     caller::{ServiceCaller, ask},
+    display,
     events::workflow,
-    words,
 };
 
 /// Maximum values suggested for an attribute.
@@ -129,7 +129,7 @@ fn completions(attributes: &FilterAttributes, shown: &[WorkflowExecutionInfo]) -
 pub(crate) fn type_name(kind: IndexedValueType) -> String {
     match kind {
         IndexedValueType::KeywordList => "KeywordList".to_owned(),
-        _ => words::plain(kind.as_str_name(), "INDEXED_VALUE_TYPE_"),
+        _ => display::plain(kind.as_str_name(), "INDEXED_VALUE_TYPE_"),
     }
 }
 

@@ -10,12 +10,12 @@ use perdure_proto::api::{
 use super::time_line;
 use crate::{
     address::UrlBuilder,
-    events,
+    display, events,
     history::EventView,
     payload::{self, Extent},
     spans::{TimelineSpan, spans},
     state::{ReplayedState, WorkflowTaskState, reset_point},
-    values, words,
+    values,
 };
 
 /// Maximum pending operations listed.
@@ -69,13 +69,13 @@ pub(crate) fn data(source: &HistorySource, first: Option<&HistoryEvent>, last: O
     }
 }
 
-/// The timeline of `events`. With `goes_on` it extends to `now`.
-pub(crate) fn line(events: &[HistoryEvent], goes_on: bool, now: Timestamp) -> Markup {
+/// The timeline of `events`. With `continues` it extends to `now`.
+pub(crate) fn line(events: &[HistoryEvent], continues: bool, now: Timestamp) -> Markup {
     let spans = spans(events);
     let at = |event: Option<&HistoryEvent>| {
-        event.and_then(|event| words::timestamp(event.event_time.as_ref())).unwrap_or(now)
+        event.and_then(|event| display::timestamp(event.event_time.as_ref())).unwrap_or(now)
     };
-    let last = if goes_on { now } else { at(events.last()) };
+    let last = if continues { now } else { at(events.last()) };
     html! {
         @if !spans.is_empty() {
             h2 { "Timeline" }
@@ -86,7 +86,7 @@ pub(crate) fn line(events: &[HistoryEvent], goes_on: bool, now: Timestamp) -> Ma
 
 /// An event as a one-line summary that expands to its details.
 pub(crate) fn row(event: &HistoryEvent, source: &HistorySource, began: Timestamp) -> Markup {
-    let at = words::timestamp(event.event_time.as_ref()).unwrap_or(began);
+    let at = display::timestamp(event.event_time.as_ref()).unwrap_or(began);
     let whole = source.event(event.event_id);
     let noise = matches!(
         event.attributes,
@@ -103,10 +103,10 @@ pub(crate) fn row(event: &HistoryEvent, source: &HistorySource, began: Timestamp
                     span.id { (event.event_id) }
                     span.name { (events::name(event)) }
                     span.about { (events::about(event)) }
-                    span.at title=(at.to_proto().to_string()) { "+" (words::duration(at.since(began))) }
+                    span.at title=(at.to_proto().to_string()) { "+" (display::duration(at.since(began))) }
                 }
                 div.told {
-                    p { (words::time(at)) " " a href=(whole) { "State after this event" } }
+                    p { (display::time(at)) " " a href=(whole) { "State after this event" } }
                     (values::event(event, Extent::Beginning(&whole.to_string())))
                 }
             }
@@ -117,7 +117,7 @@ pub(crate) fn row(event: &HistoryEvent, source: &HistorySource, began: Timestamp
 /// One event with its full payloads, and the state after it.
 pub(crate) fn moment(moment: &EventView, source: &HistorySource) -> Markup {
     let EventView { event, state, around } = moment;
-    let (id, at) = (event.event_id, words::timestamp(event.event_time.as_ref()).unwrap_or_default());
+    let (id, at) = (event.event_id, display::timestamp(event.event_time.as_ref()).unwrap_or_default());
     let has = |id: i64| around.iter().any(|event| event.event_id == id);
     let step = |id: i64, name: &str, rel: &str, key: &str| {
         html! {
@@ -134,7 +134,7 @@ pub(crate) fn moment(moment: &EventView, source: &HistorySource) -> Markup {
         HistorySource::File => None,
     };
     html! {
-        div.title { h1 { (events::name(event)) } span.quiet { "event " (id) ", " (words::time(at)) } }
+        div.title { h1 { (events::name(event)) } span.quiet { "event " (id) ", " (display::time(at)) } }
         nav.actions aria-label="Events" {
             (step(id.saturating_sub(1), "← Earlier", "prev", "ArrowLeft"))
             (step(id.saturating_add(1), "Later →", "next", "ArrowRight"))
@@ -142,19 +142,19 @@ pub(crate) fn moment(moment: &EventView, source: &HistorySource) -> Markup {
         }
         div.data {
             section { h2 { "Event details" } (values::event(event, Extent::Whole)) }
-            section { h2 { "State after this event" } (stood(state, source, at)) }
+            section { h2 { "State after this event" } (state_summary(state, source, at)) }
         }
     }
 }
 
-fn stood(state: &ReplayedState, source: &HistorySource, now: Timestamp) -> Markup {
+fn state_summary(state: &ReplayedState, source: &HistorySource, now: Timestamp) -> Markup {
     let (severity, code) = match &state.code {
         WorkflowTaskState::Idle => ("well", "No workflow task was pending.".to_owned()),
         WorkflowTaskState::Due(since) if *since == now => {
             ("well", "A workflow task had just been scheduled.".to_owned())
         }
         WorkflowTaskState::Due(since) => {
-            ("troubled", format!("A workflow task had waited {} for a worker.", words::duration(now.since(*since))))
+            ("troubled", format!("A workflow task had waited {} for a worker.", display::duration(now.since(*since))))
         }
         WorkflowTaskState::Runs(worker) if worker.is_empty() => {
             ("well", "A worker was running a workflow task.".to_owned())
@@ -164,13 +164,13 @@ fn stood(state: &ReplayedState, source: &HistorySource, now: Timestamp) -> Marku
     };
     html! {
         p.wait.(severity) { (code) }
-        (things("Pending", state.in_flight(), source, now))
-        (things("Not yet delivered to the workflow", state.unseen(), source, now))
+        (span_list("Pending", state.in_flight(), source, now))
+        (span_list("Not yet delivered to the workflow", state.unseen(), source, now))
         @if state.in_flight().len() + state.unseen().len() == 0 { p.quiet { "Nothing else was pending." } }
     }
 }
 
-fn things<'a>(
+fn span_list<'a>(
     name: &str,
     spans: impl ExactSizeIterator<Item = &'a TimelineSpan>,
     source: &HistorySource,
@@ -195,9 +195,9 @@ fn things<'a>(
 
 /// The elapsed or remaining time of a pending operation.
 fn since(span: &TimelineSpan, now: Timestamp) -> String {
-    let so_far = words::duration(now.since(span.from));
+    let so_far = display::duration(now.since(span.from));
     match span.due {
-        Some(due) if due > now => format!("{} left", words::duration(due.since(now))),
+        Some(due) if due > now => format!("{} left", display::duration(due.since(now))),
         Some(_) => "due".to_owned(),
         None if span.attempt > 1 => format!("{so_far} so far, attempt {}", span.attempt),
         None => format!("{so_far} so far"),

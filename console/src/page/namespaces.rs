@@ -16,8 +16,8 @@ use super::{
 use crate::{
     address::UrlBuilder,
     caller::{ServiceCaller, ask},
+    display,
     page_request::PageRequest,
-    words,
 };
 
 /// Maximum namespaces in the menu and the list.
@@ -74,7 +74,7 @@ fn state(state: NamespaceState) -> maud::Markup {
 fn retention(namespace: &perdure_proto::api::workflowservice::DescribeNamespaceResponse) -> String {
     let config = namespace.config.as_ref();
     let time = span(config.and_then(|config| config.workflow_execution_retention_ttl.as_ref()));
-    if time > Duration::ZERO { words::duration(time) } else { "unlimited".to_owned() }
+    if time > Duration::ZERO { display::duration(time) } else { "unlimited".to_owned() }
 }
 
 /// The page of one namespace.

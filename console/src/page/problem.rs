@@ -43,18 +43,18 @@ impl PageError {
     pub(crate) fn about_input(self) -> Result<String, Self> {
         match self {
             Self::Wrong(text) => Ok(text),
-            Self::Refused(status) if !is_about_the_caller(&status) => Ok(status.message().to_owned()),
+            Self::Refused(status) if !is_auth_error(&status) => Ok(status.message().to_owned()),
             other => Err(other),
         }
     }
 
     /// True if the error page should offer to sign in.
-    fn asks_who(&self) -> bool {
-        matches!(self, Self::Refused(status) if is_about_the_caller(status))
+    fn offers_sign_in(&self) -> bool {
+        matches!(self, Self::Refused(status) if is_auth_error(status))
     }
 }
 
-fn is_about_the_caller(status: &Status) -> bool {
+fn is_auth_error(status: &Status) -> bool {
     matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)
 }
 
@@ -95,7 +95,7 @@ pub(crate) fn page(problem: &PageError, visit: Option<&PageRequest>) -> Page {
             h1 { (title) }
             p.what { (what) }
             p { (advice) }
-            @if let Some(visit) = visit.filter(|_| problem.asks_who()) { (sign_in::form(visit, &visit.address)) }
+            @if let Some(visit) = visit.filter(|_| problem.offers_sign_in()) { (sign_in::form(visit, &visit.address)) }
         }
     };
     let namespace = visit.and_then(|visit| visit.path.get(1)).map(String::as_str).unwrap_or_default();

@@ -23,9 +23,9 @@ use super::{
 use crate::{
     address::UrlBuilder,
     caller::{ServiceCaller, ask},
+    display,
     page_request::PageRequest,
     waits::POLL_TIME,
-    words,
 };
 
 /// Maximum open executions and workers scanned for task queue names. No RPC lists task queues.
@@ -105,13 +105,13 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
                         @for (name, sides) in &queues {
                             @let backlog = sides.iter().map(|(_, side)| stats(side).approximate_backlog_count).sum();
                             @let age = sides.iter().map(|(_, side)| span(stats(side).approximate_backlog_age.as_ref())).max();
-                            @let trouble = sides.iter().find_map(|(kind, side)| trouble(kind, side, visit.now));
+                            @let backlog_cause = sides.iter().find_map(|(kind, side)| backlog_cause(kind, side, visit.now));
                             tr {
-                                td { (state(trouble.as_deref(), sides, visit.now)) }
+                                td { (state(backlog_cause.as_deref(), sides, visit.now)) }
                                 td.main { a href=(UrlBuilder::of(namespace, "task-queues").to(name)) { (name) } }
-                                td.number data-name="Backlog" { (words::count(backlog)) }
+                                td.number data-name="Backlog" { (display::count(backlog)) }
                                 td.number data-name="Backlog age" {
-                                    @if backlog > 0 { (words::duration(age.unwrap_or_default())) }
+                                    @if backlog > 0 { (display::duration(age.unwrap_or_default())) }
                                 }
                                 td data-name="Workers" { (pollers(sides, visit.now)) }
                             }
@@ -129,16 +129,16 @@ fn stats(side: &DescribeTaskQueueResponse) -> TaskQueueStats {
 }
 
 fn polls(poller: &PollerInfo, now: Timestamp) -> bool {
-    words::timestamp(poller.last_access_time.as_ref()).is_some_and(|seen| now.since(seen) < POLL_TIME)
+    display::timestamp(poller.last_access_time.as_ref()).is_some_and(|seen| now.since(seen) < POLL_TIME)
 }
 
 /// Explains a queue's backlog, if it has one with a known cause.
-fn trouble(kind: &str, side: &DescribeTaskQueueResponse, now: Timestamp) -> Option<String> {
+fn backlog_cause(kind: &str, side: &DescribeTaskQueueResponse, now: Timestamp) -> Option<String> {
     let stats = stats(side);
     if stats.approximate_backlog_count == 0 {
         return None;
     }
-    let waiting = words::many(stats.approximate_backlog_count, "task is waiting", "tasks are waiting");
+    let waiting = display::many(stats.approximate_backlog_count, "task is waiting", "tasks are waiting");
     if !side.pollers.iter().any(|poller| polls(poller, now)) {
         return Some(format!("{waiting}, and no worker polls it for {kind}."));
     }
@@ -154,9 +154,9 @@ fn trouble(kind: &str, side: &DescribeTaskQueueResponse, now: Timestamp) -> Opti
     })
 }
 
-fn state(trouble: Option<&str>, sides: &[TypedQueue], now: Timestamp) -> Markup {
+fn state(backlog_cause: Option<&str>, sides: &[TypedQueue], now: Timestamp) -> Markup {
     let is_polled = sides.iter().any(|(_, side)| side.pollers.iter().any(|poller| polls(poller, now)));
-    match (trouble, is_polled) {
+    match (backlog_cause, is_polled) {
         (Some(_), true) => parts::badge("Backlogged", "s-stuck"),
         (Some(_), false) => parts::badge("Stalled", "s-bad"),
         (None, true) => parts::badge("Healthy", "s-well"),
@@ -173,25 +173,26 @@ fn pollers(sides: &[TypedQueue], now: Timestamp) -> String {
         .collect();
     known.sort_unstable();
     known.dedup();
-    words::many(known.len() as i64, "worker", "workers")
+    display::many(known.len() as i64, "worker", "workers")
 }
 
 /// The page of one task queue.
 pub(crate) async fn page(visit: &PageRequest, namespace: &str, name: &str) -> Result<Page, PageError> {
     let sides = describe(&visit.caller, namespace, name).await?;
-    let troubles: Vec<String> = sides.iter().filter_map(|(kind, side)| trouble(kind, side, visit.now)).collect();
+    let backlog_causes: Vec<String> =
+        sides.iter().filter_map(|(kind, side)| backlog_cause(kind, side, visit.now)).collect();
     let query = format!("TaskQueue = \"{}\"", name.replace('\\', "\\\\").replace('"', "\\\""));
     let body = html! {
         div #queue data-live {
-            div.title { h1 { (name) } (state(troubles.first().map(String::as_str), &sides, visit.now)) }
-            @for trouble in &troubles { p.wait.stuck { (trouble) } }
-            @if troubles.is_empty() { p.wait.done { "Workers are keeping up with this task queue." } }
+            div.title { h1 { (name) } (state(backlog_causes.first().map(String::as_str), &sides, visit.now)) }
+            @for backlog_cause in &backlog_causes { p.wait.stuck { (backlog_cause) } }
+            @if backlog_causes.is_empty() { p.wait.done { "Workers are keeping up with this task queue." } }
             @for (kind, side) in &sides {
                 @let stats = stats(side);
                 h2 { "For " (kind) }
                 (parts::facts([
-                    ("Backlog", parts::text(words::many(stats.approximate_backlog_count, "task", "tasks"))),
-                    ("Backlog age", parts::text(words::proto_duration(stats.approximate_backlog_age.as_ref()).unwrap_or_default())),
+                    ("Backlog", parts::text(display::many(stats.approximate_backlog_count, "task", "tasks"))),
+                    ("Backlog age", parts::text(display::proto_duration(stats.approximate_backlog_age.as_ref()).unwrap_or_default())),
                     ("Add rate", parts::text(format!("{:.1} per second", stats.tasks_add_rate))),
                     ("Dispatch rate", parts::text(format!("{:.1} per second", stats.tasks_dispatch_rate))),
                 ]))
@@ -210,7 +211,7 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, name: &str) -> Re
                                     }
                                     td.main { (poller.identity) }
                                     td data-name="Last poll" {
-                                        (words::moment_of(poller.last_access_time.as_ref(), visit.now))
+                                        (display::moment_of(poller.last_access_time.as_ref(), visit.now))
                                     }
                                 }
                             }

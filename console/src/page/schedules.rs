@@ -17,11 +17,12 @@ use super::{
 use crate::{
     address::{UrlBuilder, token_text},
     caller::{IDENTITY, ask},
+    display,
     events::workflow,
     page_request::PageRequest,
     payload::Extent,
     reply::PageResponse,
-    values, words,
+    values,
 };
 
 /// Schedules per page.
@@ -72,9 +73,9 @@ pub(crate) async fn list(visit: &PageRequest, namespace: &str) -> Result<Page, P
                                 td { (state(info.paused)) }
                                 td.main { a href=(own.clone().to(&entry.schedule_id)) { (entry.schedule_id) } }
                                 td data-name="Workflow type" { (workflow(info.workflow_type.as_ref())) }
-                                td data-name="Next run" { (words::moment_of(info.future_action_times.first(), visit.now)) }
+                                td data-name="Next run" { (display::moment_of(info.future_action_times.first(), visit.now)) }
                                 td data-name="Last run" {
-                                    (words::moment_of(info.recent_actions.last().and_then(|last| last.actual_time.as_ref()), visit.now))
+                                    (display::moment_of(info.recent_actions.last().and_then(|last| last.actual_time.as_ref()), visit.now))
                                 }
                             }
                         }
@@ -120,7 +121,7 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Resu
                 }
             } @else if next.is_some() {
                 p.wait.well {
-                    "Starts " (workflow(starts.and_then(|start| start.workflow_type.as_ref()))) " " (words::moment_of(next, visit.now)) "."
+                    "Starts " (workflow(starts.and_then(|start| start.workflow_type.as_ref()))) " " (display::moment_of(next, visit.now)) "."
                 }
             } @else {
                 p.wait.well { "No upcoming runs." }
@@ -129,10 +130,10 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Resu
                 ("Spec", spec(&schedule.spec.clone().unwrap_or_default())),
                 ("Workflow ID", parts::text(starts.map(|start| start.workflow_id.as_str()).unwrap_or_default())),
                 ("Task queue", parts::text(starts.and_then(|start| start.task_queue.as_ref()).map(|queue| queue.name.as_str()).unwrap_or_default())),
-                ("Started", parts::text(words::many(info.action_count, "workflow", "workflows"))),
+                ("Started", parts::text(display::many(info.action_count, "workflow", "workflows"))),
                 ("Skipped (overlap)", parts::text(some(info.overlap_skipped))),
                 ("Missed (catch-up window)", parts::text(some(info.missed_catchup_window))),
-                ("Created", words::time_of(info.create_time.as_ref())),
+                ("Created", display::time_of(info.create_time.as_ref())),
             ]))
             div.data {
                 @if !info.future_action_times.is_empty() {
@@ -141,8 +142,8 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Resu
                         ul.plain {
                             @for at in info.future_action_times.iter().take(TIMES_MAX) {
                                 li {
-                                    (words::time_of(Some(at))) " " span.quiet {
-                                        (words::moment_of(Some(at), visit.now))
+                                    (display::time_of(Some(at))) " " span.quiet {
+                                        (display::moment_of(Some(at), visit.now))
                                     }
                                 }
                             }
@@ -162,7 +163,7 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Resu
             }
         }
         h2 { "Actions" }
-        (hand(visit, &address, schedule_state.paused))
+        (action_forms(visit, &address, schedule_state.paused))
         details.whole {
             summary { "Full definition" } (values::message("temporal.api.schedule.v1.Schedule", &schedule, Extent::Whole))
         }
@@ -171,12 +172,12 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str, id: &str) -> Resu
 }
 
 fn some(count: i64) -> String {
-    if count == 0 { String::new() } else { words::count(count) }
+    if count == 0 { String::new() } else { display::count(count) }
 }
 
 fn past(namespace: &str, action: &ScheduleActionResult) -> Markup {
     html! {
-        (words::time_of(action.actual_time.as_ref())) " "
+        (display::time_of(action.actual_time.as_ref())) " "
         @if let Some(run) = &action.start_workflow_result {
             (parts::execution(namespace, &run.workflow_id, &run.run_id))
         }
@@ -188,8 +189,8 @@ fn spec(spec: &ScheduleSpec) -> Markup {
     let zone = if spec.timezone_name.is_empty() { "UTC" } else { &spec.timezone_name };
     html! {
         @for interval in &spec.interval {
-            div { "every " (words::proto_duration(interval.interval.as_ref()).unwrap_or_default())
-                @if let Some(phase) = words::proto_duration(interval.phase.as_ref()) { ", offset " (phase) } }
+            div { "every " (display::proto_duration(interval.interval.as_ref()).unwrap_or_default())
+                @if let Some(phase) = display::proto_duration(interval.phase.as_ref()) { ", offset " (phase) } }
         }
         @for cron in &spec.cron_string { div { code { (cron) } " " (zone) } }
         @for calendar in &spec.structured_calendar {
@@ -227,7 +228,7 @@ fn calendar_text(calendar: &StructuredCalendarSpec) -> String {
 }
 
 /// The action forms, each with a description of its effect.
-fn hand(visit: &PageRequest, address: &UrlBuilder, paused: bool) -> Markup {
+fn action_forms(visit: &PageRequest, address: &UrlBuilder, paused: bool) -> Markup {
     let form = |action: &str, name: &str, what: &str, asks: Option<&str>, danger: bool| {
         html! {
             details.act {
@@ -242,14 +243,14 @@ fn hand(visit: &PageRequest, address: &UrlBuilder, paused: bool) -> Markup {
             }
         }
     };
-    let goes_on = "The schedule starts workflows again. Runs missed outside its catch-up window are skipped.";
+    let continues = "The schedule starts workflows again. Runs missed outside its catch-up window are skipped.";
     let pauses = "No workflows start until the schedule is unpaused. Running workflows are not affected.";
     let starts = "Starts the workflow now, even if another is running. Upcoming runs do not change.";
     let deletes = "The schedule is deleted permanently. Running workflows are not affected.";
     html! {
         div.acts {
             @if paused {
-                (form("unpause", "Unpause", goes_on, Some("Note"), false))
+                (form("unpause", "Unpause", continues, Some("Note"), false))
             } @else {
                 (form("pause", "Pause", pauses, Some("Note"), false))
             }

@@ -13,9 +13,9 @@ use super::{HandlerResult, MenuSection, Page, PageError, filter::FilterForm, par
 use crate::{
     address::UrlBuilder,
     caller::{IDENTITY, ask},
+    display,
     page_request::PageRequest,
     reply::PageResponse,
-    words,
 };
 
 /// What a batch can do.
@@ -69,7 +69,7 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Handler
     let count = ask!(caller, workflows, count_workflow_executions, request)?.count;
     let own = UrlBuilder::of(namespace, "start-batch");
     let body = html! {
-        h1 { "Batch operation on " (words::many(count, "workflow", "workflows")) }
+        h1 { "Batch operation on " (display::many(count, "workflow", "workflows")) }
         p.lead {
             @if query.is_empty() { "All workflows in the namespace. " } @else { "Workflows that match " code { (query) } ". " }
             a href=(filter.address(namespace, filter.status)) { "View them" }
@@ -116,7 +116,7 @@ pub(crate) async fn page(visit: &PageRequest, namespace: &str) -> Result<Handler
                 }
                 div.buttons {
                     button.danger[does == BatchAction::Terminate].primary[does != BatchAction::Terminate] {
-                        (name) ": " (words::many(count, "workflow", "workflows"))
+                        (name) ": " (display::many(count, "workflow", "workflows"))
                     }
                     a.button href=(filter.address(namespace, filter.status)) { "Back" }
                 }

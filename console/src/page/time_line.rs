@@ -5,9 +5,9 @@ use maud::{Markup, html};
 use perdure_kernel::Timestamp;
 
 use crate::{
+    display,
     effects::OperationOutcome,
     spans::{Scale, TimelineSpan},
-    words,
 };
 
 /// Minimum width of a bar in percent, so that short operations stay visible.
@@ -27,7 +27,7 @@ pub(crate) fn bars(spans: &[TimelineSpan], (first, last): (Timestamp, Timestamp)
                     @let place = f64::from(mark) * 100.0 / f64::from(MARKS);
                     line x1=(percent(place)) x2=(percent(place)) y1="70%" y2="100%" {}
                     text.between[mark % MARKS > 0] x=(percent(place)) y="55%" text-anchor=(anchor(mark)) {
-                        "+" (words::duration(scale.whole() * mark / MARKS))
+                        "+" (display::duration(scale.whole() * mark / MARKS))
                     }
                 }
             }
@@ -57,15 +57,15 @@ fn bar(span: &TimelineSpan, scale: &Scale, now: Timestamp) -> Markup {
     let width = (until - from).max(WIDTH_MIN);
     let from = from.min(100.0 - width);
     let is_moment = span.until == Some(span.from);
-    let took = match (span.until, span.due) {
+    let duration_or_age = match (span.until, span.due) {
         _ if is_moment => String::new(),
-        (Some(until), _) => words::duration(until.since(span.from)),
-        (None, Some(due)) if due > now => words::relative(due, now),
-        (None, _) => format!("{} so far", words::duration(now.since(span.from))),
+        (Some(until), _) => display::duration(until.since(span.from)),
+        (None, Some(due)) if due > now => display::relative(due, now),
+        (None, _) => format!("{} so far", display::duration(now.since(span.from))),
     };
     let (class, end) = match span.end {
         OperationOutcome::Open => ("open", "pending"),
-        OperationOutcome::Well => ("well", "completed"),
+        OperationOutcome::Completed => ("well", "completed"),
         OperationOutcome::Badly => ("badly", "failed"),
         OperationOutcome::GivenUp => ("given-up", "canceled"),
     };
@@ -81,7 +81,7 @@ fn bar(span: &TimelineSpan, scale: &Scale, now: Timestamp) -> Markup {
                     rect x=(percent(from)) y="18%" width=(percent(width)) height="64%" rx="3" {}
                 }
             }
-            span.took { (took) @if span.attempt > 1 { " " span.attempts { "×" (span.attempt) } } }
+            span.took { (duration_or_age) @if span.attempt > 1 { " " span.attempts { "×" (span.attempt) } } }
         }
     }
 }

@@ -337,11 +337,11 @@ mod tests {
 
     #[test]
     fn histories_have_every_event_once() {
-        let broken = |expected, found| Inconsistency::HistoryBroken { expected, found };
+        let violation = |expected, found| Inconsistency::HistoryBroken { expected, found };
         for (batches, problem) in [
-            (vec![(1, 2), (4, 5)], broken(3, 4)),
-            (vec![(1, 2), (2, 5)], broken(3, 2)),
-            (vec![(2, 5)], broken(1, 2)),
+            (vec![(1, 2), (4, 5)], violation(3, 4)),
+            (vec![(1, 2), (2, 5)], violation(3, 2)),
+            (vec![(2, 5)], violation(1, 2)),
             (vec![(1, 2)], Inconsistency::HistoryEnd { expected: 5, found: 2 }),
             (vec![(1, 6)], Inconsistency::HistoryEnd { expected: 5, found: 6 }),
             (vec![], Inconsistency::HistoryEnd { expected: 5, found: 0 }),

@@ -54,7 +54,7 @@ impl CircuitBreaker {
         match self.state {
             BreakerState::Closed { .. } => {}
             BreakerState::Open { until } if now < until => return Err(Blocked::Until(until)),
-            BreakerState::Open { .. } => self.become_state(BreakerState::HalfOpen { trying: true }),
+            BreakerState::Open { .. } => self.transition_to(BreakerState::HalfOpen { trying: true }),
             BreakerState::HalfOpen { trying: true } => return Err(Blocked::Trying),
             BreakerState::HalfOpen { trying: false } => self.state = BreakerState::HalfOpen { trying: true },
         }
@@ -71,9 +71,9 @@ impl CircuitBreaker {
             (BreakerState::Closed { failures }, false) if failures + 1 < FAILURES_MAX => {
                 self.state = BreakerState::Closed { failures: failures + 1 };
             }
-            (BreakerState::HalfOpen { .. }, true) => self.become_state(BreakerState::default()),
+            (BreakerState::HalfOpen { .. }, true) => self.transition_to(BreakerState::default()),
             (BreakerState::Closed { .. } | BreakerState::HalfOpen { .. }, false) => {
-                self.become_state(BreakerState::Open { until: now + OPEN_FOR });
+                self.transition_to(BreakerState::Open { until: now + OPEN_FOR });
             }
             (BreakerState::Open { .. }, true | false) => {}
         }
@@ -96,7 +96,7 @@ impl CircuitBreaker {
         self.state == BreakerState::default()
     }
 
-    fn become_state(&mut self, state: BreakerState) {
+    fn transition_to(&mut self, state: BreakerState) {
         self.state = state;
         self.generation += 1;
     }

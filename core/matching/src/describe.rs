@@ -66,8 +66,8 @@ impl QueueMachine {
     /// This partition's tasks that are neither dispatchable nor stored: in backoff, forwarded to the parent, or being
     /// written.
     fn away(&self, level: usize) -> impl Iterator<Item = &TaskEntry> {
-        let away = self.aside.values().chain(self.forwards.tasks()).chain(self.backlog.writing());
-        away.filter(move |entry| entry.level == level && !entry.is_guest())
+        let away = self.delayed.values().chain(self.forwards.tasks()).chain(self.backlog.writing());
+        away.filter(move |entry| entry.level == level && !entry.is_forwarded())
     }
 
     /// The number of a level's tasks that wait for a poller.

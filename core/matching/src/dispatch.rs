@@ -43,10 +43,10 @@ impl QueueMachine {
         self.last_poll = Some(now);
         if self.draining || deadline <= now {
             out.push(Output::AnswerPollEmpty { poll });
-        } else if self.line.len() >= WAITING_POLLS_MAX {
+        } else if self.pollers_waiting.len() >= WAITING_POLLS_MAX {
             out.push(Output::RefusePoll { poll });
         } else {
-            self.line.insert(poll, deadline);
+            self.pollers_waiting.insert(poll, deadline);
         }
     }
 
@@ -96,7 +96,7 @@ impl QueueMachine {
 
     /// Matches waiting polls with work until either runs out.
     pub(crate) fn dispatch(&mut self, now: Timestamp, out: &mut Vec<Output>) {
-        while !self.line.is_empty() {
+        while !self.pollers_waiting.is_empty() {
             let work = match self.queries.pop_waiting() {
                 Some(query) => MatchedWork::Query(query),
                 None => match self.take_next_task(now, out) {
@@ -104,7 +104,7 @@ impl QueueMachine {
                     None => return,
                 },
             };
-            let Some((poll, deadline)) = self.line.pop() else { return };
+            let Some((poll, deadline)) = self.pollers_waiting.pop() else { return };
             let start = StartId(self.number());
             let (work, shown) = match work {
                 MatchedWork::Query(query) => (MatchedWork::Query(query), Work::Query { query }),
@@ -177,8 +177,8 @@ impl QueueMachine {
     pub(crate) fn refuse(&mut self, entry: TaskEntry, refusal: AddRefusal, out: &mut Vec<Output>) {
         let ask = entry.source.ask();
         self.unacknowledged -= usize::from(ask.is_some());
-        let is_begun = !entry.task.start_request_id.is_empty() && !entry.is_guest();
-        if is_begun && refusal == AddRefusal::Stopping {
+        let is_started = !entry.task.start_request_id.is_empty() && !entry.is_forwarded();
+        if is_started && refusal == AddRefusal::Stopping {
             // The sender may be gone, and only this partition knows that no worker has the task.
             out.push(Output::Return { task: entry.task, ask });
         } else if let Some(ask) = ask {
@@ -196,18 +196,18 @@ impl QueueMachine {
                     self.delivering.insert(start, entry);
                 }
                 StartOutcome::Dropped => {
-                    self.limiter.give_back();
-                    self.key_limits.give_back(entry.key);
+                    self.limiter.refund();
+                    self.key_limits.refund(entry.key);
                     self.finish(now, &entry, out);
                 }
                 StartOutcome::Later => {
                     entry.failures += 1;
                     let pause = doubling(START_RETRY_FIRST, START_RETRY_MAX, entry.failures);
-                    self.put_aside(now + pause, entry, out);
+                    self.delay_retry(now + pause, entry, out);
                 }
                 StartOutcome::PollerGone => {
-                    self.limiter.give_back();
-                    self.key_limits.give_back(entry.key);
+                    self.limiter.refund();
+                    self.key_limits.refund(entry.key);
                     self.put_back(now, entry, out);
                 }
             },
@@ -258,16 +258,16 @@ impl QueueMachine {
         if self.draining || deadline <= now {
             out.push(Output::AnswerPollEmpty { poll });
         } else {
-            self.line.insert(poll, deadline);
+            self.pollers_waiting.insert(poll, deadline);
         }
     }
 
-    fn put_aside(&mut self, until: Timestamp, entry: TaskEntry, out: &mut Vec<Output>) {
+    fn delay_retry(&mut self, until: Timestamp, entry: TaskEntry, out: &mut Vec<Output>) {
         if self.draining {
             return self.refuse(entry, AddRefusal::Stopping, out);
         }
         let number = self.number();
-        self.aside.insert((until, number), entry);
+        self.delayed.insert((until, number), entry);
     }
 
     /// Requeues an undelivered task at its original position.
@@ -276,7 +276,7 @@ impl QueueMachine {
             return self.refuse(entry, AddRefusal::Stopping, out);
         }
         match entry.source {
-            TaskOrigin::FromChild { until, .. } if until <= now => self.send_home(entry, out),
+            TaskOrigin::FromChild { until, .. } if until <= now => self.return_to_child(entry, out),
             TaskOrigin::Sticky { expires_at, .. } if expires_at <= now => {
                 self.finish(now, &entry, out);
                 out.push(Output::TaskExpired);
@@ -291,21 +291,21 @@ impl QueueMachine {
     }
 
     /// Returns a forwarded task that found no poller to the child, and refunds its pass to its fairness key.
-    fn send_home(&mut self, entry: TaskEntry, out: &mut Vec<Output>) {
+    fn return_to_child(&mut self, entry: TaskEntry, out: &mut Vec<Output>) {
         let weight = self.weight(entry.key, &entry.task);
-        self.fairness[entry.level].give_back(entry.key, weight, entry.pass);
+        self.fairness[entry.level].refund(entry.key, weight, entry.pass);
         self.refuse(entry, AddRefusal::NoPoller, out);
     }
 
     /// Requeues tasks whose backoff has ended, and removes forwarded and sticky tasks whose deadline has passed.
     pub(crate) fn expire_tasks(&mut self, now: Timestamp, out: &mut Vec<Output>) {
-        while let Some(first) = self.aside.first_entry().filter(|first| first.key().0 <= now) {
+        while let Some(first) = self.delayed.first_entry().filter(|first| first.key().0 <= now) {
             let entry = first.remove();
             self.put_back(now, entry, out);
         }
         while let Some(entry) = self.tasks.take_ended(now) {
             match entry.source {
-                TaskOrigin::FromChild { .. } => self.send_home(entry, out),
+                TaskOrigin::FromChild { .. } => self.return_to_child(entry, out),
                 // The run's own timer reschedules the task on the normal queue.
                 TaskOrigin::Sticky { .. } | TaskOrigin::Added { .. } | TaskOrigin::Backlog { .. } => {
                     self.finish(now, &entry, out);

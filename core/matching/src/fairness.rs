@@ -69,8 +69,8 @@ pub(crate) struct Fairness {
     next: BTreeMap<u64, i64>,
     /// The earliest next pass of each overflow bucket.
     lanes: BTreeMap<u64, i64>,
-    /// Calls of `make_room` to skip before the next sweep.
-    patience: usize,
+    /// Calls of `evict_idle_keys` to skip before the next sweep.
+    evict_at: usize,
 }
 
 impl Fairness {
@@ -83,7 +83,7 @@ impl Fairness {
     pub(crate) fn assign(&mut self, key: u64, weight: f32) -> i64 {
         let present = self.present;
         if self.next.len() >= KEYS_MAX && !self.next.contains_key(&key) {
-            self.make_room();
+            self.evict_idle_keys();
         }
         let lane = key % LANES;
         let in_lane = if self.lanes.is_empty() { None } else { self.lanes.get(&lane).copied() };
@@ -98,19 +98,19 @@ impl Fairness {
     }
 
     /// Drops the keys that the virtual time has caught up with.
-    fn make_room(&mut self) {
-        if self.patience > 0 {
-            self.patience -= 1;
+    fn evict_idle_keys(&mut self) {
+        if self.evict_at > 0 {
+            self.evict_at -= 1;
             return;
         }
         let present = self.present;
         self.next.retain(|_, next| *next > present);
         self.lanes.retain(|_, next| *next > present);
-        self.patience = KEYS_MAX / 8;
+        self.evict_at = KEYS_MAX / 8;
     }
 
     /// Refunds the pass of an unserved task, if it was its key's latest.
-    pub(crate) fn give_back(&mut self, key: u64, weight: f32, pass: i64) {
+    pub(crate) fn refund(&mut self, key: u64, weight: f32, pass: i64) {
         if let Some(next) = self.next.get_mut(&key).filter(|next| **next == pass.saturating_add(stride_of(weight))) {
             *next = pass;
         }
@@ -155,10 +155,10 @@ mod tests {
     fn an_unserved_pass_is_refunded() {
         let mut fairness = Fairness::default();
         let pass = fairness.assign(1, 1.0);
-        fairness.give_back(1, 1.0, pass);
+        fairness.refund(1, 1.0, pass);
         assert_eq!(fairness.assign(1, 1.0), pass);
         fairness.assign(1, 1.0);
-        fairness.give_back(1, 1.0, pass);
+        fairness.refund(1, 1.0, pass);
         assert_eq!(fairness.assign(1, 1.0), 2 * STRIDE);
     }
 

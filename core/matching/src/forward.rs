@@ -50,12 +50,12 @@ impl QueueMachine {
         if self.role != PartitionRole::Child || self.draining {
             return;
         }
-        if self.line.is_empty() {
+        if self.pollers_waiting.is_empty() {
             self.forward_queries(out);
             self.forward_tasks(now, out);
         } else if now >= self.forwards.polls_after && self.next_task(now, out).is_none() {
             while self.forwards.polls.len() < self.settings.forwarded_polls_max {
-                let Some((poll, deadline)) = self.line.pop() else { break };
+                let Some((poll, deadline)) = self.pollers_waiting.pop() else { break };
                 self.forwards.polls.insert(poll, deadline);
                 out.push(Output::ForwardPoll { poll });
             }
@@ -130,7 +130,8 @@ impl QueueMachine {
         if self.role != PartitionRole::Child {
             return None;
         }
-        let polls = (!self.line.is_empty() && self.forwards.polls_after > now).then_some(self.forwards.polls_after);
+        let polls =
+            (!self.pollers_waiting.is_empty() && self.forwards.polls_after > now).then_some(self.forwards.polls_after);
         let waiting = self.tasks.loaded() + self.tasks.fresh() > 0;
         let tasks = (waiting && self.forwards.tasks_after > now).then_some(self.forwards.tasks_after);
         polls.into_iter().chain(tasks).min()

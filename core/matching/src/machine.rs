@@ -36,10 +36,10 @@ pub struct QueueMachine {
     pub(crate) role: PartitionRole,
     pub(crate) settings: Settings,
     pub(crate) draining: bool,
-    pub(crate) line: PollerQueue,
+    pub(crate) pollers_waiting: PollerQueue,
     pub(crate) tasks: Tasks,
     /// Tasks whose start failed, keyed by the end of their backoff.
-    pub(crate) aside: BTreeMap<(Timestamp, u64), TaskEntry>,
+    pub(crate) delayed: BTreeMap<(Timestamp, u64), TaskEntry>,
     pub(crate) backlog: Backlog,
     pub(crate) queries: Queries,
     pub(crate) starts: BTreeMap<StartId, PendingMatch>,
@@ -73,9 +73,9 @@ impl QueueMachine {
             role,
             settings,
             draining: false,
-            line: PollerQueue::default(),
+            pollers_waiting: PollerQueue::default(),
             tasks: Tasks::default(),
-            aside: BTreeMap::new(),
+            delayed: BTreeMap::new(),
             backlog: Backlog::new(role != PartitionRole::Sticky),
             queries: Queries::default(),
             starts: BTreeMap::new(),
@@ -123,7 +123,7 @@ impl QueueMachine {
                 self.poll_arrived(now, poll, deadline, out);
             }
             Input::PollGone { poll } => {
-                self.line.remove(poll);
+                self.pollers_waiting.remove(poll);
                 self.forwards.poll_gone(poll);
             }
             Input::TaskAdded { ask, task, until } => {
@@ -173,7 +173,7 @@ impl QueueMachine {
     }
 
     fn expire(&mut self, now: Timestamp, out: &mut Vec<Output>) {
-        while let Some(poll) = self.line.pop_due(now) {
+        while let Some(poll) = self.pollers_waiting.pop_due(now) {
             self.last_poll = Some(now);
             out.push(Output::AnswerPollEmpty { poll });
         }
@@ -184,14 +184,14 @@ impl QueueMachine {
 
     /// When to send [`Input::Tick`] if nothing else happens before.
     pub fn next_wake(&self, now: Timestamp) -> Option<Timestamp> {
-        let tasks_wait = !self.line.is_empty() && self.tasks.loaded() + self.tasks.fresh() > 0;
+        let tasks_wait = !self.pollers_waiting.is_empty() && self.tasks.loaded() + self.tasks.fresh() > 0;
         let limited = if tasks_wait { self.limited_until(now) } else { None };
         let idle = self.is_quiet().then(|| self.last_use + self.settings.idle_max);
         [
-            self.line.next_deadline(),
+            self.pollers_waiting.next_deadline(),
             self.queries.next_wake(),
             self.tasks.next_end(),
-            self.aside.first_key_value().map(|((at, _), _)| *at),
+            self.delayed.first_key_value().map(|((at, _), _)| *at),
             limited,
             self.forward_wake(now),
             self.backlog_wake(),
@@ -240,11 +240,11 @@ impl QueueMachine {
 
     /// True if nothing is waiting or in flight, so the partition can be unloaded without loss.
     fn is_quiet(&self) -> bool {
-        self.line.is_empty()
+        self.pollers_waiting.is_empty()
             && self.queries.is_empty()
             && self.starts.is_empty()
             && self.delivering.is_empty()
-            && self.aside.is_empty()
+            && self.delayed.is_empty()
             && self.unacknowledged == 0
             && self.tasks.fresh() == 0
             && !self.forwards.has_polls()
@@ -256,11 +256,11 @@ impl QueueMachine {
     fn drain(&mut self, now: Timestamp, out: &mut Vec<Output>) {
         self.draining = true;
         self.deliver_until = now + DELIVERY_MAX;
-        while let Some((poll, _)) = self.line.pop() {
+        while let Some((poll, _)) = self.pollers_waiting.pop() {
             out.push(Output::AnswerPollEmpty { poll });
         }
         self.recall(out);
-        for entry in self.tasks.take_fresh().into_iter().chain(std::mem::take(&mut self.aside).into_values()) {
+        for entry in self.tasks.take_fresh().into_iter().chain(std::mem::take(&mut self.delayed).into_values()) {
             self.refuse(entry, AddRefusal::Stopping, out);
         }
         self.queries_stop(out);
@@ -299,20 +299,20 @@ impl QueueMachine {
 
     /// Polls that wait for a task here.
     pub fn waiting_polls(&self) -> usize {
-        self.line.len()
+        self.pollers_waiting.len()
     }
 
     /// The number of tasks that wait for a poller, including stored ones. Tasks left by a previous owner count once the
     /// backlog is surveyed.
     pub fn backlog_count(&self) -> i64 {
-        let away = self.aside.values().chain(self.forwards.tasks()).filter(|entry| !entry.is_guest()).count();
+        let away = self.delayed.values().chain(self.forwards.tasks()).filter(|entry| !entry.is_forwarded()).count();
         let count = self.backlog.elsewhere() + (self.tasks.own() + away) as u64;
         i64::try_from(count).unwrap_or(i64::MAX)
     }
 
     /// Whether a poller waits, is being served, or was seen within `window`.
     pub(crate) fn polled_within(&self, now: Timestamp, window: Duration) -> bool {
-        !self.line.is_empty()
+        !self.pollers_waiting.is_empty()
             || !self.starts.is_empty()
             || self.forwards.has_polls()
             || self.last_poll.is_some_and(|at| now.since(at) < window)

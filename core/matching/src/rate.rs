@@ -81,7 +81,7 @@ impl Limiter {
     }
 
     /// Returns an unused token.
-    pub(crate) fn give_back(&mut self) {
+    pub(crate) fn refund(&mut self) {
         if let Limit::Every(interval) = self.limit {
             self.ready_at = self.ready_at - interval;
         }
@@ -136,9 +136,9 @@ impl KeyLimits {
         limiter.take(now);
     }
 
-    pub(crate) fn give_back(&mut self, key: u64) {
+    pub(crate) fn refund(&mut self, key: u64) {
         if let Some(limiter) = self.keys.get_mut(&key) {
-            limiter.give_back();
+            limiter.refund();
         }
     }
 }

@@ -54,7 +54,7 @@ impl TaskOrigin {
 
 impl TaskEntry {
     /// True if the task was forwarded by a child partition, which still owns it.
-    pub(crate) fn is_guest(&self) -> bool {
+    pub(crate) fn is_forwarded(&self) -> bool {
         match self.source {
             TaskOrigin::FromChild { .. } => true,
             TaskOrigin::Added { .. } | TaskOrigin::Sticky { .. } | TaskOrigin::Backlog { .. } => false,
@@ -140,9 +140,9 @@ impl Tasks {
                 order
             }
         };
-        let guest = usize::from(entry.is_guest());
-        level.guests += guest;
-        self.guests += guest;
+        let is_from_child = usize::from(entry.is_forwarded());
+        level.guests += is_from_child;
+        self.guests += is_from_child;
         level.fresh.insert((pass, order), entry);
         self.fresh += 1;
     }
@@ -208,9 +208,9 @@ impl Tasks {
             TaskKey::Fresh(index, pass, order) => {
                 let level = &mut self.levels[index];
                 let entry = level.fresh.remove(&(pass, order))?;
-                let guest = usize::from(entry.is_guest());
-                level.guests -= guest;
-                self.guests -= guest;
+                let is_from_child = usize::from(entry.is_forwarded());
+                level.guests -= is_from_child;
+                self.guests -= is_from_child;
                 self.fresh -= 1;
                 match entry.source {
                     TaskOrigin::Added { order, .. } => {
@@ -306,7 +306,7 @@ impl Tasks {
     /// Creation time of a level's oldest task in memory, excluding those forwarded by children.
     pub(crate) fn oldest_of(&self, level: usize) -> Option<Timestamp> {
         let level = &self.levels[level];
-        let fresh = level.fresh.values().filter(|entry| !entry.is_guest());
+        let fresh = level.fresh.values().filter(|entry| !entry.is_forwarded());
         level.backlog.values().chain(fresh).map(TaskEntry::created).min()
     }
 }

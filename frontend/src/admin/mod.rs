@@ -26,7 +26,7 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NodeFacts {
     /// The part that is also shared with other nodes.
-    pub told: peer::NodeFacts,
+    pub own: peer::NodeFacts,
     /// When the node was started.
     pub started: Timestamp,
     /// Number of actor threads.

@@ -9,7 +9,7 @@ impl Admin {
         let facts = (self.node)();
         let (cluster, permits) = (&self.shared.cluster, &self.shared.permits);
         admin::DescribeNodeResponse {
-            version: facts.told.version,
+            version: facts.own.version,
             address: cluster.rpc_address.clone(),
             cluster_name: cluster.cluster_name.clone(),
             cluster_id: cluster.cluster_id.clone(),
@@ -18,12 +18,12 @@ impl Admin {
             shards: cluster.history_shard_count,
             threads: u32::try_from(facts.threads).unwrap_or(u32::MAX),
             actors: facts.actors as u64,
-            task_queues: facts.told.task_queues,
+            task_queues: facts.own.task_queues,
             requests: permits.in_use() as u64,
             requests_max: permits.limit() as u64,
-            resident_bytes: facts.told.resident_bytes,
+            resident_bytes: facts.own.resident_bytes,
             last_check: self.jobs.last_check().map(Into::into),
-            breaches: facts.told.breaches,
+            breaches: facts.own.breaches,
         }
     }
 }

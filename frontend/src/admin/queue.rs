@@ -31,7 +31,7 @@ impl Admin {
         let mut partitions = Vec::with_capacity(asked.len());
         for (shown, partition, answer) in asked {
             let answer: Box<ws::DescribeTaskQueueResponse> = answer.await?;
-            partitions.push(shown_partition(shown, partition, *answer));
+            partitions.push(partition_metadata(shown, partition, *answer));
         }
         Ok(admin::DescribeQueueResponse { namespace: namespace.name.clone(), name: request.name, partitions })
     }
@@ -48,7 +48,7 @@ fn question(queue: &str, partition: u32, task_type: TaskType) -> ws::DescribeTas
     }
 }
 
-fn shown_partition(task_type: &str, partition: u32, answer: ws::DescribeTaskQueueResponse) -> admin::QueuePartition {
+fn partition_metadata(task_type: &str, partition: u32, answer: ws::DescribeTaskQueueResponse) -> admin::QueuePartition {
     let stats = answer.stats.unwrap_or_default();
     let poller = |poller: perdure_proto::api::taskqueue::PollerInfo| admin::QueuePoller {
         identity: poller.identity,

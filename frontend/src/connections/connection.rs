@@ -24,9 +24,9 @@ use tower::Service;
 use super::{
     drain::{ConnectionGuard, Drain},
     flushes::{Flushes, Unflushed},
-    last_calls::PingAckFilter,
     memory_budget::{Metered, Reservation},
-    sent::TrackedBody,
+    ping_acks::PingAckFilter,
+    tracked_body::TrackedBody,
 };
 use crate::{
     ConnectionSettings,
@@ -155,7 +155,7 @@ async fn answer(
             .await
             .unwrap_or_else(|_elapsed| Ok(Status::deadline_exceeded("context deadline exceeded").into_http())),
     };
-    response.map(|response| TrackedBody::new(oversize::reword(response), in_flight, held, unflushed))
+    response.map(|response| TrackedBody::new(oversize::rewrite_error(response), in_flight, held, unflushed))
 }
 
 /// Calls of one connection.

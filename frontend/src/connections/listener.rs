@@ -143,12 +143,12 @@ impl Actor for Acceptor {
     fn handle(&mut self, msg: ListenerMsg, ctx: &mut Ctx<Self>) {
         match msg {
             ListenerMsg::Accepted(Ok(stream)) => {
-                self.let_in(stream);
+                self.accept_stream(stream);
                 self.wait(Duration::ZERO, ctx);
             }
             ListenerMsg::Accepted(Err(error)) => {
                 if is_out_of_files(&error) {
-                    self.out_of_files.turn_away(&self.socket.listener);
+                    self.out_of_files.shed_connection(&self.socket.listener);
                 } else {
                     tracing::warn!(%error, "connection not accepted");
                 }
@@ -157,7 +157,7 @@ impl Actor for Acceptor {
             ListenerMsg::Closing => {
                 // Closing the socket would reset the connections in the accept backlog.
                 while let Ok((stream, _)) = self.socket.listener.accept() {
-                    self.let_in(stream);
+                    self.accept_stream(stream);
                 }
                 ctx.stop();
             }
@@ -183,7 +183,7 @@ impl Acceptor {
         ctx.spawn_io(next, |msg| msg);
     }
 
-    fn let_in(&mut self, stream: TcpStream) {
+    fn accept_stream(&mut self, stream: TcpStream) {
         // A connection without it works, only slower.
         let _ = stream.set_nodelay(true);
         let (frontend, listener_options, api) =
@@ -196,7 +196,9 @@ impl Acceptor {
             // Register the socket with the serving thread's runtime.
             let stream = stream.set_nonblocking(true).and_then(|()| tokio::net::TcpStream::from_std(stream));
             match stream {
-                Ok(stream) => welcome(frontend, (listener_options, api), stream, address, connection_guard).await,
+                Ok(stream) => {
+                    handshake_and_serve(frontend, (listener_options, api), stream, address, connection_guard).await
+                }
                 Err(error) => tracing::warn!(%error, "connection not accepted"),
             }
         });
@@ -204,7 +206,7 @@ impl Acceptor {
 }
 
 /// Performs the TLS handshake, if any, and serves the connection.
-async fn welcome(
+async fn handshake_and_serve(
     frontend: Frontend,
     (listener_options, api): (ListenerOptions, Option<HttpApi>),
     stream: tokio::net::TcpStream,
@@ -233,19 +235,19 @@ async fn welcome(
                 Stream::Tls(io) => frontend.serve(io, api, peer, connection_guard).await,
             }
         }
-        Err(refusal) => frontend.tell_of(&refusal, address),
+        Err(refusal) => frontend.log_handshake_failure(&refusal, address),
     }
 }
 
 impl Frontend {
     /// Logs why a handshake failed. The client often sees only a broken connection.
-    fn tell_of(&self, refusal: &Refusal, address: Option<IpAddr>) {
-        let Refusal { reason, name, said_something } = refusal;
-        if !said_something {
+    fn log_handshake_failure(&self, refusal: &Refusal, address: Option<IpAddr>) {
+        let Refusal { reason, name, has_sent_data } = refusal;
+        if !has_sent_data {
             return tracing::debug!(?address, reason, "connection closed before the TLS handshake");
         }
         metrics::counter!("service_tls_handshake_errors", "service_name" => "frontend").increment(1);
-        if let Some(more) = self.access().handshakes.worth_a_line(address) {
+        if let Some(more) = self.access().handshakes.should_log(address) {
             let peer = address.map(|address| address.to_string()).unwrap_or_default();
             tracing::warn!(
                 peer,
@@ -270,17 +272,17 @@ fn is_out_of_files(error: &io::Error) -> bool {
 struct OutOfFiles {
     /// A spare descriptor, released briefly to accept a client and close its connection.
     reserve: Option<File>,
-    said: Option<Instant>,
+    last_logged: Option<Instant>,
 }
 
 impl OutOfFiles {
     fn new() -> Self {
-        Self { reserve: File::open("/dev/null").ok(), said: None }
+        Self { reserve: File::open("/dev/null").ok(), last_logged: None }
     }
 
-    fn turn_away(&mut self, listener: &TcpListener) {
-        if self.said.is_none_or(|said| said.elapsed() >= OUT_OF_FILES_INTERVAL) {
-            self.said = Some(Instant::now());
+    fn shed_connection(&mut self, listener: &TcpListener) {
+        if self.last_logged.is_none_or(|last_logged| last_logged.elapsed() >= OUT_OF_FILES_INTERVAL) {
+            self.last_logged = Some(Instant::now());
             tracing::error!(
                 "rejecting new connections: the process is out of file descriptors; raise its limit \
                  (ulimit -n, or LimitNOFILE= in a systemd unit)"

@@ -141,8 +141,8 @@ mod tests {
         for (bytes, expected) in [(plain, vec![7]), (packed, vec![7, 1_000_000])] {
             for size in 1..=bytes.len() {
                 let mut message = MessageProgress::default();
-                let told: Vec<usize> = bytes.chunks(size).flat_map(|data| message.read(data)).flatten().collect();
-                assert_eq!(told, expected, "in pieces of {size}");
+                let found: Vec<usize> = bytes.chunks(size).flat_map(|data| message.read(data)).flatten().collect();
+                assert_eq!(found, expected, "in pieces of {size}");
             }
         }
     }

@@ -18,7 +18,7 @@ use super::{
     drain::ConnectionGuard,
     flushes::Unflushed,
     memory_budget::Reservation,
-    sent::TrackedBody,
+    tracked_body::TrackedBody,
 };
 use crate::{
     ConnectionSettings,
@@ -47,9 +47,10 @@ pub(crate) async fn serve<I>(
         service_fn(move |request: Request<Incoming>| {
             let (api, in_flight, held) =
                 (api.clone(), InFlight::begin(&calls), Reservation::new(memory_budget.clone()));
-            let within = RequestContext { services: routes.clone(), held: Arc::clone(&held), peer: Arc::clone(&peer) };
+            let request_context =
+                RequestContext { services: routes.clone(), held: Arc::clone(&held), peer: Arc::clone(&peer) };
             async move {
-                let response = api.answer(request, within).await;
+                let response = api.answer(request, request_context).await;
                 Ok::<_, Infallible>(TrackedBody::new(response, in_flight, held, Unflushed::default()))
             }
         })

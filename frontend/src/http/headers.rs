@@ -100,9 +100,9 @@ impl ForwardedHeaders {
             metadata.insert(&FORWARDED_HOST, host.clone());
         }
         let before = headers.get_all(&FORWARDED_FOR).iter().filter_map(|value| value.to_str().ok().map(str::to_owned));
-        let way: Vec<String> = before.chain(peer.address.map(|address| address.to_string())).collect();
-        if let Ok(way) = HeaderValue::try_from(way.join(", ")) {
-            metadata.insert(&FORWARDED_FOR, way);
+        let hops: Vec<String> = before.chain(peer.address.map(|address| address.to_string())).collect();
+        if let Ok(hops) = HeaderValue::try_from(hops.join(", ")) {
+            metadata.insert(&FORWARDED_FOR, hops);
         }
         for (name, usual) in [(CLIENT_NAME, CLIENT), (CLIENT_VERSION, SERVER_VERSION)] {
             metadata.entry(name).or_insert(HeaderValue::from_static(usual));

@@ -5,8 +5,8 @@
 //! same checks as any other. The tables are built on first use, so a server without HTTP clients does not pay for them.
 
 mod body;
-mod form;
 mod headers;
+mod json_style;
 mod openapi;
 mod parameters;
 mod routes;
@@ -32,8 +32,8 @@ use crate::{
     call,
     connections::{Reservation, arrived},
 };
-use form::JsonStyle;
 use headers::ForwardedHeaders;
+use json_style::JsonStyle;
 use openapi::SpecVersion;
 use perdure_proto::api::codec::Raw;
 use routes::{HttpRoute, RouteMatch, Routes};
@@ -75,7 +75,7 @@ impl HttpApi {
     }
 
     /// Answers a request.
-    pub(crate) async fn answer(&self, request: Request<Incoming>, within: RequestContext) -> Response<Body> {
+    pub(crate) async fn answer(&self, request: Request<Incoming>, request_context: RequestContext) -> Response<Body> {
         let Some(tables) = self.0.tables.get_or_init(Tables::build) else {
             return respond(StatusCode::INTERNAL_SERVER_ERROR, JsonStyle::PLAIN, Vec::new());
         };
@@ -88,7 +88,7 @@ impl HttpApi {
         }
         let answering = async {
             host?;
-            tables.call(request, within, &self.0.forwarded).await
+            tables.call(request, request_context, &self.0.forwarded).await
         };
         let answered = match answering.await {
             Ok((message, bytes)) => tables.json(message, form, &bytes).map(|json| (StatusCode::OK, json)),
@@ -119,7 +119,7 @@ impl Tables {
     async fn call(
         &self,
         request: Request<Incoming>,
-        within: RequestContext,
+        request_context: RequestContext,
         forwarded: &ForwardedHeaders,
     ) -> Result<(MessageId, Bytes), Status> {
         let (head, body) = request.into_parts();
@@ -135,7 +135,7 @@ impl Tables {
             None => None,
             Some(text) => Some(call::timeout(text).ok_or_else(|| invalid(format!("invalid grpc-timeout: {text}")))?),
         };
-        let RequestContext { mut services, held, peer } = within;
+        let RequestContext { mut services, held, peer } = request_context;
         let json = body::read(body, &held).await?;
         let query = head.uri.query().unwrap_or_default();
         let message = self.request(route, &fields, query, (&head.headers, &json)).map_err(invalid)?;
@@ -186,7 +186,7 @@ impl Tables {
 
     fn json(&self, message: MessageId, form: JsonStyle, bytes: &[u8]) -> Result<Vec<u8>, Status> {
         let json = perdure_json::write(&self.schema, message, form.shorthand, bytes);
-        let json = json.map_err(|_| Status::internal("the answer cannot be written as JSON"))?;
+        let json = json.map_err(|_| Status::internal("the response cannot be encoded as JSON"))?;
         Ok(if form.pretty { perdure_json::indent(&json) } else { json })
     }
 

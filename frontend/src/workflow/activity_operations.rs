@@ -224,19 +224,19 @@ fn check_names(
     run_id: &str,
     limits: &Limits,
 ) -> ServiceResult<()> {
-    let within = |what: &str, name: &str| {
+    let check_length = |what: &str, name: &str| {
         let (length, max) = (name.len(), limits.id_length_max);
         if length > max {
             return Err(invalid(format!("{what} exceeds length limit. Length={length} Limit={max}")));
         }
         Ok(())
     };
-    within("request ID", request_id)?;
+    check_length("request ID", request_id)?;
     if activity_id.is_empty() {
         return Err(invalid("activity ID is required"));
     }
-    within("activity ID", activity_id)?;
-    within("identity", identity)?;
+    check_length("activity ID", activity_id)?;
+    check_length("identity", identity)?;
     if !run_id.is_empty() && !ids::is_uuid(run_id) {
         return Err(invalid("invalid run id: must be a valid UUID"));
     }

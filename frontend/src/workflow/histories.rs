@@ -48,7 +48,7 @@ pub(super) async fn get_workflow_execution_history(
     if waits_unasked && !answer.archived {
         answer.next_page_token.clear();
     }
-    Ok(old_clients::lead_on(filter, follows_runs, answer))
+    Ok(old_clients::as_continued_as_new(filter, follows_runs, answer))
 }
 
 async fn read(

@@ -9,7 +9,7 @@ use perdure_proto::api::{
 
 /// Clients from before September 2021 follow a retried or cron workflow to its next run only after a `ContinuedAsNew`
 /// event. When such a client waits for the result, the close event is rewritten as that event.
-pub(super) fn lead_on(
+pub(super) fn as_continued_as_new(
     filter: HistoryEventFilterType,
     follows_runs: bool,
     mut response: ws::GetWorkflowExecutionHistoryResponse,
@@ -34,7 +34,7 @@ pub(super) fn lead_on(
 
 /// Converts the close event of a run that has a successor to `ContinuedAsNew`.
 fn continued_as_new(close: &HistoryEvent) -> Option<WorkflowExecutionContinuedAsNewEventAttributes> {
-    let told = match close.attributes.as_ref()? {
+    let converted = match close.attributes.as_ref()? {
         Attributes::WorkflowExecutionCompletedEventAttributes(close) => {
             WorkflowExecutionContinuedAsNewEventAttributes {
                 new_execution_run_id: close.new_execution_run_id.clone(),
@@ -63,5 +63,5 @@ fn continued_as_new(close: &HistoryEvent) -> Option<WorkflowExecutionContinuedAs
         // No other close event has a successor that these clients would miss.
         _ => return None,
     };
-    (!told.new_execution_run_id.is_empty()).then_some(told)
+    (!converted.new_execution_run_id.is_empty()).then_some(converted)
 }

@@ -42,8 +42,8 @@ pub(super) async fn poll_workflow_task_queue(
     polls::binary(checksum, &call.caller.namespace)?;
     let poll = Poll { queue: queue.clone(), request: Arc::new(request) };
     let task = shared.wait_for_task(&queue, call, poll).await?;
-    Ok(match &shared.unread {
-        Some(unread) => task.unread(unread),
+    Ok(match &shared.confirmations {
+        Some(confirmations) => task.confirmations(confirmations),
         None => task,
     })
 }

@@ -18,7 +18,7 @@ use super::starts::rules;
 use crate::{
     call::{Call, Shared},
     validate::{invalid, schedules as check},
-    visibility::{count, page, query, require_filters, shown_attributes},
+    visibility::{count, page, public_attributes, query, require_filters},
 };
 
 pub(super) async fn create_schedule(
@@ -31,7 +31,7 @@ pub(super) async fn create_schedule(
     let id = request.schedule_id.clone();
     match ask(shared, call, &id, Input::Create(Box::new(request))).await? {
         Reply::Created(answer) => Ok(answer),
-        Reply::Described(_) | Reply::Times(_) | Reply::Done => Err(mistaken()),
+        Reply::Described(_) | Reply::Times(_) | Reply::Done => Err(unexpected_reply()),
     }
 }
 
@@ -43,7 +43,7 @@ pub(super) async fn describe_schedule(
     require_enabled(&call)?;
     match ask(shared, call, &request.schedule_id, Input::Describe).await? {
         Reply::Described(answer) => Ok(*answer),
-        Reply::Created(_) | Reply::Times(_) | Reply::Done => Err(mistaken()),
+        Reply::Created(_) | Reply::Times(_) | Reply::Done => Err(unexpected_reply()),
     }
 }
 
@@ -85,7 +85,7 @@ pub(super) async fn list_schedule_matching_times(
     let id = request.schedule_id.clone();
     match ask(shared, call, &id, Input::MatchingTimes(request)).await? {
         Reply::Times(answer) => Ok(answer),
-        Reply::Created(_) | Reply::Described(_) | Reply::Done => Err(mistaken()),
+        Reply::Created(_) | Reply::Described(_) | Reply::Done => Err(unexpected_reply()),
     }
 }
 
@@ -152,7 +152,7 @@ fn fill_request_id(request_id: &mut String, shared: &Shared) {
 fn schedule_query(call: &Call<()>, text: &str) -> ServiceResult<Query> {
     let names = &ArchetypeNames::SCHEDULE;
     let query = query(call, Some(names), text)?;
-    let strange = match &query.group_by {
+    let is_unsupported = match &query.group_by {
         Some(GroupBy::ExecutionStatus) => Some("ExecutionStatus"),
         Some(GroupBy::Keyword(name)) => Some(name.as_str()),
         None => {
@@ -182,7 +182,7 @@ fn schedule_query(call: &Call<()>, text: &str) -> ServiceResult<Query> {
             fields.into_iter().find(|field| !is_known(field)).map(Field::name)
         }
     };
-    match strange {
+    match is_unsupported {
         Some(name) => Err(invalid(format!("invalid query filter for schedules: cannot filter on {name:?}"))),
         None => Ok(query),
     }
@@ -194,7 +194,7 @@ fn entry(call: &Call<()>, record: &VisibilityRecord) -> ScheduleListEntry {
     let info = memo.fields.remove(LIST_INFO);
     let mut info = info.and_then(|info| ScheduleListInfo::decode(info.data).ok()).unwrap_or_default();
     renew(&mut info, &record.key.business, call.now);
-    let mut attributes = shown_attributes(call, record);
+    let mut attributes = public_attributes(call, record);
     attributes.indexed_fields.retain(|name, _| predefined_type(name).is_none());
     ScheduleListEntry {
         schedule_id: record.key.business.business_id.to_string(),
@@ -204,6 +204,6 @@ fn entry(call: &Call<()>, record: &VisibilityRecord) -> ScheduleListEntry {
     }
 }
 
-fn mistaken() -> ServiceError {
+fn unexpected_reply() -> ServiceError {
     ServiceError::internal("a schedule returned an unexpected reply")
 }

@@ -78,8 +78,8 @@ pub(super) async fn execute_multi_operation(
         (started.is_none() && !same_id).then(|| invalid("WorkflowId is not consistent with previous operation(s)."))
     });
     if started.is_some() || updated.is_some() {
-        let told = |error: Option<ServiceError>| Some(error.unwrap_or_else(ServiceError::operation_aborted));
-        return Err(ServiceError::multi_operation(vec![told(started), told(updated)]));
+        let converted = |error: Option<ServiceError>| Some(error.unwrap_or_else(ServiceError::operation_aborted));
+        return Err(ServiceError::multi_operation(vec![converted(started), converted(updated)]));
     }
     let to = Address::workflow(call.namespace_id(), &start.workflow_id, "");
     let request = Box::new(UpdateWithStart { start, update, renewals: 0, aborted_once: false });

@@ -22,7 +22,7 @@ use perdure_visibility::{
 use crate::{
     call::{Call, Shared},
     validate::invalid,
-    visibility::{count, page, query, require_filters, search, shown_attributes},
+    visibility::{count, page, public_attributes, query, require_filters, search},
 };
 
 pub(super) async fn list_workflow_executions(
@@ -65,7 +65,7 @@ pub(super) async fn list_open_workflow_executions(
     request: ws::ListOpenWorkflowExecutionsRequest,
 ) -> ServiceResult<ws::ListOpenWorkflowExecutionsResponse> {
     let mut all = vec![workflows_only(), status(Comparison::Equal, WorkflowExecutionStatus::Running.into())];
-    all.extend(within(Field::StartTime, request.start_time_filter.as_ref())?);
+    all.extend(time_filter(Field::StartTime, request.start_time_filter.as_ref())?);
     if request.filters.is_some() {
         require_filters(shared, &call)?;
     }
@@ -86,7 +86,7 @@ pub(super) async fn list_closed_workflow_executions(
     request: ws::ListClosedWorkflowExecutionsRequest,
 ) -> ServiceResult<ws::ListClosedWorkflowExecutionsResponse> {
     let mut all = vec![workflows_only(), status(Comparison::NotEqual, WorkflowExecutionStatus::Running.into())];
-    all.extend(within(Field::CloseTime, request.start_time_filter.as_ref())?);
+    all.extend(time_filter(Field::CloseTime, request.start_time_filter.as_ref())?);
     if request.filters.is_some() {
         require_filters(shared, &call)?;
     }
@@ -165,7 +165,7 @@ fn of_type(filter: &WorkflowTypeFilter) -> Filter {
 }
 
 /// Converts a time filter to a condition on `field`.
-fn within(field: Field, filter: Option<&StartTimeFilter>) -> ServiceResult<Option<Filter>> {
+fn time_filter(field: Field, filter: Option<&StartTimeFilter>) -> ServiceResult<Option<Filter>> {
     let nanos = |time: Option<&perdure_proto::Timestamp>| time.map(|time| Timestamp::from_proto(time).as_nanos());
     let earliest = filter.and_then(|filter| nanos(filter.earliest_time.as_ref()));
     let latest = filter.and_then(|filter| nanos(filter.latest_time.as_ref()));
@@ -196,7 +196,7 @@ fn workflow(call: &Call<()>, record: &VisibilityRecord) -> WorkflowExecutionInfo
         execution_time: Some(record.execution_time.to_proto()),
         status: record.status.into(),
         memo: Some((*record.memo).clone()),
-        search_attributes: Some(shown_attributes(call, record)),
+        search_attributes: Some(public_attributes(call, record)),
         task_queue: record.task_queue.clone(),
         parent_execution: record.parent.as_ref().map(|(workflow_id, run_id)| execution(workflow_id, run_id)),
         root_execution: Some(execution(record.root_workflow_id(), record.root_run_id())),
@@ -226,7 +226,7 @@ fn activity(call: &Call<()>, record: &VisibilityRecord) -> ActivityExecutionList
         schedule_time: Some(record.start_time.to_proto()),
         close_time: closed.map(|closed| closed.close_time.to_proto()),
         status: activity_status(&own("TemporalLowCardinalityKeyword01")).into(),
-        search_attributes: Some(shown_attributes(call, record)),
+        search_attributes: Some(public_attributes(call, record)),
         task_queue: record.task_queue.clone(),
         state_transition_count: closed.map_or(0, |closed| closed.state_transition_count),
         // Not in the visibility record.

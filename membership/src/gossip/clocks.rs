@@ -27,7 +27,7 @@ struct ClockOffset {
 }
 
 impl ClockOffsets {
-    pub(super) fn saw(&mut self, address: &Arc<str>, sent: Timestamp, now: Timestamp) {
+    pub(super) fn observe(&mut self, address: &Arc<str>, sent: Timestamp, now: Timestamp) {
         let in_flight = now.nanos_since(sent);
         let Some(clock) = self.0.get_mut(address) else {
             if self.0.len() < NODES_MAX {
@@ -43,7 +43,7 @@ impl ClockOffsets {
         }
     }
 
-    pub(super) fn forget_all_but(&mut self, known: impl Fn(&str) -> bool) {
+    pub(super) fn retain(&mut self, known: impl Fn(&str) -> bool) {
         self.0.retain(|address, _| known(address));
     }
 
@@ -65,7 +65,7 @@ mod tests {
         for second in 0..12 {
             let now = Timestamp::from_nanos(second * SECOND);
             let late = if second % 4 == 0 { 1_000 } else { 3 * SECOND };
-            clocks.saw(&address, Timestamp::from_nanos((second + off) * SECOND - late), now);
+            clocks.observe(&address, Timestamp::from_nanos((second + off) * SECOND - late), now);
         }
         clocks.behind("a:1")
     }
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn no_estimate_before_the_first_measurement() {
         let (mut clocks, address) = (ClockOffsets::default(), Arc::from("a:1"));
-        clocks.saw(&address, Timestamp::EPOCH, Timestamp::MAX);
+        clocks.observe(&address, Timestamp::EPOCH, Timestamp::MAX);
         assert_eq!(clocks.behind("a:1"), None);
     }
 }

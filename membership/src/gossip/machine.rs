@@ -33,7 +33,7 @@ const RETURN_AFTER_MAX: Duration = Duration::from_secs(30);
 const SEEDS_MAX: usize = 32;
 
 /// Maximum addresses remembered as already reported for rejected packets.
-const TOLD_MAX: usize = 64;
+const REPORTED_MAX: usize = 64;
 
 /// One node's gossip state machine: see [`super`].
 pub struct Gossip {
@@ -50,7 +50,7 @@ pub struct Gossip {
     /// The current time by the real clock.
     clock: Timestamp,
     /// Addresses whose rejected packets have been reported.
-    told: BTreeSet<Arc<str>>,
+    reported: BTreeSet<Arc<str>>,
     /// The members as last output.
     members: Vec<Arc<Member>>,
     stopped: bool,
@@ -101,7 +101,7 @@ impl Gossip {
             returns: RejoinBackoff::default(),
             clocks: ClockOffsets::default(),
             clock: Timestamp::EPOCH,
-            told: BTreeSet::new(),
+            reported: BTreeSet::new(),
             members: vec![Arc::clone(&me)],
             me,
             stopped,
@@ -115,19 +115,19 @@ impl Gossip {
         }
         self.clock = now;
         let now = self.alarms.wake(now);
-        let mut news = SwimEvents::default();
+        let mut swim_events = SwimEvents::default();
         match input {
-            Input::Tick => self.tick(now, &mut news, out),
-            Input::Packet(packet) => self.packet(now, packet, &mut news, out),
+            Input::Tick => self.tick(now, &mut swim_events, out),
+            Input::Packet(packet) => self.packet(now, packet, &mut swim_events, out),
             Input::Seeds(seeds) => {
                 self.seeds = seeds;
-                self.ask_seeds(&mut news);
+                self.ask_seeds(&mut swim_events);
             }
-            Input::ConnectionBroken(address) => self.broken(now, &address, out),
-            Input::Leave => self.leave(&mut news),
-            Input::Stop => self.stop(&mut news),
+            Input::ConnectionBroken(address) => self.connection_lost(now, &address, out),
+            Input::Leave => self.leave(&mut swim_events),
+            Input::Stop => self.stop(&mut swim_events),
         }
-        self.settle(now, news, out);
+        self.settle(now, swim_events, out);
     }
 
     /// When to send [`Input::Tick`] if nothing else happens before.
@@ -156,20 +156,20 @@ impl Gossip {
         self.clocks.behind(address)
     }
 
-    fn tick(&mut self, now: Timestamp, news: &mut SwimEvents, out: &mut Vec<Output>) {
+    fn tick(&mut self, now: Timestamp, swim_events: &mut SwimEvents, out: &mut Vec<Output>) {
         while let Some(alarm) = self.alarms.take_due(now) {
             match alarm {
                 Alarm::Swim(timer) => {
-                    let handled = self.foca.handle_timer(timer, &mut *news);
+                    let handled = self.foca.handle_timer(timer, &mut *swim_events);
                     debug_assert!(handled.is_ok(), "{handled:?}");
                 }
-                Alarm::Probe(number) => self.ask_again(now, number, news, out),
-                Alarm::Return => self.come_back(news),
+                Alarm::Probe(number) => self.retry_probe(now, number, swim_events, out),
+                Alarm::Return => self.rejoin(swim_events),
             }
         }
     }
 
-    fn packet(&mut self, now: Timestamp, packet: Bytes, news: &mut SwimEvents, out: &mut Vec<Output>) {
+    fn packet(&mut self, now: Timestamp, packet: Bytes, swim_events: &mut SwimEvents, out: &mut Vec<Output>) {
         let Ok(packet) = Packet::read(packet) else {
             out.push(Output::Refused(Refusal::Unreadable));
             return;
@@ -180,36 +180,43 @@ impl Gossip {
         } else if packet.from == self.me.address {
             self.refuse(packet.from, Refusal::OwnAddress, out);
         } else {
-            self.clocks.saw(&packet.from, packet.sent, self.clock);
+            self.clocks.observe(&packet.from, packet.sent, self.clock);
             match packet.body {
-                PacketBody::ProbeStep(probe_step) => self.probe_step(&packet.from, probe_step, news, out),
-                PacketBody::Swim(body) => self.swim(now, packet.from, body, news, out),
+                PacketBody::ProbeStep(probe_step) => self.probe_step(&packet.from, probe_step, swim_events, out),
+                PacketBody::Swim(body) => self.swim(now, packet.from, body, swim_events, out),
             }
         }
     }
 
     fn refuse(&mut self, address: Arc<str>, refusal: Refusal, out: &mut Vec<Output>) {
-        if self.told.len() < TOLD_MAX && self.told.insert(address) {
+        if self.reported.len() < REPORTED_MAX && self.reported.insert(address) {
             out.push(Output::Refused(refusal));
         }
     }
 
-    fn ask_seeds(&mut self, news: &mut SwimEvents) {
+    fn ask_seeds(&mut self, swim_events: &mut SwimEvents) {
         let known: BTreeSet<Arc<str>> =
             self.foca.iter_members().map(|member| Arc::clone(&member.id().member.address)).collect();
         let missing =
             |seed: &&Arc<Member>| seed.address != self.me.address && !known.contains(&seed.address) && seed.fits();
         for seed in self.seeds.iter().filter(missing).take(SEEDS_MAX) {
-            let asked = self.foca.announce(Peer::new(Arc::clone(seed)), &mut *news);
+            let asked = self.foca.announce(Peer::new(Arc::clone(seed)), &mut *swim_events);
             debug_assert!(asked.is_ok(), "{asked:?}");
         }
     }
 
     /// Handles a SWIM packet. An unknown node is accepted only after it answers a probe at its announced address,
     /// because a node that others cannot reach would flap forever.
-    fn swim(&mut self, now: Timestamp, from: Arc<str>, body: Bytes, news: &mut SwimEvents, out: &mut Vec<Output>) {
+    fn swim(
+        &mut self,
+        now: Timestamp,
+        from: Arc<str>,
+        body: Bytes,
+        swim_events: &mut SwimEvents,
+        out: &mut Vec<Output>,
+    ) {
         if self.active(&from).is_some() {
-            self.hear(&body, news, out);
+            self.handle_swim(&body, swim_events, out);
         } else if let Some(question) = self.questions.about(&from) {
             if let Reason::Stranger(knocks) = &mut question.reason
                 && knocks.len() < KNOCKS_MAX
@@ -223,13 +230,13 @@ impl Gossip {
         }
     }
 
-    fn hear(&mut self, body: &[u8], news: &mut SwimEvents, out: &mut Vec<Output>) {
-        if self.foca.handle_data(body, news).is_err() {
+    fn handle_swim(&mut self, body: &[u8], swim_events: &mut SwimEvents, out: &mut Vec<Output>) {
+        if self.foca.handle_data(body, swim_events).is_err() {
             out.push(Output::Refused(Refusal::Unreadable));
         }
     }
 
-    fn broken(&mut self, now: Timestamp, address: &str, out: &mut Vec<Output>) {
+    fn connection_lost(&mut self, now: Timestamp, address: &str, out: &mut Vec<Output>) {
         if self.questions.about(address).is_none()
             && let Some(peer) = self.active(address).cloned()
         {
@@ -241,18 +248,18 @@ impl Gossip {
 
     fn ask(&mut self, now: Timestamp, question: Probe, out: &mut Vec<Output>) {
         if let Some(number) = self.questions.add(question) {
-            self.ask_around(now, number, out);
+            self.probe_indirectly(now, number, out);
         }
     }
 
-    fn ask_again(&mut self, now: Timestamp, number: u32, news: &mut SwimEvents, out: &mut Vec<Output>) {
+    fn retry_probe(&mut self, now: Timestamp, number: u32, swim_events: &mut SwimEvents, out: &mut Vec<Output>) {
         if self.questions.get(number).is_some_and(|question| now < question.until) {
-            return self.ask_around(now, number, out);
+            return self.probe_indirectly(now, number, out);
         }
         match self.questions.remove(number) {
             Some(Probe { reason: Reason::ConnectionBroken(peer), .. }) => {
                 let dead = iter::once(foca::Member::down(peer));
-                let applied = self.foca.apply_many(dead, true, &mut *news);
+                let applied = self.foca.apply_many(dead, true, &mut *swim_events);
                 debug_assert!(applied.is_ok(), "{applied:?}");
             }
             Some(Probe { reason: Reason::Stranger(_), target: address, .. }) if !self.is_remembered(&address) => {
@@ -263,7 +270,7 @@ impl Gossip {
     }
 
     /// Probes the node directly. If its connection broke, also probes it indirectly through other members.
-    fn ask_around(&mut self, now: Timestamp, number: u32, out: &mut Vec<Output>) {
+    fn probe_indirectly(&mut self, now: Timestamp, number: u32, out: &mut Vec<Output>) {
         let Some(question) = self.questions.get(number) else { return };
         let target = Arc::clone(&question.target);
         let probe_step = |step| {
@@ -285,7 +292,13 @@ impl Gossip {
     }
 
     /// Handles a probe message. Probes are forwarded only to members, whatever the packet requests.
-    fn probe_step(&mut self, from: &Arc<str>, probe_step: ProbeStep, news: &mut SwimEvents, out: &mut Vec<Output>) {
+    fn probe_step(
+        &mut self,
+        from: &Arc<str>,
+        probe_step: ProbeStep,
+        swim_events: &mut SwimEvents,
+        out: &mut Vec<Output>,
+    ) {
         let me = &self.me;
         match probe_step.step {
             PacketStep::Ask | PacketStep::Look if probe_step.target == me.address => {
@@ -297,97 +310,97 @@ impl Gossip {
                     );
                 }
             }
-            PacketStep::Here if probe_step.origin == me.address => self.answered(&probe_step, news, out),
+            PacketStep::Here if probe_step.origin == me.address => self.answered(&probe_step, swim_events, out),
             PacketStep::Ask => {
-                self.pass_on(Arc::clone(&probe_step.target), ProbeStep { step: PacketStep::Look, ..probe_step }, out)
+                self.relay(Arc::clone(&probe_step.target), ProbeStep { step: PacketStep::Look, ..probe_step }, out)
             }
-            PacketStep::Here => self.pass_on(Arc::clone(&probe_step.origin), probe_step, out),
+            PacketStep::Here => self.relay(Arc::clone(&probe_step.origin), probe_step, out),
             PacketStep::Look => {}
         }
     }
 
-    fn pass_on(&self, to: Arc<str>, probe_step: ProbeStep, out: &mut Vec<Output>) {
+    fn relay(&self, to: Arc<str>, probe_step: ProbeStep, out: &mut Vec<Output>) {
         if self.active(&to).is_some() {
             self.send(to, PacketBody::ProbeStep(probe_step), out);
         }
     }
 
-    fn answered(&mut self, probe_step: &ProbeStep, news: &mut SwimEvents, out: &mut Vec<Output>) {
+    fn answered(&mut self, probe_step: &ProbeStep, swim_events: &mut SwimEvents, out: &mut Vec<Output>) {
         if self.questions.get(probe_step.number).is_none_or(|question| question.target != probe_step.target) {
             return;
         }
         if let Some(Probe { reason: Reason::Stranger(knocks), target, .. }) = self.questions.remove(probe_step.number) {
-            self.told.remove(&target);
+            self.reported.remove(&target);
             for knock in knocks {
-                self.hear(&knock, news, out);
+                self.handle_swim(&knock, swim_events, out);
             }
         }
     }
 
-    fn leave(&mut self, news: &mut SwimEvents) {
+    fn leave(&mut self, swim_events: &mut SwimEvents) {
         if !self.foca.identity().leaving {
-            self.become_another(Peer { leaving: true, ..self.foca.identity().renewed() }, news);
+            self.renew_identity(Peer { leaving: true, ..self.foca.identity().renewed() }, swim_events);
         }
     }
 
     /// Rejoins after this node was declared dead.
-    fn come_back(&mut self, news: &mut SwimEvents) {
+    fn rejoin(&mut self, swim_events: &mut SwimEvents) {
         self.returns.is_due = false;
-        news.came_back = true;
-        self.become_another(self.foca.identity().renewed(), news);
-        self.ask_seeds(news);
+        swim_events.came_back = true;
+        self.renew_identity(self.foca.identity().renewed(), swim_events);
+        self.ask_seeds(swim_events);
     }
 
     /// Switches to a new identity and announces it to every member. They may have changed identity at the same time,
     /// and any other message to their old identity is dropped.
-    fn become_another(&mut self, next: Peer, news: &mut SwimEvents) {
+    fn renew_identity(&mut self, next: Peer, swim_events: &mut SwimEvents) {
         let members: Vec<Peer> = self.foca.iter_members().map(|member| member.id().clone()).collect();
-        let mut done = self.foca.change_identity(next, &mut *news);
+        let mut done = self.foca.change_identity(next, &mut *swim_events);
         for member in members {
-            done = done.and_then(|()| self.foca.announce(member, &mut *news));
+            done = done.and_then(|()| self.foca.announce(member, &mut *swim_events));
         }
         // Otherwise `foca` would stay idle until it receives a packet, although it knows members.
-        done = done.and_then(|()| self.foca.apply_many(iter::empty(), false, &mut *news));
+        done = done.and_then(|()| self.foca.apply_many(iter::empty(), false, &mut *swim_events));
         debug_assert!(done.is_ok(), "{done:?}");
-        news.changed = true;
+        swim_events.changed = true;
     }
 
     /// Announces the stop to all members. By default `foca` would tell only a few.
-    fn stop(&mut self, news: &mut SwimEvents) {
+    fn stop(&mut self, swim_events: &mut SwimEvents) {
         let everyone = config(self.foca.num_members());
-        let said = self.foca.set_config(everyone).and_then(|()| self.foca.leave_cluster(&mut *news));
-        debug_assert!(said.is_ok(), "{said:?}");
+        let result = self.foca.set_config(everyone).and_then(|()| self.foca.leave_cluster(&mut *swim_events));
+        debug_assert!(result.is_ok(), "{result:?}");
         self.stopped = true;
     }
 
     /// Executes the actions that `foca` requested.
-    fn settle(&mut self, now: Timestamp, mut news: SwimEvents, out: &mut Vec<Output>) {
-        if news.dead && self.returns.is_due {
+    fn settle(&mut self, now: Timestamp, mut swim_events: SwimEvents, out: &mut Vec<Output>) {
+        if swim_events.dead && self.returns.is_due {
             // Two nodes that consider each other dead would exchange "you are dead" until one of them rejoins.
-            news.packets.clear();
+            swim_events.packets.clear();
         }
-        for (peer, body) in news.packets {
+        for (peer, body) in swim_events.packets {
             self.send(Arc::clone(&peer.member.address), PacketBody::Swim(body), out);
         }
         if self.stopped {
             self.alarms.clear();
             return;
         }
-        for (after, timer) in news.timers {
+        for (after, timer) in swim_events.timers {
             self.alarms.set(now + after, Alarm::Swim(timer));
         }
-        if news.came_back {
+        if swim_events.came_back {
             out.push(Output::CameBack);
         }
-        if news.dead && !self.returns.is_due {
+        if swim_events.dead && !self.returns.is_due {
             self.returns.is_due = true;
             let wait = self.returns.wait(now);
             self.alarms.set(now + wait, Alarm::Return);
         }
-        if news.changed {
+        if swim_events.changed {
             let members = self.present();
             if members != self.members {
-                self.clocks.forget_all_but(|address| members.iter().any(|member| *member.address == *address));
+                self.clocks.retain(|address| members.iter().any(|member| *member.address == *address));
                 self.members.clone_from(&members);
                 out.push(Output::Members(members));
             }

@@ -42,14 +42,14 @@ const FORGET_AFTER: Duration = Duration::from_secs(60);
 /// `foca` with our identity, codec and random source.
 pub(super) type Swim = Foca<Peer, SwimCodec, FocaRandom, NoCustomBroadcast>;
 
-/// Builds the configuration. `told` is the fanout of messages sent outside the periodic rounds.
-pub(super) fn config(told: usize) -> Config {
+/// Builds the configuration. `reported` is the fanout of messages sent outside the periodic rounds.
+pub(super) fn config(reported: usize) -> Config {
     let some = |count: usize| NonZeroUsize::new(count).unwrap_or(NonZeroUsize::MIN);
-    let often = u8::try_from(told).unwrap_or(u8::MAX).max(TELL_MAX);
+    let often = u8::try_from(reported).unwrap_or(u8::MAX).max(TELL_MAX);
     Config {
         probe_period: PROBE_EVERY,
         probe_rtt: ANSWER_WITHIN,
-        num_indirect_probes: some(told),
+        num_indirect_probes: some(reported),
         max_transmissions: NonZeroU8::new(often).unwrap_or(NonZeroU8::MAX),
         suspect_to_down_after: OBJECT_WITHIN,
         remove_down_after: Some(FORGET_AFTER),

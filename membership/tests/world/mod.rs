@@ -229,7 +229,7 @@ impl World {
     }
 
     pub(crate) fn tell(&mut self, node: usize, input: Input) {
-        self.told(&address(node), input);
+        self.reported(&address(node), input);
     }
 
     fn later(&mut self, after: Duration, event: Event) {
@@ -246,7 +246,7 @@ impl World {
         match (wake, event) {
             (Some((at, address)), event) if event.is_none_or(|event| at < event) && at <= end => {
                 self.now = self.now.max(at);
-                self.told(&address, Input::Tick);
+                self.reported(&address, Input::Tick);
             }
             (_, Some(at)) if at <= end => {
                 self.now = self.now.max(at);
@@ -260,13 +260,13 @@ impl World {
 
     fn happens(&mut self, event: Event) {
         match event {
-            Event::Told(address, input) => self.told(&address, input),
+            Event::Told(address, input) => self.reported(&address, input),
             Event::ReadsTable(address, generation) => {
                 let Some(node) = self.nodes.get(&address) else { return };
                 if node.member.generation == generation {
                     let rows = self.table.values().filter(|(cluster, _)| self.mixed || *cluster == node.cluster);
                     let seeds = Input::Seeds(rows.map(|(_, member)| Arc::clone(member)).collect());
-                    self.told(&address, seeds);
+                    self.reported(&address, seeds);
                     self.later(READ_EVERY, Event::ReadsTable(address, generation));
                 }
             }
@@ -278,7 +278,7 @@ impl World {
         }
     }
 
-    fn told(&mut self, address: &Arc<str>, input: Input) {
+    fn reported(&mut self, address: &Arc<str>, input: Input) {
         let Some(node) = self.nodes.get_mut(address) else { return };
         if self.now < node.frozen_until {
             let wait = node.frozen_until.since(self.now);

@@ -17,8 +17,9 @@ use tokio::sync::Semaphore;
 use crate::{
     ArchiveError, ArchiveErrorKind, ArchivedRun, HistoryPage, HistoryPlace, HistoryWriter, RecordPage, RecordQuery,
     address::{ArchiveUri, Backend},
-    history, lists,
+    history,
     objects::{Cloud, Files, Objects},
+    visibility,
 };
 
 /// Maximum cached bucket clients. The cache is cleared when it exceeds this.
@@ -180,7 +181,7 @@ impl Archives {
     /// The record was not written, or not under all of its names. The call can be retried.
     pub async fn put_record(&self, uri: &str, record: &VisibilityRecord) -> Result<(), ArchiveError> {
         let (address, objects) = self.open(Subject::Records, uri)?;
-        lists::put(&address, &objects, record).await
+        visibility::put(&address, &objects, record).await
     }
 
     /// Reads a page of a history: whole batches of events, until there are `size`.
@@ -216,8 +217,8 @@ impl Archives {
         let (address, objects) = self.open(Subject::Records, uri)?;
         let _turn = self.reads.acquire().await;
         match self.former_ids.get(query.namespace).filter(|id| *id != query.namespace_id) {
-            Some(former_id) => lists::list_with_former(&address, &objects, query, former_id).await,
-            None => lists::list(&address, &objects, query).await,
+            Some(former_id) => visibility::list_with_former(&address, &objects, query, former_id).await,
+            None => visibility::list(&address, &objects, query).await,
         }
     }
 

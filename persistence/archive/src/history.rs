@@ -165,7 +165,7 @@ pub(crate) async fn page(
         let name = names.of(*part);
         let content = objects.get(&name).await?;
         let batches = BatchReader::new(address.backend, &name, &content)?;
-        if batches.has_sequel() && parts.last() == Some(part) {
+        if batches.has_next_part() && parts.last() == Some(part) {
             return Err(missing(&names, (part.0, part.1 + 1)));
         }
         for batch in skip..batches.len() {
@@ -242,7 +242,7 @@ impl<'j> BatchReader<'j> {
     }
 
     /// True if the part's header says that another part follows.
-    fn has_sequel(&self) -> bool {
+    fn has_next_part(&self) -> bool {
         matches!(self, Self::Read(part) if part.header.as_ref().is_some_and(|header| !header.is_last))
     }
 

@@ -10,12 +10,12 @@ mod error;
 mod fingerprint;
 mod history;
 mod json;
-mod lists;
 mod names;
 mod objects;
+mod visibility;
 
 pub use archives::{Archives, Environment, EnvironmentSource, NamespaceDefault, SettingsSource, Subject};
 pub use error::{ArchiveError, ArchiveErrorKind};
 pub use history::{HistoryPage, HistoryPlace, HistoryWriter};
-pub use lists::{RecordPage, RecordQuery, info, record};
 pub use names::ArchivedRun;
+pub use visibility::{RecordPage, RecordQuery, info, record};

@@ -64,7 +64,7 @@ pub(crate) async fn connect(options: &CassandraOptions) -> Result<Session, Cassa
         builder = builder.tls_context(Some(config));
     }
     let limit = options.connect_timeout.saturating_mul(HOSTS_TRIED).saturating_add(Duration::from_secs(1));
-    let session = timeout(limit, builder.build()).await.map_err(|_| away(format!("no answer within {limit:?}")))?;
+    let session = timeout(limit, builder.build()).await.map_err(|_| away(format!("no response within {limit:?}")))?;
     let session = session.map_err(|error| refusal(options, &error))?;
     check_datacenter(&session, options)?;
     Ok(session)
@@ -74,7 +74,7 @@ pub(crate) async fn connect(options: &CassandraOptions) -> Result<Session, Cassa
 fn refusal(options: &CassandraOptions, error: &NewSessionError) -> CassandraOpenError {
     let (server, reason) = (options.server(), error.to_string());
     let user = || options.credentials.as_ref().map_or_else(|| "nobody".to_owned(), |known| known.user.clone());
-    let is_about = |words: &[&str]| words.iter().any(|word| reason.contains(word));
+    let is_about = |reason_text: &[&str]| reason_text.iter().any(|word| reason.contains(word));
     let is_about_user = is_about(&["Authentication", "authentication", "auth session", "AuthenticationError"]);
     let reason = cause(&reason);
     if is_about_user {

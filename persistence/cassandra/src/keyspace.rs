@@ -7,7 +7,7 @@ use scylla::{client::session::Session, statement::Statement};
 use crate::{
     CassandraOpenError, CassandraOptions,
     connect::datacenters,
-    schema::{TABLE_TIMEOUT, WITHOUT_TABLETS, is_there, refused},
+    schema::{TABLE_TIMEOUT, WITHOUT_TABLETS, keyspace_exists, refused},
 };
 
 /// Default replicas per data centre, if it has enough hosts. Three tolerate the loss of one.
@@ -22,7 +22,7 @@ pub(crate) async fn plan(
     options: &CassandraOptions,
     wanted: &Replicas,
 ) -> Result<Option<Replicas>, CassandraOpenError> {
-    if is_there(session, options).await? {
+    if keyspace_exists(session, options).await? {
         return Ok(None);
     }
     let server = || options.server();

@@ -38,8 +38,8 @@ pub(crate) async fn take(
             ));
         }
     }
-    let words = "other nodes keep acquiring the lease";
-    Err(StoreError::new(StoreErrorKind::Unavailable, operation.name(), words))
+    let reason_text = "other nodes keep acquiring the lease";
+    Err(StoreError::new(StoreErrorKind::Unavailable, operation.name(), reason_text))
 }
 
 /// The version of a row of the head.

@@ -4,7 +4,7 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CassandraOpenError {
     /// No host is reachable, possibly temporarily.
-    #[error("{server} does not answer ({reason}); start it, or correct hosts and port")]
+    #[error("{server} is not responding ({reason}); start it, or correct hosts and port")]
     Away {
         /// The hosts.
         server: String,

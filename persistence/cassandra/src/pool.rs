@@ -78,7 +78,8 @@ impl Pool {
     }
 
     pub(crate) fn begin(&self, operation: Operation) -> StoreResult<InFlightCall<'_>> {
-        let unavailable = |words: String| StoreError::new(StoreErrorKind::Unavailable, operation.name(), words);
+        let unavailable =
+            |reason_text: String| StoreError::new(StoreErrorKind::Unavailable, operation.name(), reason_text);
         let connected = self.connected.read().unwrap_or_else(PoisonError::into_inner).clone();
         let connected = connected.ok_or_else(|| unavailable("the store is closed".to_owned()))?;
         let permit = self.calls.try_acquire();

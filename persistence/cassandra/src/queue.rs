@@ -182,6 +182,6 @@ pub(crate) async fn delete(pool: &Pool, key: &QueueKey) -> StoreResult<()> {
             return Ok(());
         }
     }
-    let words = "other nodes keep acquiring the queue";
-    Err(StoreError::new(StoreErrorKind::Unavailable, operation.name(), words))
+    let reason_text = "other nodes keep acquiring the queue";
+    Err(StoreError::new(StoreErrorKind::Unavailable, operation.name(), reason_text))
 }

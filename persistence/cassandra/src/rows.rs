@@ -315,12 +315,13 @@ impl Pool {
 
 /// Reads a transaction's `[applied]` flag, which is always the first column.
 fn applied(operation: Operation, answer: QueryResult) -> StoreResult<bool> {
-    let strange = |words: String| StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), words);
-    let rows = answer.into_rows_result().map_err(|error| strange(error.to_string()))?;
-    let first = rows.first_row::<CqlRow>().map_err(|error| strange(error.to_string()))?;
+    let unknown_outcome =
+        |reason_text: String| StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), reason_text);
+    let rows = answer.into_rows_result().map_err(|error| unknown_outcome(error.to_string()))?;
+    let first = rows.first_row::<CqlRow>().map_err(|error| unknown_outcome(error.to_string()))?;
     match first.columns.first() {
         Some(Some(CqlValue::Boolean(applied))) => Ok(*applied),
-        _ => Err(strange("the database does not say whether a transaction was applied".to_owned())),
+        _ => Err(unknown_outcome("the response does not show whether the transaction was applied".to_owned())),
     }
 }
 

@@ -24,7 +24,7 @@ use crate::{CassandraOpenError, CassandraOptions, CassandraSchema, connect::caus
 const CHANGE_SECONDS: i32 = 600;
 
 /// How long to wait for another node's schema change.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// The polling interval during that wait.
 const LOOK: Duration = Duration::from_millis(300);
@@ -49,7 +49,7 @@ struct Keyspace<'a> {
 }
 
 /// Creates or migrates the tables. Returns the schema found before.
-pub(crate) async fn bring_up_to_date(
+pub(crate) async fn create_or_migrate(
     session: &Session,
     options: &CassandraOptions,
 ) -> Result<CassandraSchema, CassandraOpenError> {
@@ -63,16 +63,19 @@ pub(crate) async fn bring_up_to_date(
 }
 
 /// Returns the keyspace's schema version without changing anything.
-pub(crate) async fn look(session: &Session, options: &CassandraOptions) -> Result<CassandraSchema, CassandraOpenError> {
+pub(crate) async fn inspect(
+    session: &Session,
+    options: &CassandraOptions,
+) -> Result<CassandraSchema, CassandraOpenError> {
     let found = Keyspace { session, options }.version().await?;
     Ok(CassandraSchema { found, known: CASSANDRA.current() })
 }
 
 /// Checks that the server is supported, and returns true if the keyspace exists.
-pub(crate) async fn is_there(session: &Session, options: &CassandraOptions) -> Result<bool, CassandraOpenError> {
+pub(crate) async fn keyspace_exists(session: &Session, options: &CassandraOptions) -> Result<bool, CassandraOpenError> {
     let keyspace = Keyspace { session, options };
     keyspace.check_server().await?;
-    keyspace.is_there().await
+    keyspace.keyspace_exists().await
 }
 
 impl Keyspace<'_> {
@@ -80,7 +83,7 @@ impl Keyspace<'_> {
     async fn version(&self) -> Result<u32, CassandraOpenError> {
         self.check_server().await?;
         let name = self.options.keyspace.as_str();
-        if !self.is_there().await? {
+        if !self.keyspace_exists().await? {
             return Err(CassandraOpenError::NoKeyspace { server: self.options.server(), keyspace: name.to_owned() });
         }
         let tables = "SELECT table_name FROM system_schema.tables WHERE keyspace_name = ?";
@@ -95,13 +98,13 @@ impl Keyspace<'_> {
         let since = Instant::now();
         loop {
             match self.noted_version().await {
-                Err(error) if is_being_made(&error) && since.elapsed() < TABLE_TIMEOUT / 4 => sleep(LOOK).await,
+                Err(error) if is_being_created(&error) && since.elapsed() < TABLE_TIMEOUT / 4 => sleep(LOOK).await,
                 version => return version,
             }
         }
     }
 
-    async fn is_there(&self) -> Result<bool, CassandraOpenError> {
+    async fn keyspace_exists(&self) -> Result<bool, CassandraOpenError> {
         let keyspaces = "SELECT keyspace_name FROM system_schema.keyspaces WHERE keyspace_name = ?";
         Ok(!self.texts(keyspaces, (self.options.keyspace.as_str(),)).await?.is_empty())
     }
@@ -160,7 +163,7 @@ impl Keyspace<'_> {
         let since = Instant::now();
         loop {
             let answer = match self.rows(Statement::new(begin.as_str()), (holder,)).await {
-                Err(error) if is_being_made(&error) && since.elapsed() < TABLE_TIMEOUT / 4 => {
+                Err(error) if is_being_created(&error) && since.elapsed() < TABLE_TIMEOUT / 4 => {
                     sleep(LOOK).await;
                     continue;
                 }
@@ -173,7 +176,7 @@ impl Keyspace<'_> {
             if matches!(row.columns.first(), Some(Some(scylla::value::CqlValue::Boolean(true)))) || is_ours() {
                 return Ok(());
             }
-            if since.elapsed() > PATIENCE {
+            if since.elapsed() > WAIT_MAX {
                 let other =
                     row.columns.iter().flatten().filter_map(|value| value.as_text()).max_by_key(|text| text.len());
                 return Err(CassandraOpenError::Changing {
@@ -241,7 +244,7 @@ impl Keyspace<'_> {
 }
 
 /// True if the error is about a table that another node is creating. A host lists a table before it can use it.
-fn is_being_made(error: &CassandraOpenError) -> bool {
+fn is_being_created(error: &CassandraOpenError) -> bool {
     match error {
         CassandraOpenError::Failed { reason, .. } => !reason.contains(WITHOUT_TABLETS),
         CassandraOpenError::Away { reason, .. } => reason.contains("Unknown CF"),
@@ -262,8 +265,8 @@ fn table_id(keyspace: &str) -> String {
 pub(crate) fn refused(options: &CassandraOptions, error: &ExecutionError) -> CassandraOpenError {
     let (server, reason) = (options.server(), cause(&error.to_string()));
     match error {
-        ExecutionError::LastAttemptError(RequestAttemptError::DbError(_, words))
-            if words.contains(TABLETS_REJECTION) =>
+        ExecutionError::LastAttemptError(RequestAttemptError::DbError(_, reason_text))
+            if reason_text.contains(TABLETS_REJECTION) =>
         {
             let reason = format!(
                 "keyspace {} has tablets, with which this ScyllaDB rejects lightweight transactions; drop it and run \
@@ -292,12 +295,13 @@ mod tests {
     /// The text is that of ScyllaDB 6.0.
     #[test]
     fn a_keyspace_with_tablets_is_named_and_not_waited_for() {
-        let words =
+        let reason_text =
             "Cannot use LightWeight Transactions for table k.perdure_schema: LWT is not yet supported with tablets";
-        let error = ExecutionError::LastAttemptError(RequestAttemptError::DbError(DbError::Invalid, words.to_owned()));
+        let error =
+            ExecutionError::LastAttemptError(RequestAttemptError::DbError(DbError::Invalid, reason_text.to_owned()));
         let error = refused(&CassandraOptions::new(vec!["db:9042".to_owned()], "k"), &error);
         assert!(error.to_string().contains("keyspace k has tablets"), "{error}");
-        assert!(!error.may_pass() && !is_being_made(&error));
+        assert!(!error.may_pass() && !is_being_created(&error));
     }
 
     /// Nodes of two releases that create the table at once must agree on its id. The value comes from an independent

@@ -38,7 +38,7 @@ impl CassandraStore {
     pub fn open(options: CassandraOptions) -> Boxed<Self> {
         Box::pin(async move {
             let session = connect(&options).await?;
-            schema::bring_up_to_date(&session, &options).await?;
+            schema::create_or_migrate(&session, &options).await?;
             let pool = Pool::new(session, &options).await.map_err(|error| {
                 let (server, reason) = (options.server(), error.to_string());
                 CassandraOpenError::Failed { server, reason }
@@ -49,7 +49,7 @@ impl CassandraStore {
 
     /// Creates or migrates a keyspace's tables. Returns the schema found before.
     pub fn migrate(options: CassandraOptions) -> Boxed<CassandraSchema> {
-        Box::pin(async move { schema::bring_up_to_date(&connect(&options).await?, &options).await })
+        Box::pin(async move { schema::create_or_migrate(&connect(&options).await?, &options).await })
     }
 
     /// Returns the replicas that [`Self::create`] would use: `wanted`, or a default based on the host count. `None` if
@@ -70,7 +70,7 @@ impl CassandraStore {
 
     /// Returns the keyspace's schema version without changing anything.
     pub fn schema(options: CassandraOptions) -> Boxed<CassandraSchema> {
-        Box::pin(async move { schema::look(&connect(&options).await?, &options).await })
+        Box::pin(async move { schema::inspect(&connect(&options).await?, &options).await })
     }
 }
 

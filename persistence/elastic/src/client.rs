@@ -195,7 +195,7 @@ impl ElasticClient {
             let body = serde_json::from_slice(&body.to_bytes()).unwrap_or_default();
             Ok(HttpResponse { status: head.status, body })
         };
-        let late = |_elapsed| Err(RequestError::Lost(format!("no answer within {} s", ANSWER_TIMEOUT.as_secs())));
+        let late = |_elapsed| Err(RequestError::Lost(format!("no response within {} s", ANSWER_TIMEOUT.as_secs())));
         tokio::time::timeout(ANSWER_TIMEOUT, answer).await.unwrap_or_else(late)
     }
 }
@@ -234,7 +234,7 @@ impl HttpResponse {
         let cause = error["root_cause"].get(0).unwrap_or(error);
         match (cause["type"].as_str(), cause["reason"].as_str()) {
             (Some(kind), Some(reason)) => format!("{kind}: {reason}"),
-            _ => format!("the answer is {}", self.status),
+            _ => format!("the response is {}", self.status),
         }
     }
 

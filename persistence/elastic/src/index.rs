@@ -59,7 +59,7 @@ impl Index<'_> {
     }
 
     /// Returns the names of missing fields and settings, or `None` if there is no index. Changes nothing.
-    pub(crate) async fn look(&self) -> Result<Option<Vec<String>>, ElasticOpenError> {
+    pub(crate) async fn inspect(&self) -> Result<Option<Vec<String>>, ElasticOpenError> {
         self.check_version().await?;
         let found = self.ask(Method::GET, &format!("/{}", self.name), None).await?;
         if found.status == StatusCode::NOT_FOUND {

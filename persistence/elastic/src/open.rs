@@ -4,7 +4,7 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ElasticOpenError {
     /// No server is reachable, possibly temporarily.
-    #[error("{server} does not answer ({reason}); start it, or correct url")]
+    #[error("{server} is not responding ({reason}); start it, or correct url")]
     Away {
         /// The addresses.
         server: String,

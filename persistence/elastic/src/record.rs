@@ -38,8 +38,8 @@ const TASK_KEY: &str = "VisibilityTaskKey";
 /// The id of a run's document. It equals Temporal's, unless that would be ambiguous.
 pub(crate) fn id(key: &ExecutionKey) -> String {
     let (workflow_id, run_id) = (&*key.business.business_id, &*key.run_id);
-    let room = ID_MAX.saturating_sub(run_id.len() + 1);
-    let end = (0..=room.min(workflow_id.len())).rev().find(|end| workflow_id.is_char_boundary(*end)).unwrap_or(0);
+    let capacity = ID_MAX.saturating_sub(run_id.len() + 1);
+    let end = (0..=capacity.min(workflow_id.len())).rev().find(|end| workflow_id.is_char_boundary(*end)).unwrap_or(0);
     format!("{}~{run_id}", &workflow_id[..end])
 }
 

@@ -86,7 +86,7 @@ impl ElasticStore {
         clock: Arc<dyn Clock>,
     ) -> Result<Option<Vec<String>>, ElasticOpenError> {
         let client = client(&options, clock)?;
-        Index { client: &client, name: &options.index, server: &options.server() }.look().await
+        Index { client: &client, name: &options.index, server: &options.server() }.inspect().await
     }
 
     async fn search(&self, operation: Operation, body: &Value) -> StoreResult<Value> {

@@ -10,8 +10,8 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "workload/lists.rs"]
-mod lists;
+#[path = "workload/queries.rs"]
+mod queries;
 #[allow(dead_code, reason = "the tests use more of it")]
 #[path = "../tests/postgres/server.rs"]
 mod server;
@@ -26,7 +26,7 @@ use perdure_persistence::{
 };
 use perdure_persistence_sql::{MysqlStore, PostgresStore, ServerAddress, ServerOptions, SqliteOptions, SqliteStore};
 
-use lists::Failure;
+use queries::Failure;
 
 const SHARD: ShardId = ShardId(1);
 const BATCH: usize = 500;
@@ -47,7 +47,7 @@ async fn fill(store: &SharedStore, executions: i64) -> Result<(), Failure> {
         };
         ExecutionWrite { key: record.key, op, current: None }
     };
-    let mut writes = lists::records(executions).map(write);
+    let mut writes = queries::records(executions).map(write);
     loop {
         let executions: Vec<ExecutionWrite> = writes.by_ref().take(BATCH).collect();
         if executions.is_empty() {
@@ -91,5 +91,5 @@ async fn main() -> Result<(), Failure> {
             server.run(DATABASE, "VACUUM ANALYZE").await;
         }
     }
-    lists::ask_all(&*store, executions).await
+    queries::ask_all(&*store, executions).await
 }

@@ -20,7 +20,7 @@ use tracing_subscriber::fmt::MakeWriter;
 const LINES_WAITING_MAX: usize = 8192;
 
 /// How often to check whether the file was rotated.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long an exiting process waits for the queue to be flushed.
 const LAST_LINES_WAIT: Duration = Duration::from_secs(2);
@@ -82,7 +82,7 @@ impl<'w> MakeWriter<'w> for LineSender {
 
 fn write(mut target: OpenLog, waiting: &Receiver<LogCommand>, dropped: &AtomicU64) {
     loop {
-        match waiting.recv_timeout(LOOK_INTERVAL) {
+        match waiting.recv_timeout(POLL_INTERVAL) {
             Ok(LogCommand::Line(line)) => target.write(&line),
             Ok(LogCommand::Finish(done)) => {
                 let _ = done.send(());
@@ -104,12 +104,12 @@ struct OpenLog {
     file: File,
     looked: Instant,
     /// A write error has been reported.
-    troubled: bool,
+    is_failing: bool,
 }
 
 impl OpenLog {
     fn open(path: &Path) -> io::Result<Self> {
-        Ok(Self { path: path.to_owned(), file: open(path)?, looked: Instant::now(), troubled: false })
+        Ok(Self { path: path.to_owned(), file: open(path)?, looked: Instant::now(), is_failing: false })
     }
 
     fn write(&mut self, line: &[u8]) {
@@ -119,7 +119,7 @@ impl OpenLog {
 
     /// Reopens the path if log rotation has moved the file. Truncation needs no handling, because writes append.
     fn follow(&mut self) {
-        if self.looked.elapsed() < LOOK_INTERVAL {
+        if self.looked.elapsed() < POLL_INTERVAL {
             return;
         }
         self.looked = Instant::now();
@@ -134,12 +134,12 @@ impl OpenLog {
     /// Reports the first of a series of errors to stderr, since the log itself is failing.
     fn tell(&mut self, result: io::Result<()>) {
         match result {
-            Err(error) if !self.troubled => {
-                self.troubled = true;
+            Err(error) if !self.is_failing => {
+                self.is_failing = true;
                 eprintln!("perdure: the log cannot be written to {}: {error}", self.path.display());
             }
             Err(_) => {}
-            Ok(()) => self.troubled = false,
+            Ok(()) => self.is_failing = false,
         }
     }
 }
@@ -161,7 +161,7 @@ mod tests {
         fs::write(&path, "before\n").unwrap();
         let mut target = OpenLog::open(&path).unwrap();
         let mut write = |line: &str| {
-            target.looked -= LOOK_INTERVAL;
+            target.looked -= POLL_INTERVAL;
             target.follow();
             target.write(line.as_bytes());
         };

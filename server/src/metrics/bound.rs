@@ -30,9 +30,9 @@ impl<R> BoundedRecorder<R> {
     }
 
     /// Registers the key, or the overflow key if the metric is at its limit. Runs per handle, not per update.
-    fn within<T>(&self, key: &Key, register: impl FnOnce(&R, &Key) -> T) -> T {
+    fn bounded<T>(&self, key: &Key, register: impl FnOnce(&R, &Key) -> T) -> T {
         let of_users = |label: &Label| OF_USERS.contains(&label.key());
-        if !key.labels().any(of_users) || self.has_room(key) {
+        if !key.labels().any(of_users) || self.has_capacity(key) {
             return register(&self.inner, key);
         }
         let label =
@@ -41,7 +41,7 @@ impl<R> BoundedRecorder<R> {
         register(&self.inner, &Key::from_parts(key.name().to_owned(), labels))
     }
 
-    fn has_room(&self, key: &Key) -> bool {
+    fn has_capacity(&self, key: &Key) -> bool {
         let mut kinds = lock(&self.kinds);
         if !kinds.contains_key(key.name()) {
             kinds.insert(key.name().to_owned(), HashSet::new());
@@ -66,15 +66,15 @@ impl<R: Recorder> Recorder for BoundedRecorder<R> {
     }
 
     fn register_counter(&self, key: &Key, metadata: &Metadata<'_>) -> Counter {
-        self.within(key, |inner, key| inner.register_counter(key, metadata))
+        self.bounded(key, |inner, key| inner.register_counter(key, metadata))
     }
 
     fn register_gauge(&self, key: &Key, metadata: &Metadata<'_>) -> Gauge {
-        self.within(key, |inner, key| inner.register_gauge(key, metadata))
+        self.bounded(key, |inner, key| inner.register_gauge(key, metadata))
     }
 
     fn register_histogram(&self, key: &Key, metadata: &Metadata<'_>) -> Histogram {
-        self.within(key, |inner, key| inner.register_histogram(key, metadata))
+        self.bounded(key, |inner, key| inner.register_histogram(key, metadata))
     }
 }
 

@@ -19,7 +19,7 @@ const CONFIG_REJECTED: &str = "dynamic_config_is_valid";
 
 /// The state that this node reports to its peers.
 pub(super) fn for_peers(system: &ActorSystem, matching: &Matching, rejection: &Rejection) -> peer::NodeFacts {
-    let mut facts = told(system, matching);
+    let mut facts = own_facts(system, matching);
     facts.breaches.extend(rejection.reason().map(|found| peer::Breach {
         invariant: CONFIG_REJECTED.to_owned(),
         count: 1,
@@ -30,7 +30,7 @@ pub(super) fn for_peers(system: &ActorSystem, matching: &Matching, rejection: &R
     facts
 }
 
-fn told(system: &ActorSystem, matching: &Matching) -> peer::NodeFacts {
+fn own_facts(system: &ActorSystem, matching: &Matching) -> peer::NodeFacts {
     peer::NodeFacts {
         version: VERSION.to_owned(),
         task_queues: matching.queue_count() as u64,
@@ -53,7 +53,7 @@ fn violation(Violation { count, last, at }: Violation) -> peer::Breach {
 pub(super) fn source(system: &ActorSystem, matching: Matching) -> NodeSource {
     let (system, started) = (system.clone(), system.clock().now());
     Arc::new(move || NodeFacts {
-        told: told(&system, &matching),
+        own: own_facts(&system, &matching),
         started,
         threads: system.thread_count(),
         actors: system.actor_count(),

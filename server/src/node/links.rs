@@ -81,7 +81,7 @@ impl Links {
         };
         let membership = Membership::with_tls_probe(system, options, probe)
             .map_err(|error| failed("this node cannot join others", &error))?;
-        peers.give_gossip_to(membership.inlet());
+        peers.give_gossip_to(membership.gossip_events());
         let peer_client =
             PeerClient::new(system, peers.clone(), membership.views(), Arc::clone(archetypes), PEER_CLIENT_STAGE);
         Ok(Self { peer_client, peers, membership })

@@ -6,13 +6,13 @@
 //! Options, flags and static configurations are all converted to [`Parts`]. From there every node starts the same way:
 //! first the shared context, then each service (`services`), then the listeners.
 
-mod census;
 mod facts;
 mod http;
 mod links;
+mod member_counts;
 mod node_context;
 mod parts;
-mod repeated;
+mod periodic;
 mod security;
 mod services;
 mod settings;
@@ -134,7 +134,7 @@ impl Node {
         let unusable = |error| failed("the gRPC socket is unusable", &error);
         time_zones::load();
         let address = parts.address().map_err(unusable)?;
-        let node_context = NodeContext::lay(address, parts.peers.take(), &parts).await?;
+        let node_context = NodeContext::create(address, parts.peers.take(), &parts).await?;
         parts.security.follow(&node_context.system);
         let (history, matching) = services::history_and_matching(&node_context);
         let jobs = services::jobs(&node_context, history.client());

@@ -15,10 +15,9 @@ use perdure_persistence::{
 use perdure_runtime::{ActorSystem, Placement, SystemClock, TimeSkipper};
 
 use super::{
-    ClusterParts, Parts, Platform, Stores,
-    census::MemberCounts,
-    failed,
+    ClusterParts, Parts, Platform, Stores, failed,
     links::{Links, PeerParts},
+    member_counts::MemberCounts,
     settings,
 };
 use crate::{
@@ -53,7 +52,7 @@ pub(super) struct NodeContext {
     /// The stored cluster metadata.
     pub(super) cluster: Cluster,
     /// The configured cluster metadata.
-    pub(super) told: ClusterParts,
+    pub(super) configured_cluster: ClusterParts,
     pub(super) config: DynamicConfig,
     pub(super) namespaces: Arc<Namespaces>,
     /// Membership and peer connections; `None` for a standalone node.
@@ -66,7 +65,11 @@ pub(super) struct NodeContext {
 
 impl NodeContext {
     /// Starts the threads, loads or creates the cluster metadata, and creates the initial namespaces.
-    pub(super) async fn lay(address: SocketAddr, peers: Option<PeerParts>, parts: &Parts) -> Result<Self, StartError> {
+    pub(super) async fn create(
+        address: SocketAddr,
+        peers: Option<PeerParts>,
+        parts: &Parts,
+    ) -> Result<Self, StartError> {
         let mut time = None;
         let system = match &parts.machine {
             Platform::Threads(count) => {
@@ -82,8 +85,8 @@ impl NodeContext {
             Platform::Simulated(system) => system.clone(),
         };
         let cluster = {
-            let told = &parts.cluster;
-            cluster::open(&parts.stores.main, &told.name, told.shards, parts.seed).await?
+            let configured_cluster = &parts.cluster;
+            cluster::open(&parts.stores.main, &configured_cluster.name, configured_cluster.shards, parts.seed).await?
         };
         let archetypes = Arc::new(parts.archetypes.clone());
         let join = |peers| {
@@ -99,13 +102,13 @@ impl NodeContext {
         let limited = Arc::downgrade(&namespaces);
         parts.config.on_change(move |_| limited.upgrade().map(|namespaces| namespaces.refresh_limits()).is_some());
         if let Some(links) = &links {
-            let (told, census) = (Arc::clone(&namespaces), Arc::clone(&census));
+            let (configured_cluster, census) = (Arc::clone(&namespaces), Arc::clone(&census));
             links.views().follow(&system, Placement::Thread(0), "namespaces' nodes", move |view| {
-                told.set_nodes(view.members().len());
+                configured_cluster.set_nodes(view.members().len());
                 let frontends = census.count(Service::Frontend);
                 census.update(view);
                 if census.count(Service::Frontend) != frontends {
-                    told.refresh_limits();
+                    configured_cluster.refresh_limits();
                 }
             });
         }
@@ -121,7 +124,7 @@ impl NodeContext {
             census,
             archives: Arc::clone(&parts.archives),
             cluster,
-            told: parts.cluster.clone(),
+            configured_cluster: parts.cluster.clone(),
             config: parts.config.clone(),
             archetypes,
             address,

@@ -91,7 +91,7 @@ pub(crate) struct Stores {
     /// All state, including visibility unless that has a separate store.
     pub(crate) main: SharedStore,
     /// The separate visibility store, if any.
-    pub(crate) lists: Option<Arc<dyn SeparateVisibility>>,
+    pub(crate) visibility_store: Option<Arc<dyn SeparateVisibility>>,
 }
 
 /// Configured cluster metadata. A stored name and shard count take precedence.
@@ -122,13 +122,16 @@ impl Stores {
         let limits = || RateLimits::new(Arc::clone(rates));
         Self {
             main: Arc::new(Decorated::with(Arc::clone(&self.main), limits())),
-            lists: self.lists.clone().map(|lists| Arc::new(Decorated::with(lists, limits())) as _),
+            visibility_store: self
+                .visibility_store
+                .clone()
+                .map(|visibility_store| Arc::new(Decorated::with(visibility_store, limits())) as _),
         }
     }
 
     /// The store that serves visibility queries.
     pub(super) fn listing(&self) -> Arc<dyn VisibilityStore> {
-        match &self.lists {
+        match &self.visibility_store {
             Some(separate) => Arc::clone(separate) as _,
             None => Arc::clone(&self.main) as _,
         }
@@ -136,7 +139,7 @@ impl Stores {
 
     /// The backend name of the store that serves visibility queries.
     pub(super) fn listing_backend(&self) -> &'static str {
-        self.lists.as_ref().map_or_else(|| self.main.backend(), |separate| separate.visibility_backend())
+        self.visibility_store.as_ref().map_or_else(|| self.main.backend(), |separate| separate.visibility_backend())
     }
 }
 
@@ -155,7 +158,7 @@ impl From<NodeOptions> for Parts {
             seed,
         } = options;
         Self {
-            stores: Stores { main: store, lists: visibility },
+            stores: Stores { main: store, visibility_store: visibility },
             entry: ClientEndpoint::Socket(listener),
             internal: None,
             security: Security::default(),

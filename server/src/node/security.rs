@@ -17,7 +17,7 @@ use perdure_runtime::{ActorSystem, SystemClock};
 use perdure_tls::{Certificate, ClientSide, Expiry, ExpiryWindows, Renewed, ServerSide};
 use tracing::{error, info, warn};
 
-use super::repeated::repeat;
+use super::periodic::repeat;
 use crate::StartError;
 
 /// Default interval for reloading certificates.
@@ -123,21 +123,21 @@ impl Security {
         }
         if let Some(rules) = guard.rules() {
             let rules = Arc::clone(rules);
-            let said = Arc::new(std::sync::Mutex::new(String::new()));
+            let last_logged = Arc::new(std::sync::Mutex::new(String::new()));
             repeat(system, "access rules", RULES_READ, move || {
-                let mut said = perdure_runtime::lock(&said);
+                let mut last_logged = perdure_runtime::lock(&last_logged);
                 match rules.renew() {
                     Ok(changed) => {
                         if changed {
                             info!("access rules reloaded");
                         }
-                        said.clear();
+                        last_logged.clear();
                     }
-                    Err(problem) if *said != problem => {
+                    Err(problem) if *last_logged != problem => {
                         error!(problem, "the access rules have errors; the previous ones stay in effect");
-                        *said = problem;
+                        *last_logged = problem;
                     }
-                    Err(_said_already) => {}
+                    Err(_already_logged) => {}
                 }
                 std::future::ready(()).boxed()
             });

@@ -54,8 +54,8 @@ pub(super) fn history_and_matching(node_context: &NodeContext) -> (Arc<History>,
         archetypes: Arc::clone(&node_context.archetypes),
         callbacks: Arc::new(HttpSender::new(Proxies::from_environment(&|name| std::env::var(name).ok()))),
         archives: Arc::clone(&node_context.archives),
-        lists: node_context.stores.listing(),
-        visibility: node_context.stores.lists.clone().map(|lists| lists as _),
+        visibility_store: node_context.stores.listing(),
+        visibility: node_context.stores.visibility_store.clone().map(|visibility_store| visibility_store as _),
         peer_client,
         settings: HistorySettings {
             owner: node_context.address.to_string(),
@@ -84,14 +84,14 @@ pub(super) fn owners(
     matching: &Matching,
     rejection: Rejection,
 ) -> LocalHandlers {
-    let (system, told) = (node_context.system.clone(), matching.clone());
+    let (system, queues) = (node_context.system.clone(), matching.clone());
     LocalHandlers {
         history: Some(Arc::clone(history) as _),
         matching: Some(Arc::new(matching.clone())),
         namespaces: node_context.namespaces.clone(),
         changes: Some(node_context.namespaces.owners()),
         archetypes: Arc::clone(&node_context.archetypes),
-        facts: Arc::new(move || facts::for_peers(&system, &told, &rejection)),
+        facts: Arc::new(move || facts::for_peers(&system, &queues, &rejection)),
     }
 }
 
@@ -101,7 +101,7 @@ pub(super) fn jobs(node_context: &NodeContext, history: HistoryClient) -> Arc<dy
         &node_context.system,
         JobsParts {
             store: Arc::clone(&node_context.jobs_store),
-            lists: node_context.stores.lists.is_none(),
+            checks_visibility: node_context.stores.visibility_store.is_none(),
             history,
             namespaces: node_context.namespaces.clone(),
             archetypes: Arc::clone(&node_context.archetypes),
@@ -122,7 +122,7 @@ pub(super) async fn frontend(
     guard: Option<Arc<Guard>>,
     rejection: Rejection,
 ) -> Frontend {
-    let (cluster, told) = (&node_context.cluster, &node_context.told);
+    let (cluster, configured) = (&node_context.cluster, &node_context.configured_cluster);
     Frontend::new(FrontendParts {
         history,
         matching: matching.client(),
@@ -132,12 +132,12 @@ pub(super) async fn frontend(
         cluster: ClusterInfo {
             cluster_id: cluster.id.clone(),
             cluster_name: cluster.name.clone(),
-            rpc_address: told.address.clone().unwrap_or_else(|| node_context.address.to_string()),
+            rpc_address: configured.address.clone().unwrap_or_else(|| node_context.address.to_string()),
             history_shard_count: u32::try_from(cluster.shard_map.shards().count()).unwrap_or(u32::MAX),
             persistence_store: node_context.stores.main.backend().to_owned(),
             visibility_store: node_context.stores.listing_backend().to_owned(),
-            initial_failover_version: told.failover_version,
-            failover_version_increment: told.failover_increment,
+            initial_failover_version: configured.failover_version,
+            failover_version_increment: configured.failover_increment,
         },
         clock: Arc::clone(&node_context.clock),
         settings: settings::frontend(&node_context.config, &node_context.census),
@@ -150,7 +150,7 @@ pub(super) async fn frontend(
             .time
             .clone()
             .map(|time| TestTime { time, any_namespace: node_context.any_namespace.then_some(TEST_RETENTION) }),
-        unread: node_context.links.as_ref().map(|_| DelayedConfirmations::start(&node_context.system)),
+        confirmations: node_context.links.as_ref().map(|_| DelayedConfirmations::start(&node_context.system)),
         seed: node_context.seed.rotate_left(33),
     })
     .await

@@ -12,7 +12,7 @@ use perdure_proto::api::enums::TaskQueueType;
 use perdure_rpc::{QueueName, TaskType};
 use perdure_task_queue::workers::RegistrySettings;
 
-use super::census::MemberCounts;
+use super::member_counts::MemberCounts;
 
 /// Returns a function that reads the current value of server-wide settings.
 pub(super) fn source<G: Group>(config: &DynamicConfig) -> Arc<dyn Fn() -> G + Send + Sync> {

@@ -60,7 +60,7 @@ async fn check_here(source: &DatabaseSource, options: &CheckOptions) -> Result<a
         shard_map: Arc::clone(&shard_map),
         archetypes: Arc::default(),
         clock: Arc::new(SystemClock::new()),
-        lists: beside.is_empty(),
+        checks_visibility: beside.is_empty(),
         repairer: None,
         scope: CheckScope {
             namespace: None,
@@ -72,19 +72,19 @@ async fn check_here(source: &DatabaseSource, options: &CheckOptions) -> Result<a
     let sink = || Box::new(Printer { json: options.json });
     let mut summary = check.run(sink()).await.map_err(|error| main.refuse(&error.to_string()))?;
     for database in beside {
-        let (lists, close) = database.open_visibility().await?;
+        let (visibility_store, close) = database.open_visibility().await?;
         let check = VisibilityCheck {
             store: Arc::clone(&store),
             shard_map: Arc::clone(&shard_map),
             archetypes: Arc::default(),
-            lists,
+            visibility_store,
             rate: options.rate,
         };
         let began = Instant::now();
-        let of_lists = check.run(sink()).await.map_err(|error| database.refuse(&error.to_string()))?;
-        summary.rows += of_lists.rows;
-        summary.unsettled += of_lists.unsettled;
-        summary.findings += of_lists.findings;
+        let of_visibility = check.run(sink()).await.map_err(|error| database.refuse(&error.to_string()))?;
+        summary.rows += of_visibility.rows;
+        summary.unsettled += of_visibility.unsettled;
+        summary.findings += of_visibility.findings;
         summary.took += began.elapsed();
         if let Some(store) = close {
             store.close().await;

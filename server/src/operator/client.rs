@@ -49,10 +49,10 @@ pub(super) async fn connect(address: &str, credentials: &Credentials) -> Result<
     let tls = credentials.tls()?.map(Arc::new);
     // Dial here, because tonic's errors hide the cause of a failed connection.
     let io = tokio::time::timeout(CONNECT_TIMEOUT, dial(address, tls.as_deref())).await;
-    let io = io.map_err(|_elapsed| failed(format!("no answer within {} s", CONNECT_TIMEOUT.as_secs())))?;
+    let io = io.map_err(|_elapsed| failed(format!("no response within {} s", CONNECT_TIMEOUT.as_secs())))?;
     let io = io.map_err(|error| match &tls {
         Some(_) if error.kind() != std::io::ErrorKind::ConnectionRefused => failed(reason(&error)),
-        _ => failed("nothing answers there; is it running, and is this its gRPC address?".to_owned()),
+        _ => failed("no server responds at this address; is it running, and is this its gRPC address?".to_owned()),
     })?;
     let channel = channel::over(&endpoint.connect_timeout(CONNECT_TIMEOUT), io).await;
     let channel = channel.map_err(|error| refused(address, &Status::from_error(Box::new(error))))?;

@@ -82,8 +82,8 @@ impl Credentials {
 
     /// The TLS client that the flags describe; `None` for plaintext.
     pub(crate) fn tls(&self) -> Result<Option<ClientSide>, StartError> {
-        let (client, shown) = self.sections();
-        ClientSide::new(&client, &shown).map_err(|problem| {
+        let (client, own_certificate) = self.sections();
+        ClientSide::new(&client, &own_certificate).map_err(|problem| {
             let text = problem.cause.to_string();
             let flags =
                 [("rootCaFiles", "--tls-ca-path"), ("certFile", "--tls-cert-path"), ("keyFile", "--tls-key-path")];
@@ -105,11 +105,11 @@ impl Credentials {
             .into(),
             ..ClientTls::default()
         };
-        let shown = ServerTls {
+        let own_certificate = ServerTls {
             cert_file: text(&self.tls_cert_path),
             key_file: text(&self.tls_key_path),
             ..ServerTls::default()
         };
-        (client, shown)
+        (client, own_certificate)
     }
 }

@@ -147,7 +147,7 @@ async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credenti
             None => None,
         };
         if let (Some(address), None) = (&public, &answer) {
-            problems.push(format!("the node at {address} does not answer from here"));
+            problems.push(format!("the node at {address} is unreachable from here"));
         }
         // For a standalone node, or one that its peers cannot reach, use its direct response.
         let told = member.told.or_else(|| answer.map(of_itself));

@@ -31,7 +31,7 @@ pub(super) async fn migrate(options: &MigrateOptions) -> Result<(), StartError> 
         if is_new && options.dry_run {
             continue;
         }
-        print(&bring_up_to_date(&database, options.dry_run).await?);
+        print(&migrate_database(&database, options.dry_run).await?);
         let before = servers.filter(|role| !options.dry_run && !role.is_empty() && Some(role) != options.user.as_ref());
         if let Some(role) = before {
             database.admit(&role).await?;
@@ -67,7 +67,7 @@ async fn make_keyspace(database: &DatabaseTarget, wanted: &Replicas, dry_run: bo
 }
 
 /// Migrates a database to this release's schema, and returns a line that describes the change.
-async fn bring_up_to_date(database: &DatabaseTarget, dry_run: bool) -> Result<String, StartError> {
+async fn migrate_database(database: &DatabaseTarget, dry_run: bool) -> Result<String, StartError> {
     let (would, was) = match database.schema().await? {
         SchemaStatus::Tables { found, known } if found == known => {
             return Ok(format!("{database} has schema version {known}, which is this release's: nothing to do"));
@@ -90,7 +90,7 @@ async fn bring_up_to_date(database: &DatabaseTarget, dry_run: bool) -> Result<St
         }
         SchemaStatus::Documents { lacking: Some(lacking) } => {
             let lacking = lacking.join(", ");
-            (format!("lacks {lacking}: it would get them"), format!("was given {lacking}"))
+            (format!("is missing {lacking}, which the migration would add"), format!("was given {lacking}"))
         }
     };
     if dry_run {

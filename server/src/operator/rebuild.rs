@@ -72,12 +72,12 @@ impl VisibilityCommand {
 pub(super) async fn rebuild(options: &RebuildOptions) -> Result<(), StartError> {
     let loaded = options.source.load(&|name| std::env::var(name).ok())?;
     loaded.served(&[])?;
-    let (store, lists) = stores::open_to_rebuild(&loaded.config.persistence, options.secondary).await?;
+    let (store, visibility_store) = stores::open_to_rebuild(&loaded.config.persistence, options.secondary).await?;
     let unused =
         || StartError::Usage("no server was ever started on the database; there is nothing to list".to_owned());
     let cluster = cluster::load(&store).await?.ok_or_else(unused)?;
     let (shard_map, rate) = (Arc::new(cluster.shard_map), options.rate);
-    let rebuild = Rebuild { store: Arc::clone(&store), shard_map, archetypes: Arc::default(), lists, rate };
+    let rebuild = Rebuild { store: Arc::clone(&store), shard_map, archetypes: Arc::default(), visibility_store, rate };
     let (began, mut told) = (Instant::now(), Instant::now());
     let progress = |so_far: &Rebuilt| {
         if told.elapsed() >= PROGRESS {

@@ -24,7 +24,7 @@ pub(super) fn config() -> Result<DynamicConfig, StartError> {
 }
 
 /// The served RPCs that are not among the `calls`.
-pub(super) fn left_out(calls: &BTreeMap<String, u64>) -> Vec<&'static str> {
+pub(super) fn uncalled(calls: &BTreeMap<String, u64>) -> Vec<&'static str> {
     let served = WORKFLOW_SERVED.iter().chain(OPERATOR_SERVED).copied();
     served.filter(|rpc| !calls.contains_key(*rpc)).collect()
 }
@@ -39,10 +39,10 @@ mod tests {
     fn uncalled_rpcs_are_reported() {
         let all = WORKFLOW_SERVED.iter().chain(OPERATOR_SERVED).map(|rpc| ((*rpc).to_owned(), 1));
         let mut calls: BTreeMap<String, u64> = all.collect();
-        assert!(left_out(&calls).is_empty());
+        assert!(uncalled(&calls).is_empty());
         calls.remove("QueryWorkflow");
         calls.remove("ListClusters");
-        assert_eq!(left_out(&calls), ["QueryWorkflow", "ListClusters"]);
+        assert_eq!(uncalled(&calls), ["QueryWorkflow", "ListClusters"]);
     }
 
     #[test]

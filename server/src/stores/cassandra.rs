@@ -22,7 +22,7 @@ const ADVERTISED_HOSTNAME: &str = "advertised-hostname";
 pub(super) async fn open(cassandra: &Cassandra) -> Result<(SharedStore, String), StartError> {
     let name = name(cassandra);
     let options = options(cassandra)?;
-    let mut told = String::new();
+    let mut last_reason = String::new();
     loop {
         let error = match CassandraStore::open(options.clone()).await {
             Ok(store) => return Ok((Arc::new(MetricsStore::new(Arc::new(store))), name)),
@@ -32,9 +32,9 @@ pub(super) async fn open(cassandra: &Cassandra) -> Result<(SharedStore, String),
             return Err(refused(&name, &error));
         }
         let reason = error.to_string();
-        if told != reason {
+        if last_reason != reason {
             warn!("waiting for the database: {reason}");
-            told = reason;
+            last_reason = reason;
         }
         tokio::time::sleep(WAIT).await;
     }

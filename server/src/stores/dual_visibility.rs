@@ -124,7 +124,7 @@ mod tests {
         let (namespaces, namespace) = (Arc::new(MemoryStore::new()), NamespaceId::from("id"));
         namespaces.create_namespace(&namespace, "orders", Bytes::new()).await.unwrap();
         let config = DynamicConfig::default();
-        let lists = DualVisibility {
+        let visibility = DualVisibility {
             first: Arc::clone(&first) as _,
             second: Arc::clone(&second) as _,
             config: config.clone(),
@@ -140,9 +140,9 @@ mod tests {
         ] {
             let file = Sources { file: Some(text), ..Sources::default() };
             config.replace(perdure_config::load(file).unwrap().settings);
-            lists.write_visibility(vec![put(&namespace, run_id)]).await.unwrap();
+            visibility.write_visibility(vec![put(&namespace, run_id)]).await.unwrap();
             let mut counts = Vec::new();
-            for store in [&*first as &dyn VisibilityStore, &*second, &lists] {
+            for store in [&*first as &dyn VisibilityStore, &*second, &visibility] {
                 counts.push(store.count_visibility(&namespace, &query).await.unwrap());
             }
             assert_eq!(counts, expected, "{text}");

@@ -24,7 +24,7 @@ pub(super) async fn open(
     index: &str,
 ) -> Result<Arc<dyn SeparateVisibility>, StartError> {
     let options = options(elasticsearch, index)?;
-    let mut told = String::new();
+    let mut last_reason = String::new();
     loop {
         let error = match ElasticStore::open(options.clone(), Arc::new(SystemClock::new())).await {
             Ok(store) => return Ok(Arc::new(MetricsStore::new(Arc::new(store)))),
@@ -34,9 +34,9 @@ pub(super) async fn open(
             return Err(refused(&name(elasticsearch, index), &error));
         }
         let reason = error.to_string();
-        if told != reason {
+        if last_reason != reason {
             warn!("waiting for the visibility store: {reason}");
-            told = reason;
+            last_reason = reason;
         }
         tokio::time::sleep(WAIT).await;
     }

@@ -34,7 +34,7 @@ const READERS_MAX: u32 = 64;
 #[derive(Default)]
 pub(crate) struct OwnStores {
     pub(crate) main: BTreeMap<String, SharedStore>,
-    pub(crate) lists: BTreeMap<String, Arc<dyn SeparateVisibility>>,
+    pub(crate) visibility: BTreeMap<String, Arc<dyn SeparateVisibility>>,
 }
 
 /// Open stores, and warnings for the operator.
@@ -72,9 +72,9 @@ pub(crate) async fn open(
         None => store,
     };
     let mut remarks = Vec::new();
-    let lists = datastore(persistence, &persistence.visibility_store)?;
-    let mut separate = open_visibility(persistence, (lists, VISIBILITY_INDEX), own, &mut store).await?;
-    if let Some(second) = secondary_visibility(persistence, lists)? {
+    let visibility = datastore(persistence, &persistence.visibility_store)?;
+    let mut separate = open_visibility(persistence, (visibility, VISIBILITY_INDEX), own, &mut store).await?;
+    if let Some(second) = secondary_visibility(persistence, visibility)? {
         match separate.take() {
             Some(first) => {
                 let namespaces = Arc::clone(&store);
@@ -90,33 +90,33 @@ pub(crate) async fn open(
             )),
         }
     }
-    if separate.is_none() && !same_place(main, lists) {
+    if separate.is_none() && !same_place(main, visibility) {
         remarks.push(format!(
             "visibility is stored in the main database ({name}): {} of persistence.visibilityStore is not used",
-            place(lists)
+            place(visibility)
         ));
     }
-    Ok(Opened { stores: Stores { main: store, lists: separate }, name, remarks })
+    Ok(Opened { stores: Stores { main: store, visibility_store: separate }, name, remarks })
 }
 
 /// Opens a separate visibility store; `None` if visibility is in the main store. `index` is a key of `indices`.
 async fn open_visibility(
     persistence: &Persistence,
-    (lists, index): (&DataStore, &str),
+    (visibility, index): (&DataStore, &str),
     own: &OwnStores,
     main: &mut SharedStore,
 ) -> Result<Option<Arc<dyn SeparateVisibility>>, StartError> {
-    if let Some(elasticsearch) = &lists.elasticsearch {
+    if let Some(elasticsearch) = &visibility.elasticsearch {
         return elastic::open(elasticsearch, index).await.map(Some);
     }
-    if let Some(brought) = lists.custom.as_ref().and_then(|custom| own.lists.get(custom.name.as_str())) {
+    if let Some(brought) = visibility.custom.as_ref().and_then(|custom| own.visibility.get(custom.name.as_str())) {
         return Ok(Some(Arc::clone(brought)));
     }
     if datastore(persistence, &persistence.default_store)?.kind() != Some(StoreKind::Cassandra) {
         return Ok(None);
     }
     // Cassandra stores no visibility records.
-    let (beside, _) = open_main(lists, own).await?;
+    let (beside, _) = open_main(visibility, own).await?;
     let (shards, clock) = (*persistence.num_history_shards, Arc::new(SystemClock::new()));
     let separate = ListsBeside::new(Arc::clone(&beside), shards, "lists", clock);
     *main = Arc::new(Decorated::with(Arc::clone(main), ClosesToo(beside)));
@@ -129,9 +129,9 @@ pub(crate) async fn open_to_rebuild(
     secondary: bool,
 ) -> Result<(SharedStore, Arc<dyn SeparateVisibility>), StartError> {
     let first = (datastore(persistence, &persistence.visibility_store)?, VISIBILITY_INDEX);
-    let lists = if secondary { secondary_visibility(persistence, first.0)? } else { Some(first) };
+    let visibility = if secondary { secondary_visibility(persistence, first.0)? } else { Some(first) };
     let missing = |key| StartError::Usage(format!("persistence.{key} names no separate visibility store"));
-    let lists = lists.ok_or_else(|| missing("secondaryVisibilityStore"))?;
+    let visibility = visibility.ok_or_else(|| missing("secondaryVisibilityStore"))?;
     let main = datastore(persistence, &persistence.default_store)?;
     let own = OwnStores::default();
     let mut store = match main.kind() {
@@ -140,8 +140,8 @@ pub(crate) async fn open_to_rebuild(
             database(main, VISIBILITY_INDEX)?.open().await?
         }
     };
-    let lists = open_visibility(persistence, lists, &own, &mut store).await?;
-    Ok((store, lists.ok_or_else(|| missing("visibilityStore"))?))
+    let visibility = open_visibility(persistence, visibility, &own, &mut store).await?;
+    Ok((store, visibility.ok_or_else(|| missing("visibilityStore"))?))
 }
 
 /// The secondary visibility store: its own datastore, or another index of the primary one.
@@ -163,8 +163,10 @@ pub(crate) fn databases(persistence: &Persistence, only: Option<&str>) -> Result
     let first = datastore(persistence, &persistence.visibility_store)?;
     let beside = [Some((first, VISIBILITY_INDEX)), secondary_visibility(persistence, first)?].into_iter().flatten();
     // A separate SQL visibility store is used only with Cassandra. SQL main stores hold visibility themselves.
-    let is_used = |lists: &DataStore| lists.elasticsearch.is_some() || main.kind() == Some(StoreKind::Cassandra);
-    let beside = if is_used(first) { beside.filter(|(lists, _)| is_used(lists)).collect() } else { Vec::new() };
+    let is_used =
+        |visibility: &DataStore| visibility.elasticsearch.is_some() || main.kind() == Some(StoreKind::Cassandra);
+    let beside =
+        if is_used(first) { beside.filter(|(visibility, _)| is_used(visibility)).collect() } else { Vec::new() };
     let used = [(main, VISIBILITY_INDEX)].into_iter().chain(beside);
     let named = match only {
         Some(name) => {

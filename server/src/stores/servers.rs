@@ -72,7 +72,7 @@ impl Product {
 pub(super) async fn open(product: Product, sql: &Sql) -> Result<(SharedStore, String), StartError> {
     let name = name(sql);
     let options = options(product, sql)?;
-    let mut told = String::new();
+    let mut last_reason = String::new();
     loop {
         let error = match product.open(options.clone()).await {
             Ok(store) => return Ok((Arc::new(MetricsStore::new(store)), name)),
@@ -82,9 +82,9 @@ pub(super) async fn open(product: Product, sql: &Sql) -> Result<(SharedStore, St
             return Err(refused(&name, &error));
         }
         let reason = error.to_string();
-        if told != reason {
+        if last_reason != reason {
             warn!("waiting for the database: {reason}");
-            told = reason;
+            last_reason = reason;
         }
         tokio::time::sleep(WAIT).await;
     }

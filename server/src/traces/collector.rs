@@ -19,7 +19,7 @@ use tracing::{info, warn};
 
 use super::{
     exporter::{ExportError, Exporter},
-    form::ProcessResource,
+    otlp::ProcessResource,
     settings::TraceSettings,
 };
 use crate::StartError;
@@ -28,7 +28,7 @@ use crate::StartError;
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 
 /// The minimum interval between warnings about dropped spans.
-const SAY_INTERVAL: Duration = Duration::from_secs(300);
+const LOG_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Capacity of the span queue. Further spans are dropped.
 pub(super) const SPANS_WAITING_MAX: usize = 16_384;
@@ -84,19 +84,22 @@ pub(super) struct SpanReceiver {
     process: ProcessResource,
     counters: (Counter, Counter),
     /// When dropped spans were last logged.
-    said: Option<Instant>,
+    last_logged: Option<Instant>,
     /// A failure has been logged, and the recovery has not.
-    troubled: bool,
+    is_failing: bool,
 }
 
 impl SpanReceiver {
     pub(super) fn new(settings: TraceSettings) -> Result<(SpanSender, Self), StartError> {
         let (spans, notes) = mpsc::channel(SPANS_WAITING_MAX);
         let lost = Arc::new(AtomicU64::new(0));
-        let inlet = SpanSender { spans, lost: Arc::clone(&lost) };
+        let gossip_events = SpanSender { spans, lost: Arc::clone(&lost) };
         let counters = (metrics::counter!("trace_spans_sent_total"), metrics::counter!("trace_spans_dropped_total"));
         let (exporter, process) = (Exporter::new(&settings)?, ProcessResource::of(&settings));
-        Ok((inlet, Self { notes, lost, exporter, settings, process, counters, said: None, troubled: false }))
+        Ok((
+            gossip_events,
+            Self { notes, lost, exporter, settings, process, counters, last_logged: None, is_failing: false },
+        ))
     }
 
     pub(super) async fn run(mut self) {
@@ -147,17 +150,17 @@ impl SpanReceiver {
             sleep(pause).await;
             pause = (pause * 2).min(*retry.max_interval).max(RETRY_PAUSE_MIN);
         };
-        let unheard = self.lost.swap(0, Ordering::Relaxed);
+        let lost_spans = self.lost.swap(0, Ordering::Relaxed);
         match &failure {
             None => self.counters.0.increment(count),
             Some(reason) => self.tell(reason),
         }
-        let lost = unheard + if failure.is_some() { count } else { 0 };
+        let lost = lost_spans + if failure.is_some() { count } else { 0 };
         self.counters.1.increment(lost);
         if lost > 0 {
             self.tell("the span queue is full");
-        } else if self.troubled {
-            self.troubled = false;
+        } else if self.is_failing {
+            self.is_failing = false;
             info!(collector = self.settings.endpoint, "the trace collector accepts spans again");
         }
     }
@@ -170,8 +173,8 @@ impl SpanReceiver {
     }
 
     fn tell(&mut self, reason: &str) {
-        if !self.troubled && self.said.is_none_or(|at| at.elapsed() >= SAY_INTERVAL) {
-            (self.troubled, self.said) = (true, Some(Instant::now()));
+        if !self.is_failing && self.last_logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) {
+            (self.is_failing, self.last_logged) = (true, Some(Instant::now()));
             let collector = &self.settings.endpoint;
             warn!(collector, reason, "spans cannot be exported to the trace collector; overflow is dropped");
         }

@@ -69,11 +69,11 @@ async fn post(
     let request = request.body(body.into()).map_err(|error| (error.to_string(), false))?;
     let answer = timeout(settings.timeout, client.send(request)).await;
     let answer =
-        answer.unwrap_or_else(|_elapsed| Err("no answer in time".to_owned())).map_err(|reason| (reason, true))?;
+        answer.unwrap_or_else(|_elapsed| Err("the request timed out".to_owned())).map_err(|reason| (reason, true))?;
     match answer.status() {
         status if status.is_success() => Ok(()),
         // The statuses that the protocol says to retry.
-        status => Err((format!("the answer is {status}"), matches!(status.as_u16(), 429 | 502..=504))),
+        status => Err((format!("the response is {status}"), matches!(status.as_u16(), 429 | 502..=504))),
     }
 }
 
@@ -134,7 +134,7 @@ fn client(settings: &TraceSettings) -> Result<TraceServiceClient<Channel>, Start
             match dialled {
                 Ok(Ok(stream)) => Ok(stream),
                 Ok(Err(error)) => Err(failed(error.kind(), perdure_tls::reason(&error))),
-                Err(_elapsed) => Err(failed(io::ErrorKind::TimedOut, "no connection was made in time".to_owned())),
+                Err(_elapsed) => Err(failed(io::ErrorKind::TimedOut, "the connection timed out".to_owned())),
             }
         }
     };

@@ -2,7 +2,7 @@
 
 mod collector;
 mod exporter;
-mod form;
+mod otlp;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -37,21 +37,21 @@ pub struct Traces(Option<SpanSender>);
 pub fn start(otel: &Otel, variable: &dyn Fn(&str) -> Option<String>) -> Result<Traces, StartError> {
     let Some(settings) = TraceSettings::read(otel, variable)? else { return Ok(Traces(None)) };
     let (collector, sampling) = (settings.endpoint.clone(), settings.sampling);
-    let (inlet, outlet) = SpanReceiver::new(settings)?;
-    if !trace::record(sampling, Arc::new(SystemClock::new()), rand::random(), inlet.clone()) {
+    let (gossip_events, outlet) = SpanReceiver::new(settings)?;
+    if !trace::record(sampling, Arc::new(SystemClock::new()), rand::random(), gossip_events.clone()) {
         return Err(StartError::Failed("tracing is already enabled".to_owned()));
     }
     tokio::spawn(outlet.run());
     info!(collector, "tracing is enabled");
-    Ok(Traces(Some(inlet)))
+    Ok(Traces(Some(gossip_events)))
 }
 
 impl Traces {
     /// Flushes the remaining spans, waiting briefly.
     pub async fn finish(self) {
-        let Some(inlet) = self.0 else { return };
+        let Some(gossip_events) = self.0 else { return };
         let (done, sent) = oneshot::channel();
-        inlet.finish(done);
+        gossip_events.finish(done);
         // An unavailable collector must not delay shutdown.
         let _ = timeout(LAST_SPANS_WAIT, sent).await;
     }

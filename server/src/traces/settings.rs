@@ -205,12 +205,12 @@ fn tls(secure: bool, of: Variable<'_>) -> Result<Option<Arc<ClientSide>>, StartE
         root_ca_files: of("CERTIFICATE").filter(|_| secure).into_iter().map(Into::into).collect(),
         ..ClientTls::default()
     };
-    let shown = ServerTls {
+    let own_certificate = ServerTls {
         cert_file: file("CLIENT_CERTIFICATE").into(),
         key_file: file("CLIENT_KEY").into(),
         ..ServerTls::default()
     };
-    let side = ClientSide::new(&client, &shown);
+    let side = ClientSide::new(&client, &own_certificate);
     side.map(|side| side.map(Arc::new)).map_err(|problem| usage(format!("TLS with the collector: {}", problem.cause)))
 }
 

@@ -104,13 +104,13 @@ async fn an_unavailable_collector_loses_spans_and_nothing_else() {
     drop(listener);
     let endpoint = format!("http://{nobody}");
     let variables = [("OTEL_TRACES_EXPORTER", "otlp"), ("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.as_str())];
-    let (inlet, outlet) = SpanReceiver::new(read("{}", &variables).unwrap().unwrap()).unwrap();
+    let (gossip_events, outlet) = SpanReceiver::new(read("{}", &variables).unwrap().unwrap()).unwrap();
     for id in 1..=collector::SPANS_WAITING_MAX as u64 + 7 {
-        inlet.take(Box::new(span(id)));
+        gossip_events.take(Box::new(span(id)));
     }
-    assert_eq!(inlet.lost(), 7);
+    assert_eq!(gossip_events.lost(), 7);
     let sending = tokio::spawn(outlet.run());
-    let stopping = Traces(Some(inlet)).finish();
+    let stopping = Traces(Some(gossip_events)).finish();
     timeout(LAST_SPANS_WAIT * 2, stopping).await.expect("a stop waits for a collector that is away");
     sending.abort();
 }

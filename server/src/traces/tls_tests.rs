@@ -141,8 +141,8 @@ async fn spans_go_to_a_collector_with_certificates() {
     for strict in [false, true] {
         let (address, mut taken) = collector(certificates.of_collector("ours", strict)).await;
         let [certificate, key] = shows("ours");
-        let (inlet, outlet) = outlet(address, &[trusts("ours"), certificate, key]);
-        inlet.take(Box::new(span(1)));
+        let (gossip_events, outlet) = outlet(address, &[trusts("ours"), certificate, key]);
+        gossip_events.take(Box::new(span(1)));
         let sending = tokio::spawn(outlet.run());
         assert_eq!(timeout(PATIENCE, taken.recv()).await.unwrap(), Some(1), "strict: {strict}");
         sending.abort();
@@ -170,7 +170,7 @@ async fn a_collector_that_hangs_is_given_up() {
     certificates.authority("ours");
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let variables = [("OTLP_CERTIFICATE", certificates.path("ours.pem"))];
-    let (_inlet, mut outlet) = outlet(silent.local_addr().unwrap(), &variables);
-    let (reason, again) = timeout(PATIENCE, outlet.try_once(vec![span(1)])).await.unwrap().unwrap_err();
-    assert!(again && reason.contains("in time"), "{reason}");
+    let (_inlet, mut receiver) = receiver(silent.local_addr().unwrap(), &variables);
+    let (reason, again) = timeout(PATIENCE, receiver.try_once(vec![span(1)])).await.unwrap().unwrap_err();
+    assert!(again && reason.contains("timed out"), "{reason}");
 }

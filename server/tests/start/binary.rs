@@ -76,8 +76,8 @@ fn commands_for_operators_say_what_is_wrong() {
         (&["db", "backup", "--db-filename", &file("foreign.db"), &copy], 5, "is not a SQLite database"),
         (&["db", "backup", "--db-filename", &file("empty.db"), &copy], 5, "there is nothing to copy"),
         (&["db", "backup", "--db-filename", &file("none.db")], 2, "<COPY>"),
-        (&["db", "check", "--address", &closed], 4, "nothing answers there"),
-        (&["describe", "node", "--address", &closed], 4, "nothing answers there"),
+        (&["db", "check", "--address", &closed], 4, "no server responds at this address"),
+        (&["describe", "node", "--address", &closed], 4, "no server responds at this address"),
         (&["describe", "node", "--address", "not an address"], 2, "it takes HOST:PORT"),
     ] {
         let (actual, stdout, stderr) = perdure(arguments);

@@ -183,7 +183,7 @@ impl Shard {
         self.flush(ctx);
         let mut keys = Vec::with_capacity(stored.size_hint().0);
         for Stored { key, tasks, trace, after } in stored {
-            self.within(trace, |shard| {
+            self.with_trace(trace, |shard| {
                 for id in tasks {
                     shard.begin_task(id, ctx);
                 }
@@ -199,7 +199,7 @@ impl Shard {
                 executions.uncommitted = false;
                 self.watchers.notify(executions);
                 self.waits.notify(executions);
-                if executions.runs.iter().any(Run::has_news_of_updates)
+                if executions.runs.iter().any(Run::has_update_changes)
                     && let Some(mut executions) = self.memory.remove(&key)
                 {
                     self.settle_updates(&mut executions, ctx);
@@ -217,8 +217,8 @@ impl Shard {
         if error.kind == StoreErrorKind::LeaseLost {
             self.claim.lose(ctx.now());
         }
-        if let Some(broken) = not_as_known(error, self.parts.id) {
-            ctx.system().report_violation(broken);
+        if let Some(violation) = state_mismatch(error, self.parts.id) {
+            ctx.system().report_violation(violation);
         }
         let AbortedWrites { sent, unsent } = self.batcher.give_up();
         if error.kind.may_pass() || error.kind == StoreErrorKind::OutcomeUnknown {
@@ -239,11 +239,11 @@ impl Shard {
 
 /// Reports an invariant violation only once the violating decision is stored. A shard that has lost its lease
 /// unknowingly decides on stale state, and the store rejects that write.
-fn if_stored(broken: Option<InvariantViolation>, after: AfterCommit) -> AfterCommit {
-    let Some(broken) = broken else { return after };
+fn if_stored(violation: Option<InvariantViolation>, after: AfterCommit) -> AfterCommit {
+    let Some(violation) = violation else { return after };
     Box::new(move |shard, result, ctx| {
         if result.is_ok() {
-            ctx.system().report_violation(broken);
+            ctx.system().report_violation(violation);
         }
         after(shard, result, ctx);
     })
@@ -251,7 +251,7 @@ fn if_stored(broken: Option<InvariantViolation>, after: AfterCommit) -> AfterCom
 
 /// Detects an error which shows that the stored state differs from the shard's, although the lease was held and no
 /// other node can have written.
-fn not_as_known(error: &StoreError, shard: ShardId) -> Option<InvariantViolation> {
+fn state_mismatch(error: &StoreError, shard: ShardId) -> Option<InvariantViolation> {
     match error.kind {
         StoreErrorKind::Conflict | StoreErrorKind::AlreadyExists | StoreErrorKind::NotFound => {
             Some(InvariantViolation {
@@ -281,7 +281,7 @@ fn unwritten(error: &StoreError) -> ServiceError {
         | StoreErrorKind::Unavailable
         | StoreErrorKind::ReadOnly
         | StoreErrorKind::Corrupt => ServiceError::unavailable(format!(
-            "the database refused the write, nothing changed; try again: {}",
+            "the database rejected the write and nothing changed; try again: {}",
             error.message
         )),
     }

@@ -63,8 +63,8 @@ enum RunLocation {
 impl Shard {
     /// Starts a job, or queues it behind the previous one.
     pub(super) fn submit(&mut self, to: Address, job: Job, ctx: &mut Ctx<Self>) {
-        if self.has_let_go() {
-            return self.send_on(to, job);
+        if self.has_moved() {
+            return self.forward_job(to, job);
         }
         let Address { key, run_id } = to;
         let executions = self.memory.entry(key.clone()).or_default();
@@ -124,7 +124,7 @@ impl Shard {
         match job {
             Job::Call(call) => {
                 let trace = call.caller().trace.clone();
-                self.within(trace, |shard| shard.handle_call(place, call, ctx));
+                self.with_trace(trace, |shard| shard.handle_call(place, call, ctx));
             }
             Job::Reset { ask, stage } => {
                 if let Some((target, ask)) = place.run_for(ask) {
@@ -134,7 +134,7 @@ impl Shard {
             Job::Again { ask, until } => self.act(place, ask, Some(until), ctx),
             Job::Wake { entry, archived, .. } => self.wake(place, entry, archived, ctx),
             Job::Task { id, task_result, key } => match place.run() {
-                Some(run) => self.work_task(id, run, task_result, ctx),
+                Some(run) => self.process_task(id, run, task_result, ctx),
                 None => self.drop_task(id, key),
             },
         }

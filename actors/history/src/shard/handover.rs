@@ -49,7 +49,7 @@ impl Shard {
     }
 
     /// Whether incoming calls must be forwarded to another node.
-    pub(super) fn has_let_go(&self) -> bool {
+    pub(super) fn has_moved(&self) -> bool {
         self.ownership == Ownership::Moved
     }
 
@@ -77,18 +77,18 @@ impl Shard {
             self.ownership = Ownership::Moved;
             self.held_responses.close();
             self.serving = None;
-            self.parts.outage.works(self.parts.id);
-            for (to, job) in self.take_back() {
-                self.send_on(to, job);
+            self.parts.outage.may_start_work(self.parts.id);
+            for (to, job) in self.take_waiting_jobs() {
+                self.forward_job(to, job);
             }
             for (to, job) in std::mem::take(&mut self.waiting) {
-                self.send_on(to, job);
+                self.forward_job(to, job);
             }
             self.cache = self.cache.emptied();
             self.batcher = self.batcher.emptied();
             // A node that only briefly considered the shard its own must not announce a handover for the real owner.
             if !self.claim.awaits_predecessor() {
-                self.parts.history.pass_on(self.parts.id);
+                self.parts.history.announce_release(self.parts.id);
             }
         }
         ctx.io_in_flight() == 0
@@ -120,7 +120,7 @@ impl Shard {
 
     /// Removes and returns all requests that wait in a job queue, for events or for an update. Afterwards no execution
     /// is in memory.
-    pub(super) fn take_back(&mut self) -> Vec<(Address, Job)> {
+    pub(super) fn take_waiting_jobs(&mut self) -> Vec<(Address, Job)> {
         let mut asked = Vec::new();
         for (key, mut executions) in self.memory.drain().collect::<Vec<_>>() {
             let mut take = |run_id, job| asked.push((Address { key: BusinessKey::clone(&key), run_id }, job));
@@ -148,7 +148,7 @@ impl Shard {
     }
 
     /// Forwards a job's request to the new owner.
-    pub(super) fn send_on(&self, to: Address, job: Job) {
+    pub(super) fn forward_job(&self, to: Address, job: Job) {
         if let Some(call) = job.into_call() {
             self.parts.history.send(to, call);
         }
@@ -168,7 +168,7 @@ impl Shard {
     }
 
     /// Responds to a request whose commit has ended, or retries it.
-    pub(super) fn conclude_commit<Q, R>(
+    pub(super) fn respond_after_commit<Q, R>(
         &mut self,
         saved_request: Option<SavedRequest<Q>>,
         reply: Reply<ServiceResult<R>>,

@@ -28,10 +28,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// A caller that waits for the lease with less time left than this gets the store's error. Otherwise it would see only
 /// a timeout.
-const LAST_MOMENT: Duration = Duration::from_secs(2);
+const DEADLINE_MARGIN: Duration = Duration::from_secs(2);
 
 /// How long a newly assigned shard waits for its previous owner to release it.
-const PATIENCE: Duration = Duration::from_millis(500);
+const PREDECESSOR_WAIT: Duration = Duration::from_millis(500);
 
 /// How long it waits for a previous owner that has announced a handover. A handover takes two writes.
 const HAND_OVER_MAX: Duration = Duration::from_secs(8);
@@ -94,7 +94,7 @@ impl LeaseClaim {
 
     /// Gives the previous owner time to release the shard.
     pub(super) fn wait_for_predecessor(&mut self, now: Timestamp) {
-        self.at = (self.shared && !self.restarted).then(|| now + PATIENCE);
+        self.at = (self.shared && !self.restarted).then(|| now + PREDECESSOR_WAIT);
         if self.at.is_some() {
             self.predecessor = Predecessor::Awaited;
         }
@@ -108,7 +108,7 @@ impl LeaseClaim {
     }
 
     /// Ends the wait, because the previous owner has released the shard.
-    pub(super) fn hurry(&mut self) {
+    pub(super) fn end_wait(&mut self) {
         self.at = None;
         if self.predecessor == Predecessor::Awaited {
             self.predecessor = Predecessor::Finished;
@@ -218,7 +218,7 @@ impl Shard {
         }
         if !self.belongs_here() {
             // The shard controller releases this shard as soon as it sees the view.
-            self.claim.at = Some(ctx.now() + PATIENCE);
+            self.claim.at = Some(ctx.now() + PREDECESSOR_WAIT);
         } else if self.claim.begin(ctx.now()) {
             self.acquire_lease(ctx);
         }
@@ -245,8 +245,8 @@ impl Shard {
     }
 
     /// Rejects the requests whose deadline is too close for another attempt.
-    fn refuse_at_last(&mut self, error: &StoreError, now: Timestamp) {
-        let late = |job: &Job| job.deadline().is_some_and(|deadline| deadline <= now + LAST_MOMENT);
+    fn reject_near_deadline(&mut self, error: &StoreError, now: Timestamp) {
+        let late = |job: &Job| job.deadline().is_some_and(|deadline| deadline <= now + DEADLINE_MARGIN);
         for (to, job) in std::mem::take(&mut self.waiting) {
             if late(&job) { job.refuse(unreadable(error)) } else { self.waiting.push_back((to, job)) }
         }
@@ -260,20 +260,20 @@ impl Shard {
             Err(error) => {
                 self.parts.outage.fails(self.parts.id, &error, ctx.now());
                 if error.kind == StoreErrorKind::ReadOnly && self.ownership == Ownership::Owned {
-                    self.go_without_writes(error.message, ctx);
+                    self.enter_read_only(error.message, ctx);
                 } else {
-                    self.refuse_at_last(&error, ctx.now());
+                    self.reject_near_deadline(&error, ctx.now());
                 }
                 return self.claim_lease(ctx);
             }
         };
-        self.parts.outage.works(self.parts.id);
+        self.parts.outage.may_start_work(self.parts.id);
         if self.ownership == Ownership::Moving {
             // The tasks are left to the new owner, which fences this lease by acquiring its own.
             return;
         }
         tracing::debug!(shard = %self.parts.id, range_id = taken.lease.range_id, "shard lease acquired");
-        self.write_again();
+        self.leave_read_only();
         self.batcher.open(&taken.lease);
         self.serving = Some(self.parts.leases.serve(self.parts.id));
         self.batcher.timers.resume(taken.timers, PAGE);
@@ -378,13 +378,13 @@ mod tests {
     fn a_new_owner_waits_for_the_last_one_but_not_for_long() {
         let mut claim = LeaseClaim::new(true, false);
         claim.wait_for_predecessor(NOW);
-        assert_eq!((claim.due(), claim.begin(NOW)), (Some(NOW + PATIENCE), false));
-        claim.hurry();
+        assert_eq!((claim.due(), claim.begin(NOW)), (Some(NOW + PREDECESSOR_WAIT), false));
+        claim.end_wait();
         assert!(claim.begin(NOW) && claim.was_handed_over());
         let mut patient = LeaseClaim::new(true, false);
         patient.wait_for_predecessor(NOW);
-        assert!(patient.awaits_predecessor() && patient.begin(NOW + PATIENCE));
-        patient.hurry();
+        assert!(patient.awaits_predecessor() && patient.begin(NOW + PREDECESSOR_WAIT));
+        patient.end_wait();
         assert!(!patient.awaits_predecessor() && !patient.was_handed_over(), "its lease may have fenced a write");
         let mut restarted = LeaseClaim::new(true, true);
         restarted.wait_for_predecessor(NOW);

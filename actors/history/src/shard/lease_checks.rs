@@ -58,7 +58,7 @@ impl Shard {
             return call;
         }
         let (myself, held) = (ctx.myself(), Arc::clone(&self.held_responses.0));
-        call.refusing_through(move |error, reject| {
+        call.intercept_error(move |error, reject| {
             if !depends_on_state(&error.kind) {
                 return reject(error);
             }
@@ -92,7 +92,7 @@ impl Shard {
         let known: ServiceResult<()> = if self.batcher.is_open() && self.claim.is_shared() {
             self.batcher.push_nothing(then);
             return self.flush(ctx);
-        } else if self.batcher.is_open() || self.no_writes.is_some() || self.ownership == Ownership::Moved {
+        } else if self.batcher.is_open() || self.read_only_reason.is_some() || self.ownership == Ownership::Moved {
             Ok(())
         } else {
             Err(ServiceError::unavailable(format!("shard {} is not ready; try again", self.parts.id)))

@@ -7,7 +7,7 @@
 //! | cached executions, their queued jobs and their visibility records | `memory`, `listed` |
 //! | the write batcher: pending writes, and the rows that are still needed | `batcher` |
 //! | the actor's messages | `message` |
-//! | job dispatch; reads and writes; the lease, its handover and read-only mode; time skipping | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `without_writes`, `lease_checks`, `time_skipping` |
+//! | job dispatch; reads and writes; the lease, its handover and read-only mode; time skipping | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `read_only`, `lease_checks`, `time_skipping` |
 //! | trace spans | `spans` |
 //! | calls to executions, and the tasks and timers that they create | `calls`, `archetypes`, `immediate`, `timers`, `archives`, `visibility` |
 //! | the actor | here |
@@ -28,11 +28,11 @@ mod listed;
 mod load;
 mod memory;
 mod message;
+mod read_only;
 mod spans;
 mod time_skipping;
 mod timers;
 mod visibility;
-mod without_writes;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -56,8 +56,8 @@ use self::{
     lease::LeaseClaim,
     lease_checks::HeldResponses,
     memory::{Memory, cache::ExecutionCache, job::Job, seeded},
+    read_only::only_reads,
     time_skipping::ClockReport,
-    without_writes::only_reads,
 };
 use crate::{
     HistorySettings,
@@ -91,7 +91,7 @@ pub(crate) struct ShardParts {
     pub(crate) leases: Leases,
     pub(crate) metrics: Arc<WorkflowMetrics>,
     /// Serves visibility queries.
-    pub(crate) lists: Arc<dyn VisibilityStore>,
+    pub(crate) visibility_store: Arc<dyn VisibilityStore>,
     /// Writes visibility records, if they are not written with the commits.
     pub(crate) visibility: Option<Arc<dyn VisibilityWriter>>,
     /// Provides the membership views that assign the shard; `None` if it always stays on this node.
@@ -124,9 +124,9 @@ pub(crate) struct Shard {
     update_waiters: UpdateWaiters,
     held_responses: HeldResponses,
     /// Pending reports to a time-skipping clock; `None` for any other clock.
-    news: Option<ClockReport>,
+    clock_report: Option<ClockReport>,
     /// The reason why the store is read-only, if it is.
-    no_writes: Option<String>,
+    read_only_reason: Option<String>,
     /// Whether the shard stays on this node.
     ownership: Ownership,
     /// Incremented on every reload. Store responses from earlier epochs are ignored.
@@ -150,8 +150,8 @@ impl Shard {
             waits: Waits::default(),
             update_waiters: UpdateWaiters::default(),
             held_responses: HeldResponses::default(),
-            news: parts.time.clone().map(ClockReport::new),
-            no_writes: None,
+            clock_report: parts.time.clone().map(ClockReport::new),
+            read_only_reason: None,
             ownership: Ownership::Owned,
             epoch: 0,
             parts: parts.clone(),
@@ -160,11 +160,11 @@ impl Shard {
 
     /// Submits a job, or queues it until the lease is acquired.
     fn accept(&mut self, to: Address, job: Job, ctx: &mut Ctx<Self>) {
-        if self.has_let_go() {
-            self.send_on(to, job);
-        } else if self.batcher.is_open() || (self.no_writes.is_some() && only_reads(&job)) {
+        if self.has_moved() {
+            self.forward_job(to, job);
+        } else if self.batcher.is_open() || (self.read_only_reason.is_some() && only_reads(&job)) {
             self.submit(to, job, ctx);
-        } else if let Some(refusal) = self.refusal_of_changes() {
+        } else if let Some(refusal) = self.read_only_error() {
             job.refuse(refusal);
         } else if self.waiting.len() < WAITING_FOR_LEASE_MAX && self.ownership != Ownership::Stopping {
             self.waiting.push_back((to, job));
@@ -174,7 +174,7 @@ impl Shard {
     }
 
     /// Whether the shard's pending tasks and timers may start.
-    fn works(&self) -> bool {
+    fn may_start_work(&self) -> bool {
         self.batcher.is_open() && self.ownership != Ownership::Moving
     }
 
@@ -183,14 +183,14 @@ impl Shard {
     fn arm_timer(&self, ctx: &mut Ctx<Self>) {
         let work = || {
             [
-                self.batcher.timers.first_due().map(|at| by_the_clock(at, ctx)),
+                self.batcher.timers.first_due().map(|at| timer_instant(at, ctx)),
                 self.batcher.timers.next_page(),
                 self.batcher.immediate.next_retry(),
                 self.batcher.visibility.next_try(),
                 self.cache.flush_due(),
             ]
         };
-        let work = self.works().then(work).into_iter().flatten();
+        let work = self.may_start_work().then(work).into_iter().flatten();
         let waits = [self.watchers.next_due(), self.waits.next_due(), self.update_waiters.next_due()];
         let claim = self.claim.due().filter(|_| self.ownership == Ownership::Owned);
         if let Some(at) = work.chain(waits).chain([claim]).flatten().min() {
@@ -213,7 +213,7 @@ impl Shard {
         self.renew_updates(ctx);
         // Reads do not depend on the lost state, so they keep waiting for the lease. A caller whose change was queued
         // behind the failed one decides for itself whether to retry.
-        for (to, job) in self.take_back().into_iter().filter(|(_, job)| only_reads(job)) {
+        for (to, job) in self.take_waiting_jobs().into_iter().filter(|(_, job)| only_reads(job)) {
             self.accept(to, job, ctx);
         }
         self.watchers = Watchers::default();
@@ -227,7 +227,7 @@ impl Shard {
     }
 
     /// Releases waiting callers once nothing is in flight. Returns true if the actor can stop.
-    fn let_go(&mut self, ctx: &mut Ctx<Self>) -> bool {
+    fn release_callers(&mut self, ctx: &mut Ctx<Self>) -> bool {
         if !self.store_started_tasks(ctx) || !self.is_idle(ctx) || self.write_acks(ctx) {
             return false;
         }
@@ -243,7 +243,7 @@ impl Shard {
     fn stop_when_idle(&mut self, ctx: &mut Ctx<Self>) {
         let ends = match self.ownership {
             Ownership::Owned => false,
-            Ownership::Stopping => self.let_go(ctx),
+            Ownership::Stopping => self.release_callers(ctx),
             Ownership::Moving | Ownership::Moved => self.hand_over(ctx),
         };
         if ends {
@@ -253,7 +253,7 @@ impl Shard {
 }
 
 /// Converts a wall-clock deadline to the instant for the actor's timer.
-fn by_the_clock(time_of_day: Timestamp, ctx: &Ctx<Shard>) -> Timestamp {
+fn timer_instant(time_of_day: Timestamp, ctx: &Ctx<Shard>) -> Timestamp {
     let at = ctx.at_time_of_day(time_of_day);
     // A clock that was set back may be corrected while this shard is idle.
     if ctx.ahead().is_zero() { at } else { at.min(ctx.now() + CLOCK_CHECK) }
@@ -276,7 +276,7 @@ impl Actor for Shard {
             }
             ShardMsg::Call(Addressed { call: HistoryCall::TakeOver(ask), .. }) => {
                 ask.reply.send(Ok(()));
-                self.claim.hurry();
+                self.claim.end_wait();
                 self.claim_lease(ctx);
                 self.check_lease(ctx);
             }
@@ -324,7 +324,7 @@ impl Actor for Shard {
         }
         self.release_held_responses(ctx);
         self.deliver_visibility(ctx);
-        self.tell_pending();
+        self.report_to_clock();
         self.arm_timer(ctx);
         self.stop_when_idle(ctx);
     }
@@ -332,7 +332,7 @@ impl Actor for Shard {
     fn timer(&mut self, ctx: &mut Ctx<Self>) {
         let now: Timestamp = ctx.now();
         self.claim_lease(ctx);
-        if self.works() {
+        if self.may_start_work() {
             self.fire_timers(now, ctx);
             self.retry_tasks(now, ctx);
             self.flush_lazy(now, ctx);
@@ -342,7 +342,7 @@ impl Actor for Shard {
         self.waits.expire(now, &mut self.memory);
         self.expire_updates(now, ctx);
         self.release_held_responses(ctx);
-        self.tell_pending();
+        self.report_to_clock();
         self.arm_timer(ctx);
         self.stop_when_idle(ctx);
     }

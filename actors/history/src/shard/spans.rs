@@ -21,7 +21,7 @@ impl Shard {
     }
 
     /// Runs `work` so that its decisions and calls belong to `trace`.
-    pub(super) fn within(&mut self, trace: Trace, work: impl FnOnce(&mut Self)) {
+    pub(super) fn with_trace(&mut self, trace: Trace, work: impl FnOnce(&mut Self)) {
         let before = std::mem::replace(&mut self.batcher.trace, trace);
         work(self);
         self.batcher.trace = before;

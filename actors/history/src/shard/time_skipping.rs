@@ -38,32 +38,32 @@ impl ClockReport {
 impl Shard {
     /// Records what the runs of an id wait for. The record outlives their eviction.
     pub(super) fn note_pending(&mut self, executions: &Executions) {
-        let Some(news) = &mut self.news else { return };
+        let Some(clock_report) = &mut self.clock_report else { return };
         let pending = |own: Pending| if executions.is_busy() { Pending::Work } else { own };
         for run in &executions.runs {
             // The clock ends in 2262, so workflows that a test left open must not advance it by ten years each.
             let is_abandoned = run.watchers.is_empty() && run.state.waits_for_test_timeout();
             let own = if is_abandoned { Pending::Nothing } else { run.state.pending() };
-            news.changed.push((Party::Run(run.state.key.clone()), pending(own)));
+            clock_report.changed.push((Party::Run(run.state.key.clone()), pending(own)));
         }
         for run in &executions.archetype_runs {
             let machine = self.parts.archetypes.machine(run.key.business.archetype);
             let own = machine.map_or(Pending::Nothing, |machine| machine.pending(&run.state));
-            news.changed.push((Party::Run(run.key.clone()), pending(own)));
+            clock_report.changed.push((Party::Run(run.key.clone()), pending(own)));
         }
     }
 
     /// Records that a run was deleted.
     pub(super) fn note_removal(&mut self, key: &ExecutionKey) {
-        if let Some(news) = &mut self.news {
-            news.changed.push((Party::Run(key.clone()), Pending::Nothing));
+        if let Some(clock_report) = &mut self.clock_report {
+            clock_report.changed.push((Party::Run(key.clone()), Pending::Nothing));
         }
     }
 
     /// Reports the changes to the clock, which may jump immediately.
-    pub(super) fn tell_pending(&mut self) {
-        if let Some(news) = &mut self.news {
-            news.tell(self.parts.id, self.batcher.immediate.has_internal_tasks());
+    pub(super) fn report_to_clock(&mut self) {
+        if let Some(clock_report) = &mut self.clock_report {
+            clock_report.tell(self.parts.id, self.batcher.immediate.has_internal_tasks());
         }
     }
 }

@@ -29,7 +29,7 @@ const OPERATION: &str = "VisibilityTask";
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Grace period for a write in flight when the shard stops.
-const STOP_PATIENCE: Duration = Duration::from_secs(1);
+const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Rows of spilled tasks per read.
 const PAGE: usize = 100;
@@ -53,7 +53,7 @@ impl Shard {
     pub(super) fn deliver_visibility(&mut self, ctx: &mut Ctx<Self>) {
         if self.batcher.visibility.is_empty()
             || !self.batcher.is_open()
-            || !self.batcher.visibility.can_go_on(ctx.now())
+            || !self.batcher.visibility.can_progress(ctx.now())
         {
             return;
         }
@@ -74,12 +74,12 @@ impl Shard {
         let work = async move {
             let stop = async {
                 stopping.await;
-                tokio::time::sleep(STOP_PATIENCE).await;
+                tokio::time::sleep(STOP_TIMEOUT).await;
             };
             tokio::select! {
                 biased;
                 result = tokio::time::timeout(WRITE_TIMEOUT, writer.write_visibility(changes)) => {
-                    result.unwrap_or_else(|_| Err(given_up("the store did not answer in time")))
+                    result.unwrap_or_else(|_| Err(given_up("the store timed out")))
                 }
                 () = stop => Err(given_up("the shard is stopping")),
             }
@@ -99,7 +99,7 @@ impl Shard {
             let record = listed(visibility_record(&run.state), &*self.parts.namespaces);
             Some(VisibilityChange::Put { record, version: run.version })
         } else {
-            self.shown_of_archetype_run(at.key, at.executions, at.index)
+            self.archetype_visibility_change(at.key, at.executions, at.index)
         };
         match change {
             Some(change) => self.batcher.visibility.answer(at.id, change),

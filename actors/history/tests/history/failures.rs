@@ -207,7 +207,7 @@ fn a_caller_near_its_deadline_gets_the_store_error() {
         let patient = node.send("order", start("order"));
         let error = node.send_as(node.caller_for(secs(10)), "order", describe("order")).wait().await.unwrap_err();
         assert_eq!(error.kind, ErrorKind::Unavailable);
-        assert_eq!(error.message, "the database does not answer: as the test wants it");
+        assert_eq!(error.message, "the database is not responding: as the test wants it");
         let waited = world.now().since(begun);
         assert!((secs(8)..secs(9)).contains(&waited), "{waited:?}");
         patient.wait().await.unwrap();
@@ -231,7 +231,7 @@ fn a_failed_read_fails_one_request() {
             let next = node.send("order", describe("order"));
             let error = refused.wait().await.unwrap_err();
             assert_eq!(error.kind, ErrorKind::Unavailable);
-            assert!(error.message.contains("the database does not answer"), "{error}");
+            assert!(error.message.contains("the database is not responding"), "{error}");
             next.wait().await.unwrap();
         }
         assert!(node.stop().await.complete);

@@ -34,7 +34,7 @@ fn ids(listed: &[VisibilityRecord]) -> Vec<&str> {
     ids
 }
 
-pub(super) fn ask_activity(node: &Node, id: &str, input: Input) -> Pending<Box<Reply>> {
+pub(super) fn call_activity(node: &Node, id: &str, input: Input) -> Pending<Box<Reply>> {
     let key = BusinessKey::activity(&node.namespace_id, id);
     let act = Act { input: Box::new(input) };
     let (ask, answer) = Ask::new(node.caller(), Box::new(act), None);
@@ -117,17 +117,17 @@ fn standalone_activities_are_listed_changed_and_removed_alike() {
     run(async {
         let (mut world, lists, writes) = World::with_lists();
         let node = world.boot().await;
-        ask_activity(&node, "solo", start_activity("solo")).wait().await.unwrap();
+        call_activity(&node, "solo", start_activity("solo")).wait().await.unwrap();
         settle().await;
         assert_eq!(agreed(&world, &node, &lists).await[0].status, Status::Running);
         writes.hold();
-        ask_activity(&node, "solo", Input::Terminate(Default::default())).wait().await.unwrap();
+        call_activity(&node, "solo", Input::Terminate(Default::default())).wait().await.unwrap();
         let node = world.crash(node).await;
         writes.release();
         settle().await;
         // As Temporal shows activities that were terminated.
         assert_eq!(agreed(&world, &node, &lists).await[0].status, Status::Failed);
-        ask_activity(&node, "solo", Input::Delete).wait().await.unwrap();
+        call_activity(&node, "solo", Input::Delete).wait().await.unwrap();
         settle().await;
         assert_eq!(agreed(&world, &node, &lists).await, []);
     });

@@ -8,7 +8,7 @@ use perdure_proto::api::workflowservice as ws;
 use super::{
     deletions::delete,
     queries::replace,
-    visibility_queue::{agreed, ask_activity, start_activity},
+    visibility_queue::{agreed, call_activity, start_activity},
 };
 use crate::kit::*;
 
@@ -82,8 +82,8 @@ async fn change(node: &Node, id: &str, step: u64, random: &mut SplitMix) {
         3 => drop(node.ask(id, terminate(id)).await),
         4 => drop(node.ask(id, delete(id, "")).await),
         5 => drop(node.ask(id, signal(id, "hello")).await),
-        6 => drop(ask_activity(node, id, start_activity(id)).wait().await),
-        7 => drop(ask_activity(node, id, Input::Terminate(Default::default())).wait().await),
-        _ => drop(ask_activity(node, id, Input::Delete).wait().await),
+        6 => drop(call_activity(node, id, start_activity(id)).wait().await),
+        7 => drop(call_activity(node, id, Input::Terminate(Default::default())).wait().await),
+        _ => drop(call_activity(node, id, Input::Delete).wait().await),
     }
 }

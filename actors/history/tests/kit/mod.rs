@@ -2,7 +2,6 @@
 
 mod callbacks;
 mod cluster;
-mod lists;
 mod matching;
 mod names;
 mod namespaces;
@@ -11,6 +10,7 @@ mod requests;
 mod store;
 pub(crate) mod tally;
 mod updates;
+mod visibility_store;
 mod worker;
 
 use std::{future::Future, sync::Arc, time::Duration};
@@ -26,7 +26,6 @@ use perdure_runtime::TokioClock;
 pub(crate) use self::{
     callbacks::{Callbacks, Play},
     cluster::Cluster,
-    lists::{Lists, rows},
     matching::{Matching, Offered, answer, is_sticky, is_workflow, take, tasks_in},
     names::Names,
     namespaces::Namespaces,
@@ -34,6 +33,7 @@ pub(crate) use self::{
     requests::*,
     store::{COMMIT_FAULTS, Fault, HELD, Moment, Script},
     updates::*,
+    visibility_store::{Lists, rows},
     worker::*,
 };
 

@@ -83,7 +83,7 @@ impl Node {
             archetypes: Arc::clone(&world.archetypes),
             callbacks: Arc::new(world.callbacks.clone()),
             archives: Arc::clone(&world.archives),
-            lists: Arc::clone(&world.store) as _,
+            visibility_store: Arc::clone(&world.store) as _,
             visibility: world.visibility.clone(),
             peer_client: None,
             settings: world.settings.clone(),

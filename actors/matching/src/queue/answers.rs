@@ -57,14 +57,14 @@ impl TaskQueue {
             }
             AddRefusal::NoPoller => {
                 self.count(|metrics| &metrics.tasks_no_poller);
-                ServiceError::new(ErrorKind::DeadlineExceeded, "no poller came in time")
+                ServiceError::new(ErrorKind::DeadlineExceeded, "timed out waiting for a poller")
             }
             AddRefusal::Stopping => stopping(),
         }));
     }
 
     /// Returns a task to its run. A waiting add request gets an error, unless the run offers the task again itself.
-    pub(super) fn give_back(&mut self, task: &QueuedTask, ask: Option<AskId>) {
+    pub(super) fn return_to_run(&mut self, task: &QueuedTask, ask: Option<AskId>) {
         let reply = ask.and_then(|ask| self.adds.remove(&ask)).unwrap_or_else(Reply::ignored);
         let (Some(caller), Some(run)) = (self.caller.clone(), self.address_of(task)) else {
             return reply.send(Err(stopping()));

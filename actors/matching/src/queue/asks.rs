@@ -123,13 +123,13 @@ impl TaskQueue {
     /// Notifies the state machine when a waiting poll's client disconnects or wants an immediate response.
     pub(super) fn watch_poll(&self, poll: PollId, ctx: &Ctx<Self>) {
         let myself = ctx.incarnation();
-        let told = move || {
+        let callback = move || {
             // A stopped actor has dropped the poll.
             let _ = myself.tell(QueueMsg::PollGone(poll));
         };
         match self.polls.get(&poll).map(|waiting| &waiting.ask) {
-            Some(PollAsk::Workflow(ask)) => ask.reply.on_closed(told),
-            Some(PollAsk::Activity(ask)) => ask.reply.on_closed(told),
+            Some(PollAsk::Workflow(ask)) => ask.reply.on_closed(callback),
+            Some(PollAsk::Activity(ask)) => ask.reply.on_closed(callback),
             None => {}
         }
     }

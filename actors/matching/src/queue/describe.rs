@@ -78,7 +78,7 @@ impl TaskQueue {
             response.stats_by_priority_key = description.stats;
         }
         if request.report_config {
-            response.config = self.shown_config();
+            response.config = self.public_config();
         }
         if request.include_task_queue_status {
             let rate_per_second = f64::from(rate.requests_per_second);

@@ -24,17 +24,17 @@ pub(crate) struct ParentResponse<R> {
     delivery: Delivery,
 }
 
-/// Waits for a response until the sender of `called_back` is dropped. Dropping the response tells the parent that its
+/// Waits for a response until the sender of `cancelled` is dropped. Dropping the response tells the parent that its
 /// poller left.
-async fn until_called_back<R>(
+async fn until_cancelled<R>(
     answer: WithDelivery<ServiceResult<Box<R>>>,
-    called_back: oneshot::Receiver<()>,
+    cancelled: oneshot::Receiver<()>,
 ) -> Option<ParentResponse<R>> {
     let gone = |_| Err(ServiceError::unavailable("the parent partition is gone"));
     tokio::select! {
         biased;
         (answer, delivery) = answer => Some(ParentResponse { answer: answer.unwrap_or_else(gone), delivery }),
-        _ = called_back => None,
+        _ = cancelled => None,
     }
 }
 
@@ -45,17 +45,17 @@ impl TaskQueue {
         match self.polls.get(&poll).map(|waiting| &waiting.ask) {
             Some(PollAsk::Workflow(ask)) => {
                 let (caller, request) = (ask.caller.clone(), ask.request.request.clone());
-                self.hand_on::<WorkflowPoll>(poll, parent, caller, request, ctx);
+                self.forward_poll_as::<WorkflowPoll>(poll, parent, caller, request, ctx);
             }
             Some(PollAsk::Activity(ask)) => {
                 let (caller, request) = (ask.caller.clone(), ask.request.request.clone());
-                self.hand_on::<ActivityPoll>(poll, parent, caller, request, ctx);
+                self.forward_poll_as::<ActivityPoll>(poll, parent, caller, request, ctx);
             }
             None => self.inputs.push_back(Input::PollGone { poll }),
         }
     }
 
-    fn hand_on<K: PollKind>(
+    fn forward_poll_as<K: PollKind>(
         &mut self,
         poll: PollId,
         parent: QueueName,
@@ -66,11 +66,11 @@ impl TaskQueue {
         MatchingCall: From<AskOf<K>>,
         HistoryCall: From<Ask<Box<K::Start>, Box<K::Response>>>,
     {
-        let (keep, called_back) = oneshot::channel();
+        let (keep, cancelled) = oneshot::channel();
         let (reply, answer) = Reply::channel();
         let ask = Ask { caller, request: Poll { queue: parent.clone(), request }, reply, permit: None };
         self.shared.matching.send_to_partition(&parent, ask.into());
-        let answered = until_called_back(answer.with_delivery(), called_back);
+        let answered = until_cancelled(answer.with_delivery(), cancelled);
         ctx.spawn_io(answered, move |answer| K::forwarded(poll, answer));
         self.forwarded.insert(poll, keep);
     }

@@ -14,10 +14,10 @@ use tokio::time::timeout;
 use super::{QueueMsg, TaskQueue};
 
 /// Tasks checked per round. If none of them is finished, the tasks behind them are not either.
-const ASKED_AT_A_TIME: usize = 50;
+const CHECKS_PER_ROUND: usize = 50;
 
 /// Timeout for a run's response.
-const PATIENCE: Duration = Duration::from_secs(1);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A task's backlog position, its run, and the request that checks it.
 type TaskCheck = (Position, Address, AwaitsWorker);
@@ -27,8 +27,8 @@ async fn find_done(history: HistoryClient, caller: Caller, questions: Vec<TaskCh
     let mut questions = questions.into_iter().peekable();
     while questions.peek().is_some() {
         let before = done.len();
-        for (place, run, question) in questions.by_ref().take(ASKED_AT_A_TIME) {
-            match timeout(PATIENCE, history.ask(run, caller.clone(), question, None)).await {
+        for (place, run, question) in questions.by_ref().take(CHECKS_PER_ROUND) {
+            match timeout(CHECK_TIMEOUT, history.ask(run, caller.clone(), question, None)).await {
                 Ok(Ok(false)) => done.push(place),
                 Ok(Ok(true)) => {}
                 // The next poll finds out whether the task is stale.
@@ -49,7 +49,7 @@ impl TaskQueue {
     }
 
     /// Checks the tasks in a level's first page against their runs.
-    pub(super) fn ask_about(&mut self, level: usize, tasks: &[StoredTask], ctx: &mut Ctx<Self>) {
+    pub(super) fn check_inherited(&mut self, level: usize, tasks: &[StoredTask], ctx: &mut Ctx<Self>) {
         let questions: Vec<TaskCheck> = tasks
             .iter()
             // The next start takes over a start that has not reached its worker.

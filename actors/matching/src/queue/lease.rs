@@ -26,7 +26,7 @@ const NO_LEASE: i64 = 0;
 
 impl TaskQueue {
     /// Notifies the queue's next owner that tasks may remain in the backlog.
-    pub(super) fn tell_successor(&self) {
+    pub(super) fn notify_successor(&self) {
         let Some(caller) = self.caller.clone() else { return };
         let queue = self.name.clone();
         if self.is_behind() {
@@ -38,7 +38,7 @@ impl TaskQueue {
         // Until the backlog is loaded, it may hold tasks from previous owners.
         let may_leave_tasks = !self.machine.is_loaded() || self.machine.backlog_count() > 0;
         if let Some(range_id) = self.limits.range_id.filter(|_| may_leave_tasks) {
-            self.shared.matching.pass_on(caller, TakeQueueOver { queue, range_id });
+            self.shared.matching.announce_release(caller, TakeQueueOver { queue, range_id });
         }
     }
 
@@ -61,7 +61,7 @@ impl TaskQueue {
 
     /// Handles a membership change, which may have moved partitions.
     pub(super) fn cluster_changed(&mut self, ctx: &mut Ctx<Self>) {
-        self.roll_call_at = self.roll_call_at.map(|_| Timestamp::EPOCH);
+        self.probe_at = self.probe_at.map(|_| Timestamp::EPOCH);
         if self.machine.waiting_polls() > 0 {
             self.probe_partitions(ctx.now(), ctx);
         }
@@ -70,7 +70,7 @@ impl TaskQueue {
     /// Probes all partitions if a roll call is due. Polls trigger this instead of a timer: without polls no worker
     /// misses a task, and the queues of a deleted namespace must not be loaded again.
     pub(super) fn probe_partitions(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
-        let Some(due) = self.roll_call_at.as_mut().filter(|due| **due <= now) else { return };
+        let Some(due) = self.probe_at.as_mut().filter(|due| **due <= now) else { return };
         *due = now + self.settings.lease_check_interval;
         self.verify_lease(ctx);
         let Some(caller) = &self.caller else { return };

@@ -96,7 +96,7 @@ impl TaskQueue {
     }
 
     /// The queue's configuration as clients see it.
-    pub(super) fn shown_config(&self) -> Option<TaskQueueConfig> {
+    pub(super) fn public_config(&self) -> Option<TaskQueueConfig> {
         self.config().cloned()
     }
 
@@ -163,8 +163,8 @@ impl TaskQueue {
                 for partition in 1..self.partitions.all() {
                     let queue = self.name.with_partition(partition);
                     let take = TakeConfig { queue: queue.clone(), settings: settings.clone() };
-                    let told = Ask::with_callback(ask.caller.clone(), take, |_| {});
-                    self.shared.matching.send_to_partition(&queue, told.into());
+                    let callback = Ask::with_callback(ask.caller.clone(), take, |_| {});
+                    self.shared.matching.send_to_partition(&queue, callback.into());
                 }
                 ask.reply.send(Ok(Box::new(settings.config.unwrap_or_default())));
             }

@@ -125,7 +125,7 @@ pub(crate) struct TaskQueue {
     metrics: Option<QueueMetrics>,
     shut_down: ShutDown,
     /// When the next roll call is due. Only a root has roll calls.
-    roll_call_at: Option<Timestamp>,
+    probe_at: Option<Timestamp>,
     /// True if the actor stops once nothing is in flight.
     stopping: bool,
 }
@@ -167,7 +167,7 @@ impl TaskQueue {
             limits: QueueRates::default(),
             metrics: None,
             shut_down: ShutDown::default(),
-            roll_call_at: (role == PartitionRole::Root).then_some(Timestamp::EPOCH),
+            probe_at: (role == PartitionRole::Root).then_some(Timestamp::EPOCH),
             stopping: false,
         }
     }
@@ -198,17 +198,17 @@ impl TaskQueue {
         }
         if self.stopping && self.machine.is_drained() && !self.limits.is_writing() {
             ctx.stop();
-            self.pass_on();
+            self.forward_pending();
         }
     }
 
     /// Forwards the requests that are still pending when the queue stops to its next owner.
-    fn pass_on(&mut self) {
+    fn forward_pending(&mut self) {
         let describes = std::mem::take(&mut self.describes).into_iter().map(MatchingCall::from);
         for call in describes.chain(self.limits.take_asks()) {
             self.shared.matching.send_to_partition(&self.name, call);
         }
-        self.tell_successor();
+        self.notify_successor();
     }
 
     fn act(&mut self, output: Output, ctx: &mut Ctx<Self>) {
@@ -218,7 +218,7 @@ impl TaskQueue {
             Output::RefusePoll { poll } => self.refuse_poll(poll),
             Output::AckAdd { ask } => self.acknowledge(ask),
             Output::RefuseAdd { ask, refusal } => self.refuse_add(ask, refusal),
-            Output::Return { task, ask } => self.give_back(&task, ask),
+            Output::Return { task, ask } => self.return_to_run(&task, ask),
             Output::FailQuery { query, refusal } => self.fail_query(query, refusal),
             Output::AcquireLease => self.acquire_lease(ctx),
             Output::Append { range_id, tasks } => self.append(range_id, tasks, ctx),

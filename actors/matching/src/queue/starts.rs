@@ -40,7 +40,7 @@ impl DispatchedTask {
     /// Returns a handle that reports the task's delivery outcome to the queue.
     fn delivery(self, start: StartId, ctx: &Ctx<TaskQueue>) -> Delivery {
         let (myself, request_id) = (ctx.incarnation(), self.request_id);
-        Delivery::telling(move |delivery_outcome| {
+        Delivery::with_callback(move |delivery_outcome| {
             // If the queue is gone, the shard that added the task offers it to the next queue.
             let _ = myself.tell(QueueMsg::Delivered(start, request_id, delivery_outcome));
         })

@@ -204,7 +204,7 @@ impl TaskQueue {
                 let (last, full) = (rows.last().map(|row| place_of(row.position)), rows.len() >= limit);
                 let tasks: Vec<StoredTask> = rows.into_iter().filter_map(|row| self.decode(row)).collect();
                 if self.inherited.contains(&level) {
-                    self.ask_about(level, &tasks, ctx);
+                    self.check_inherited(level, &tasks, ctx);
                 }
                 self.feed(Input::PageRead { tasks, last, full }, ctx);
             }

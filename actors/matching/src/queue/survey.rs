@@ -58,9 +58,9 @@ impl LevelEstimate<'_> {
         seen.extend(self.read(self.behind(last.pass.saturating_sub(sample_passes)), SAMPLE).await?);
         seen.push(last);
         let last_passes = LevelSummary::of(self.level, &seen, KEYS_MAX).last_passes;
-        let unseen = (last.pass as f64 - sampled.pass as f64) / sample_passes as f64 * (SAMPLE - 1) as f64;
+        let hidden = (last.pass as f64 - sampled.pass as f64) / sample_passes as f64 * (SAMPLE - 1) as f64;
         let mut ages = head.ages;
-        ages.extend(spread(unseen.round() as u64, sampled.created_at, last.created_at));
+        ages.extend(spread(hidden.round() as u64, sampled.created_at, last.created_at));
         Ok(Some(LevelSummary { ages, last_passes, ..head }))
     }
 

@@ -72,7 +72,7 @@ impl Network {
         self.cuts.lock().unwrap().get(address).copied().unwrap_or(Cut::No)
     }
 
-    fn inlet(&self, address: &str) -> Option<Arc<dyn GossipEvents>> {
+    fn gossip_events(&self, address: &str) -> Option<Arc<dyn GossipEvents>> {
         self.inlets.lock().unwrap().get(address).cloned()
     }
 }
@@ -103,9 +103,9 @@ impl GossipWire for Process {
             return;
         }
         let passes = self.network.cut(&self.address) != Cut::Both && self.network.cut(to) == Cut::No;
-        match self.network.inlet(to).filter(|_| passes && !self.network.mismatch(&self.address, to)) {
-            Some(inlet) => inlet.packet(packet),
-            None => self.network.inlet(&self.address).unwrap().broken(to),
+        match self.network.gossip_events(to).filter(|_| passes && !self.network.mismatch(&self.address, to)) {
+            Some(gossip_events) => gossip_events.packet(packet),
+            None => self.network.gossip_events(&self.address).unwrap().connection_lost(to),
         }
     }
 }
@@ -227,14 +227,14 @@ impl Cluster {
         };
         let (network, me) = (Arc::clone(&self.network), Arc::clone(&address));
         let probe: TlsProbe = Arc::new(move |other| {
-            let fails = network.inlet(&other).is_some() && network.mismatch(&me, &other);
+            let fails = network.gossip_events(&other).is_some() && network.mismatch(&me, &other);
             Box::pin(async move {
                 sleep(Duration::from_millis(100)).await;
                 fails.then(|| MISMATCH.to_owned())
             })
         });
         let membership = Membership::with_tls_probe(&system, options, Some(probe)).unwrap();
-        self.network.inlets.lock().unwrap().insert(address, membership.inlet());
+        self.network.inlets.lock().unwrap().insert(address, membership.gossip_events());
         self.nodes.insert(node, Node { process, system, membership });
     }
 
@@ -247,7 +247,7 @@ impl Cluster {
         self.nodes.remove(&node).unwrap().process.alive.store(false, Ordering::SeqCst);
         self.network.inlets.lock().unwrap().remove(&address(node));
         for other in self.nodes.values() {
-            other.membership.inlet().broken(&address(node));
+            other.membership.gossip_events().connection_lost(&address(node));
         }
     }
 

@@ -85,7 +85,7 @@ impl PeerError {
             // Unreachable nodes are normal. Gossip detects failures and logs its conclusion.
             Self::Unreachable(why) => tracing::debug!(peer, why, "another node cannot be reached"),
             Self::Broken(why) => tracing::debug!(peer, why, "the connection to another node broke"),
-            Self::Stranger(why) => tracing::warn!(peer, why, "a different node answered at a peer's address"),
+            Self::Stranger(why) => tracing::warn!(peer, why, "a different node responded at a peer's address"),
         }
     }
 }
@@ -109,7 +109,7 @@ struct PeersInner {
     transport: Arc<dyn Transport>,
     peers: RwLock<BTreeMap<Arc<str>, PeerConnections>>,
     /// Receives gossip, once set.
-    inlet: OnceLock<Arc<dyn GossipEvents>>,
+    gossip_events: OnceLock<Arc<dyn GossipEvents>>,
     /// Handle incoming calls, once set. They refer back to this struct, so the server tasks hold the strong reference.
     owners: Weak<OnceLock<LocalHandlers>>,
     /// Admission control for calls from other nodes.
@@ -141,7 +141,7 @@ impl Peers {
             identity,
             transport,
             peers: RwLock::default(),
-            inlet: OnceLock::new(),
+            gossip_events: OnceLock::new(),
             owners: Arc::downgrade(&owners),
             permits: Permits::new("calls from other nodes", CALLS_MAX),
         }));
@@ -149,10 +149,10 @@ impl Peers {
         peers
     }
 
-    /// Routes gossip packets and connection failures to `inlet`. Earlier packets are lost. Only the first call has an
+    /// Routes gossip packets and connection failures to `gossip_events`. Earlier packets are lost. Only the first call has an
     /// effect.
-    pub fn give_gossip_to(&self, inlet: Arc<dyn GossipEvents>) {
-        let _ = self.0.inlet.set(inlet);
+    pub fn give_gossip_to(&self, gossip_events: Arc<dyn GossipEvents>) {
+        let _ = self.0.gossip_events.set(gossip_events);
     }
 
     /// Routes incoming calls to `owners`. Earlier callers were told to retry. Only the first call has an effect.
@@ -231,11 +231,11 @@ impl Peers {
         self.0.system.spawn_task(Placement::Thread(index), format!("connection to {address}"), move || async move {
             let closing = closing;
             let outbound = Outbound { peer_connection, greeting: Some(greeting), words };
-            if let Err(trouble) = talk(&*inner.transport, &address, outbound, waiting).await {
-                trouble.log(&address);
+            if let Err(handshake_error) = run_connection(&*inner.transport, &address, outbound, waiting).await {
+                handshake_error.log(&address);
                 // Notify gossip before failing the calls, so that their retries see an updated view.
-                if let Some(inlet) = inner.inlet.get() {
-                    inlet.broken(&address);
+                if let Some(gossip_events) = inner.gossip_events.get() {
+                    gossip_events.connection_lost(&address);
                 }
             }
             drop(closing);
@@ -266,7 +266,7 @@ impl Drop for CloseOnDrop {
 }
 
 /// Opens a connection and drives its traffic until it closes.
-async fn talk(
+async fn run_connection(
     transport: &dyn Transport,
     address: &str,
     outbound: Outbound,
@@ -288,11 +288,11 @@ async fn talk(
         let channel = channel::over(&endpoint, connection).await;
         let client = PeerClient::new(channel.map_err(|error| unreachable(&error))?);
         let mut client = client.max_decoding_message_size(MESSAGE_SIZE_MAX);
-        let answers = client.call(outbound).await.map_err(|status| trouble(&status))?;
+        let answers = client.call(outbound).await.map_err(|status| handshake_error(&status))?;
         Ok((client, answers))
     };
     let connected = timeout(CONNECT_TIMEOUT, Box::pin(connecting)).await;
-    let (client, answers) = connected.map_err(|_| unreachable(&"it does not answer"))??;
+    let (client, answers) = connected.map_err(|_| unreachable(&"it is not responding"))??;
     peer_connection.open();
     let packets = ReceiverStream::new(packets).map(move |packet| {
         let Greeting { cluster_id, from, .. } = greeting.clone();
@@ -306,8 +306,8 @@ async fn talk(
             biased;
             // Poll gossip first. It is infrequent, and a node whose calls starve it would appear dead.
             () = &mut gossip => {}
-            heard = answers.message() => match heard {
-                Ok(Some(message)) => peer_connection.hear(message),
+            received = answers.message() => match received {
+                Ok(Some(message)) => peer_connection.handle_message(message),
                 Ok(None) => return Ok(()),
                 Err(status) => return Err(PeerError::Broken(status.to_string())),
             },
@@ -335,7 +335,7 @@ async fn gossip(
 }
 
 /// Classifies the error of a failed handshake.
-fn trouble(status: &Status) -> PeerError {
+fn handshake_error(status: &Status) -> PeerError {
     match status.code() {
         Code::FailedPrecondition => PeerError::Stranger(status.message().to_owned()),
         _ => PeerError::Unreachable(status.to_string()),

@@ -30,8 +30,8 @@ pub(crate) trait SentCall: Send {
     /// Completes the call.
     fn end(self: Box<Self>, end: CallEnd);
 
-    /// Calls `told` when the caller stops waiting for the response, or immediately if it already has.
-    fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>);
+    /// Calls `callback` when the caller stops waiting for the response, or immediately if it already has.
+    fn on_abandoned(&self, callback: Box<dyn FnOnce() + Send>);
 }
 
 /// How a [`SentCall`] ends.
@@ -96,7 +96,7 @@ enum ConnectionPhase {
 impl PeerConnection {
     /// Creates a connection in the connecting phase, and the receiver of its control messages.
     pub(super) fn new() -> (Arc<Self>, mpsc::UnboundedReceiver<ControlMessage>) {
-        let (words, said) = mpsc::unbounded_channel();
+        let (words, last_logged) = mpsc::unbounded_channel();
         let state = ConnectionState {
             phase: ConnectionPhase::Connecting,
             retired: false,
@@ -108,7 +108,7 @@ impl PeerConnection {
             unreported: 0,
             writer: None,
         };
-        (Arc::new(Self { state: Mutex::new(state), words }), said)
+        (Arc::new(Self { state: Mutex::new(state), words }), last_logged)
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -164,7 +164,7 @@ impl PeerConnection {
     }
 
     /// Handles a message from the peer.
-    pub(super) fn hear(&self, message: FromOwner) {
+    pub(super) fn handle_message(&self, message: FromOwner) {
         match message.message {
             Some(from_owner::Message::Answer(Answer { id, outcome, must_arrive })) => {
                 // Dropped, and so reported as lost, if the caller no longer waits for the response.
@@ -186,7 +186,7 @@ impl PeerConnection {
     /// Reports a response's delivery outcome to the owner. If the connection breaks, the owner assumes it was lost.
     fn delivery(&self, id: u64) -> Delivery {
         let words = self.words.clone();
-        Delivery::telling(move |delivery_outcome| {
+        Delivery::with_callback(move |delivery_outcome| {
             let _ = words.send(ControlMessage::Arrival(id, delivery_outcome));
         })
     }

@@ -167,7 +167,7 @@ impl peer_server::Peer for Peers {
 
     async fn gossip_stream(&self, request: Request<Streaming<GossipPacket>>) -> Result<Response<GossipTaken>, Status> {
         let (mut packets, stopping) = (request.into_inner(), self.0.system.stopping());
-        let heard = async {
+        let received = async {
             while let Some(packet) = packets.message().await? {
                 self.take_packet(packet)?;
             }
@@ -175,7 +175,7 @@ impl peer_server::Peer for Peers {
         };
         tokio::select! {
             biased;
-            ended = heard => ended.map(|()| Response::new(GossipTaken {})),
+            ended = received => ended.map(|()| Response::new(GossipTaken {})),
             () = stopping => Ok(Response::new(GossipTaken {})),
         }
     }
@@ -200,7 +200,7 @@ struct ResponseStream {
 }
 
 impl ResponseStream {
-    fn hear(&mut self, message: FromCaller) {
+    fn handle_message(&mut self, message: FromCaller) {
         match message.message {
             Some(from_caller::Message::Call(call)) => {
                 let id = call.id;
@@ -258,7 +258,7 @@ impl Stream for ResponseStream {
                 return say(from_owner::Message::Leaving(self.taken));
             }
             match self.calls.poll_next_unpin(cx) {
-                Poll::Ready(Some(Ok(message))) => self.hear(message),
+                Poll::Ready(Some(Ok(message))) => self.handle_message(message),
                 // The calling node is gone, so no response can be delivered.
                 Poll::Ready(Some(Err(_)) | None) => return Poll::Ready(None),
                 Poll::Pending => return Poll::Pending,
@@ -293,8 +293,8 @@ impl Peers {
     fn take_packet(&self, packet: GossipPacket) -> Result<(), Status> {
         let GossipPacket { cluster_id, from, packet } = packet;
         check_cluster(&self.0.identity, &cluster_id, &from)?;
-        if let Some(inlet) = self.0.inlet.get() {
-            inlet.packet(packet);
+        if let Some(gossip_events) = self.0.gossip_events.get() {
+            gossip_events.packet(packet);
         }
         Ok(())
     }
@@ -305,7 +305,7 @@ impl Peers {
     }
 
     async fn answer(&self, call: Call) -> (Outcome, Delivery) {
-        let outcome = match self.carry_out(call).await {
+        let outcome = match self.execute(call).await {
             Ok(CallSuccess::Answered(answer, delivery)) if answer.len() <= PAYLOAD_SIZE_MAX => {
                 return (Outcome::Done(answer), delivery);
             }
@@ -319,7 +319,7 @@ impl Peers {
         (outcome, Delivery::untracked())
     }
 
-    async fn carry_out(&self, call: Call) -> ServiceResult<CallSuccess> {
+    async fn execute(&self, call: Call) -> ServiceResult<CallSuccess> {
         let Call { to, number, request, namespace_id, namespace_version, time_left, client_name, trace, .. } = call;
         // A starting node receives calls before it can handle them.
         let owners = self.0.owners.upgrade();

@@ -84,7 +84,7 @@ impl Network {
         let _ = self.1.set(Box::new(watcher));
     }
 
-    fn saw(&self, from: &str, to: &str, passage: Passage) {
+    fn observe(&self, from: &str, to: &str, passage: Passage) {
         if let Some(watcher) = self.1.get() {
             watcher(from, to, passage);
         }
@@ -167,11 +167,11 @@ impl Transport for NetworkNode {
         let to: Arc<str> = address.into();
         let link = *lock(&self.network.link(&self.address, &to));
         let refused = || {
-            self.network.saw(&self.address, &to, Passage::Refused);
+            self.network.observe(&self.address, &to, Passage::Refused);
             io::Error::from(io::ErrorKind::ConnectionRefused)
         };
         if link.silent {
-            self.network.saw(&self.address, &to, Passage::Refused);
+            self.network.observe(&self.address, &to, Passage::Refused);
             // Hang: the caller has its own connect timeout.
             std::future::pending::<()>().await;
         }
@@ -295,7 +295,7 @@ impl AsyncRead for Socket {
                     if let Some(writer) = writer {
                         writer.wake();
                     }
-                    pipe.network.saw(&pipe.from, &pipe.to, Passage::Arrived(taken));
+                    pipe.network.observe(&pipe.from, &pipe.to, Passage::Arrived(taken));
                     return Poll::Ready(Ok(()));
                 }
                 None if state.end.is_some() && !silent => return Poll::Ready(Ok(())),
@@ -329,7 +329,7 @@ impl AsyncWrite for Socket {
             reader.wake();
         }
         if link.silent {
-            pipe.network.saw(&pipe.from, &pipe.to, Passage::Held(taken));
+            pipe.network.observe(&pipe.from, &pipe.to, Passage::Held(taken));
         }
         Poll::Ready(Ok(taken))
     }

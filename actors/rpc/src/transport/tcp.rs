@@ -61,14 +61,14 @@ impl Transport for Tcp {
         let listener = lock(&self.listener).take().ok_or(io::ErrorKind::AddrInUse)?;
         listener.set_nonblocking(true)?;
         let listener = tokio::net::TcpListener::from_std(listener)?;
-        Ok(Box::new(Listener { listener, tls: self.tls.server.clone(), said: Arc::default() }))
+        Ok(Box::new(Listener { listener, tls: self.tls.server.clone(), last_logged: Arc::default() }))
     }
 }
 
 struct Listener {
     listener: tokio::net::TcpListener,
     tls: Option<Arc<ServerSide>>,
-    said: LastLogged,
+    last_logged: LastLogged,
 }
 
 /// When a failed handshake was last logged.
@@ -80,12 +80,12 @@ impl Incoming for Listener {
         match self.listener.accept().await {
             Ok((stream, address)) => {
                 let stream = stream.into_std()?;
-                let (tls, said) = (self.tls.clone(), Arc::clone(&self.said));
+                let (tls, last_logged) = (self.tls.clone(), Arc::clone(&self.last_logged));
                 Ok(Box::new(move || {
                     stream.set_nodelay(true)?;
                     let stream = TcpStream::from_std(stream)?;
                     Ok(match tls {
-                        Some(tls) => Connection::new(Opening::new(shake(tls, stream, address, said))),
+                        Some(tls) => Connection::new(Opening::new(handshake(tls, stream, address, last_logged))),
                         None => Connection::new(stream),
                     })
                 }))
@@ -98,16 +98,16 @@ impl Incoming for Listener {
     }
 }
 
-async fn shake(
+async fn handshake(
     tls: Arc<ServerSide>,
     stream: TcpStream,
     address: SocketAddr,
-    said: LastLogged,
+    last_logged: LastLogged,
 ) -> io::Result<perdure_tls::Stream> {
-    tls.accept(stream).await.map(|secured| secured.io).map_err(|Refusal { reason, said_something, .. }| {
-        let mut said = lock(&said);
-        if said_something && said.is_none_or(|at| at.elapsed() >= REFUSALS_INTERVAL) {
-            *said = Some(Instant::now());
+    tls.accept(stream).await.map(|secured| secured.io).map_err(|Refusal { reason, has_sent_data, .. }| {
+        let mut last_logged = lock(&last_logged);
+        if has_sent_data && last_logged.is_none_or(|at| at.elapsed() >= REFUSALS_INTERVAL) {
+            *last_logged = Some(Instant::now());
             tracing::warn!(peer = %address.ip(), reason, "rejected a peer: not a cluster node, or TLS mismatch");
         }
         io::Error::new(io::ErrorKind::ConnectionAborted, reason)

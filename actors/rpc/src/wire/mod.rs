@@ -5,9 +5,9 @@
 
 pub(crate) mod address;
 mod history;
+mod idempotency;
 mod matching;
 pub(crate) mod refusal;
-mod repeats;
 #[cfg(test)]
 pub(crate) mod tests;
 mod workers;
@@ -180,8 +180,8 @@ pub trait RemoteCaller<S>: Send {
     /// Decodes the response and passes it to the caller, with its [`Delivery`].
     fn answer(self: Box<Self>, answer: ServiceResult<Bytes>, delivery: Delivery, codec: &Codec);
 
-    /// Calls `told` when the caller stops waiting, or immediately if it already has.
-    fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>);
+    /// Calls `callback` when the caller stops waiting, or immediately if it already has.
+    fn on_abandoned(&self, callback: Box<dyn FnOnce() + Send>);
 
     /// Rebuilds the call for a retry.
     fn restore(self: Box<Self>, request: Bytes, caller: Caller, permit: Option<Permit>, codec: &Codec) -> Option<S>;
@@ -206,8 +206,8 @@ where
         }
     }
 
-    fn on_abandoned(&self, told: Box<dyn FnOnce() + Send>) {
-        self.reply.on_closed(told);
+    fn on_abandoned(&self, callback: Box<dyn FnOnce() + Send>) {
+        self.reply.on_closed(callback);
     }
 
     fn restore(self: Box<Self>, request: Bytes, caller: Caller, permit: Option<Permit>, codec: &Codec) -> Option<S> {

@@ -142,7 +142,7 @@ impl Node {
 
     /// How often connections to peers have broken.
     pub(crate) fn troubles(&self) -> usize {
-        self.gossip.broken.lock().unwrap().len()
+        self.gossip.connection_lost.lock().unwrap().len()
     }
 
     pub(crate) fn now(&self) -> Timestamp {
@@ -255,7 +255,7 @@ impl MatchingDirectory for Directory {
 pub(crate) struct Gossip {
     pub(crate) packets: Mutex<Vec<Bytes>>,
     /// The peer of each broken connection.
-    pub(crate) broken: Mutex<Vec<Arc<str>>>,
+    pub(crate) connection_lost: Mutex<Vec<Arc<str>>>,
 }
 
 impl GossipEvents for Gossip {
@@ -263,8 +263,8 @@ impl GossipEvents for Gossip {
         self.packets.lock().unwrap().push(packet);
     }
 
-    fn broken(&self, address: &Arc<str>) {
-        self.broken.lock().unwrap().push(Arc::clone(address));
+    fn connection_lost(&self, address: &Arc<str>) {
+        self.connection_lost.lock().unwrap().push(Arc::clone(address));
     }
 }
 

@@ -197,7 +197,7 @@ fn an_unsent_call_is_retried() {
         network.refuse("a:1", "b:1", true);
         let (answer, ()) = tokio::join!(a.signal(&id_at("b:1", &BOTH), "", a.caller()), async {
             sleep(secs(2)).await;
-            assert_eq!(*a.gossip.broken.lock().unwrap()[0], *"b:1");
+            assert_eq!(*a.gossip.connection_lost.lock().unwrap()[0], *"b:1");
             network.refuse("a:1", "b:1", false);
             b.signalled().await.accept();
         });
@@ -261,7 +261,7 @@ fn a_retried_signal_does_not_fail_with_not_found() {
             network.cut("a:1", "b:1");
             a.sees(&["a:1"]);
             // Shards hold errors back like this until they have checked their lease.
-            a.signalled().await.ask.refusing_through(|error, refuse| refuse(error)).refuse(too_late());
+            a.signalled().await.ask.intercept_error(|error, refuse| refuse(error)).refuse(too_late());
         });
         let refused = answer.unwrap_err();
         assert!(refused.kind == ErrorKind::Unavailable && refused.message.contains("may or may not"), "{refused}");
@@ -333,8 +333,10 @@ async fn poll(a: &Node, owner: &mut Node, queue: &QueueName, told: &mpsc::Sender
     a.matching.send(queue, Ask { caller: a.caller(), request, reply, permit: None }.into());
     let MatchingCall::PollActivityTask(ask) = owner.queues.next().await.unwrap() else { panic!("another call came") };
     let told = told.clone();
-    ask.reply
-        .deliver(Ok(Box::default()), Delivery::telling(move |delivery_outcome| told.send(delivery_outcome).unwrap()));
+    ask.reply.deliver(
+        Ok(Box::default()),
+        Delivery::with_callback(move |delivery_outcome| told.send(delivery_outcome).unwrap()),
+    );
     settle().await;
     answer
 }
@@ -544,18 +546,19 @@ fn a_change_of_a_namespace_is_known_everywhere() {
         let known = |node: &Node| node.namespaces.by_id(&id).unwrap().name.clone();
         b.namespaces.rename("orders");
         assert_eq!(known(&b), "tests");
-        a.peer_client.tell_of_namespace(&id, 1, secs(2)).await;
+        a.peer_client.notify_namespace_change(&id, 1, secs(2)).await;
         assert_eq!(known(&b), "orders");
 
         // An unreachable node delays the notification until the limit, or until it leaves the view.
         network.kill("b:1");
         let begun = Instant::now();
-        a.peer_client.tell_of_namespace(&id, 2, secs(2)).await;
+        a.peer_client.notify_namespace_change(&id, 2, secs(2)).await;
         assert_eq!(begun.elapsed(), secs(2));
-        let (told, ()) = tokio::join!(timeout(secs(1), a.peer_client.tell_of_namespace(&id, 2, secs(5))), async {
-            settle().await;
-            a.sees(&["a:1"]);
-        });
+        let (told, ()) =
+            tokio::join!(timeout(secs(1), a.peer_client.notify_namespace_change(&id, 2, secs(5))), async {
+                settle().await;
+                a.sees(&["a:1"]);
+            });
         told.unwrap();
     });
 }

@@ -20,7 +20,7 @@ const RETRY_MAX: Duration = Duration::from_secs(60);
 
 pub(crate) enum DeletionMsg {
     /// Check for new deletions.
-    Look,
+    Rescan,
     /// A deletion finished or failed. `None` means that another node has taken it over.
     Ended { id: NamespaceId, result: ServiceResult<Option<()>> },
 }
@@ -44,15 +44,15 @@ impl Deletions {
         Self { shared, entries: BTreeMap::new() }
     }
 
-    fn look(&mut self) {
+    fn inspect(&mut self) {
         let deletions = self.shared.namespaces.deletions();
         self.entries.retain(|id, entry| {
-            let stays = entry.running || deletions.iter().any(|deletion| deletion.id == *id);
-            if !stays {
+            let is_kept = entry.running || deletions.iter().any(|deletion| deletion.id == *id);
+            if !is_kept {
                 // Another node has finished the deletion.
                 self.shared.forget_progress(id);
             }
-            stays
+            is_kept
         });
         for deletion in deletions {
             let id = deletion.id.clone();
@@ -119,13 +119,13 @@ impl Actor for Deletions {
     const KIND: &'static str = "namespace_deletions";
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
-        self.look();
+        self.inspect();
         self.begin(ctx);
     }
 
     fn handle(&mut self, msg: DeletionMsg, ctx: &mut Ctx<Self>) {
         match msg {
-            DeletionMsg::Look => self.look(),
+            DeletionMsg::Rescan => self.inspect(),
             DeletionMsg::Ended { id, result } => self.ended(id, result, ctx.now()),
         }
         self.begin(ctx);

@@ -18,7 +18,7 @@ use perdure_rpc::{
 use perdure_runtime::lock;
 use perdure_visibility::Query;
 
-use crate::{pace::RateLimiter, service::Shared, walk::ExecutionCursor};
+use crate::{cursor::ExecutionCursor, pace::RateLimiter, service::Shared};
 
 /// Maximum removal requests in flight.
 const IN_FLIGHT: usize = 64;
@@ -175,5 +175,5 @@ impl DeletionJob {
 }
 
 pub(super) fn unreadable(error: StoreError) -> ServiceError {
-    ServiceError::unavailable(format!("the database does not answer: {}", error.message))
+    ServiceError::unavailable(format!("the database is not responding: {}", error.message))
 }

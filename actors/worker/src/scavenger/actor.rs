@@ -62,7 +62,7 @@ impl Scavenger {
             shard_map: shared.history.shard_map(),
             archetypes: Arc::clone(&shared.archetypes),
             clock: Arc::clone(&shared.clock),
-            lists: shared.lists,
+            checks_visibility: shared.checks_visibility,
             repairer: Some(Arc::new(ByShard(Arc::clone(shared)))),
             scope,
         };

@@ -31,7 +31,7 @@ pub struct Check {
     /// The clock.
     pub clock: Arc<dyn Clock>,
     /// Whether the database also holds the visibility records. Records in a separate store are not checked.
-    pub lists: bool,
+    pub checks_visibility: bool,
     /// Repairs runs. Without it, [`CheckScope::repair`] has no effect on runs.
     pub repairer: Option<Arc<dyn Repairer>>,
     /// What to check.
@@ -76,7 +76,7 @@ impl Check {
         let mut tally = CheckTally::new(sink);
         let mut pace = RateLimiter::new(self.scope.rate.unwrap_or(0));
         self.runs(&mut tally, &mut pace).await?;
-        if self.lists {
+        if self.checks_visibility {
             self.rows(&mut tally, &mut pace).await?;
         }
         if self.scope.namespace.is_none() {

@@ -12,7 +12,7 @@ use super::{
     check::{Check, CheckTally, PAGE},
     tasks::TaskSearch,
 };
-use crate::{expected::expected, pace::RateLimiter, walk::ExecutionCursor};
+use crate::{cursor::ExecutionCursor, expected::expected, pace::RateLimiter};
 
 /// Maximum attempts to check a run that keeps changing.
 const LOOKS_MAX: usize = 5;
@@ -59,7 +59,7 @@ impl Check {
     ) -> StoreResult<()> {
         tally.summary.runs += 1;
         metrics::counter!("scavenger_validation_requests").increment(1);
-        let problems = match self.look(shard, key, Some(tasks)).await? {
+        let problems = match self.inspect(shard, key, Some(tasks)).await? {
             RunCheck::Well => return Ok(()),
             RunCheck::Unsettled => {
                 tally.summary.unsettled += 1;
@@ -91,7 +91,7 @@ impl Check {
     /// Repairs a run and verifies the result.
     async fn repair(&self, shard: ShardId, key: &ExecutionKey, repairer: &dyn super::Repairer) -> Result<(), String> {
         repairer.repair(key).await.map_err(|error| error.message.to_string())?;
-        match self.look(shard, key, None).await {
+        match self.inspect(shard, key, None).await {
             Ok(RunCheck::Well | RunCheck::Unsettled) => Ok(()),
             Ok(RunCheck::Wrong(problems)) if !problems.iter().any(Inconsistency::is_repairable) => Ok(()),
             Ok(RunCheck::Wrong(_)) => Err("the problem remains after its shard rewrote it".to_owned()),
@@ -100,7 +100,7 @@ impl Check {
     }
 
     /// Checks a run, and retries if it changes during the check.
-    async fn look(
+    async fn inspect(
         &self,
         shard: ShardId,
         key: &ExecutionKey,
@@ -134,7 +134,7 @@ impl Check {
             Ok(expected) => expected,
             Err(problem) => return Ok(vec![problem]),
         };
-        let shown = if self.lists {
+        let shown = if self.checks_visibility {
             self.store.load_visibility(std::slice::from_ref(key)).await?.pop().flatten()
         } else {
             expected.shown = None;

@@ -69,7 +69,7 @@ impl TaskSearch {
         self.hasher.hash_one((run_id, task))
     }
 
-    fn lacks_any(&self, tasks: &[u64]) -> bool {
+    fn is_missing_any(&self, tasks: &[u64]) -> bool {
         !self.too_many && tasks.iter().any(|task| !self.stored.as_ref().is_some_and(|stored| stored.contains(task)))
     }
 
@@ -104,7 +104,7 @@ impl Check {
             }
         });
         let tasks: Vec<u64> = ids.map(|id| search.hash(&key.run_id, id)).collect();
-        if search.lacks_any(&tasks) {
+        if search.is_missing_any(&tasks) {
             search.suspects.push(SuspectTask { shard, key: key.clone(), version: run.version, tasks });
         }
     }
@@ -125,7 +125,7 @@ impl Check {
             tracing::warn!(limit = TASKS_MAX, "too many tasks are stored; the check does not look for missing ones");
         }
         for SuspectTask { shard, key, version, tasks } in std::mem::take(&mut search.suspects) {
-            if search.lacks_any(&tasks)
+            if search.is_missing_any(&tasks)
                 && self.store.load_execution(shard, &key).await?.is_some_and(|run| run.version == version)
             {
                 let outcome = match self.repairer.as_ref().filter(|_| self.scope.repair) {

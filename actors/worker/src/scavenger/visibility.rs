@@ -14,7 +14,7 @@ use perdure_persistence::{MaintenanceStore, SharedStore, StoreResult};
 use perdure_rpc::jobs::{CheckSummary, Finding, FindingSink, RepairOutcome};
 
 use super::check::{CheckTally, PAGE};
-use crate::{expected::expected, pace::RateLimiter, walk::ExecutionCursor};
+use crate::{cursor::ExecutionCursor, expected::expected, pace::RateLimiter};
 
 /// How long a run's change may take to reach the visibility store.
 const LATE: Duration = Duration::from_secs(3);
@@ -34,7 +34,7 @@ pub struct VisibilityCheck {
     /// The archetypes that this server knows.
     pub archetypes: Arc<Registry>,
     /// The visibility store.
-    pub lists: Arc<dyn MaintenanceStore>,
+    pub visibility_store: Arc<dyn MaintenanceStore>,
     /// Maximum runs and records checked per second; 0 means no limit.
     pub rate: u32,
 }
@@ -77,12 +77,12 @@ impl VisibilityCheck {
                 if keys.is_empty() {
                     break;
                 }
-                self.look_at(keys, &mut suspects, &mut pace, &mut tally).await?;
+                self.check_records(keys, &mut suspects, &mut pace, &mut tally).await?;
             }
         }
         let mut after: Option<ExecutionKey> = None;
         loop {
-            let rows = self.lists.scan_visibility(after.as_ref(), PAGE).await?;
+            let rows = self.visibility_store.scan_visibility(after.as_ref(), PAGE).await?;
             let Some(last) = rows.last() else { break };
             after = Some(last.key.clone());
             tally.summary.rows += rows.len() as u64;
@@ -93,10 +93,10 @@ impl VisibilityCheck {
                     strays.push(row.key);
                 }
             }
-            self.look_at(strays, &mut suspects, &mut pace, &mut tally).await?;
+            self.check_records(strays, &mut suspects, &mut pace, &mut tally).await?;
         }
         self.settle(&mut suspects, &mut tally).await?;
-        for remains in self.lists.verify(false).await? {
+        for remains in self.visibility_store.verify(false).await? {
             tally
                 .add(Finding { run: None, problem: remains.problem, text: remains.text, outcome: RepairOutcome::Left })
                 .await;
@@ -104,19 +104,19 @@ impl VisibilityCheck {
         Ok(tally.summary)
     }
 
-    async fn look_at(
+    async fn check_records(
         &self,
         keys: Vec<ExecutionKey>,
         suspects: &mut Vec<SuspectRecord>,
         pace: &mut RateLimiter,
         tally: &mut CheckTally,
     ) -> StoreResult<()> {
-        let rows = self.lists.load_visibility(&keys).await?;
+        let rows = self.visibility_store.load_visibility(&keys).await?;
         for (key, row) in keys.into_iter().zip(rows) {
             pace.step().await;
-            let look = self.compare(&key, row).await?;
-            if look.wrong.is_some() {
-                suspects.push((key, look.version));
+            let inspect = self.compare(&key, row).await?;
+            if inspect.wrong.is_some() {
+                suspects.push((key, inspect.version));
             }
         }
         if suspects.len() >= SUSPECTS_MAX { self.settle(suspects, tally).await } else { Ok(()) }
@@ -131,7 +131,7 @@ impl VisibilityCheck {
             }
             tokio::time::sleep(LATE).await;
             for (key, before) in mem::take(&mut left) {
-                let row = self.lists.load_visibility(std::slice::from_ref(&key)).await?.pop().flatten();
+                let row = self.visibility_store.load_visibility(std::slice::from_ref(&key)).await?.pop().flatten();
                 let RecordCheck { version, wrong: Some(Mismatch { problem, text }) } = self.compare(&key, row).await?
                 else {
                     continue;
@@ -166,7 +166,7 @@ impl VisibilityCheck {
         let problems = expected(&self.store, &self.archetypes, key, run)
             .await?
             .map_or_else(|_| Vec::new(), |expected| expected.compare(&found, &key.run_id, Timestamp::EPOCH));
-        let of_lists = problems.into_iter().find(|problem| match problem {
+        let of_visibility = problems.into_iter().find(|problem| match problem {
             Inconsistency::NotShown | Inconsistency::ShownWrongly { .. } | Inconsistency::ShownInVain => true,
             Inconsistency::Unreadable(_)
             | Inconsistency::UnknownArchetype(_)
@@ -175,7 +175,7 @@ impl VisibilityCheck {
             | Inconsistency::HistoryEnd { .. }
             | Inconsistency::NotWoken => false,
         });
-        let wrong = of_lists.map(|problem| Mismatch { problem: problem.name(), text: problem.to_string() });
+        let wrong = of_visibility.map(|problem| Mismatch { problem: problem.name(), text: problem.to_string() });
         Ok(RecordCheck { version, wrong })
     }
 }

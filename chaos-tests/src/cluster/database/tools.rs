@@ -4,7 +4,7 @@ use std::{ffi::OsStr, fs, io, path::PathBuf};
 
 use tokio::time::timeout;
 
-use super::{NAME, PATIENCE, PORT, Plan, TestDatabase, ToDatabase, USER, run};
+use super::{NAME, PORT, Plan, TIMEOUT_MAX, TestDatabase, ToDatabase, USER, run};
 
 /// The programs that the faults of a plan run.
 pub(super) fn programs_for(plan: &Plan) -> Vec<&'static str> {
@@ -68,8 +68,8 @@ impl TestDatabase {
         command.current_dir("/").env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         command.env("PGHOST", self.address.to_string()).env("PGPORT", PORT.to_string());
         command.env("PGUSER", USER).env("PGPASSWORD", &self.password);
-        let done = timeout(PATIENCE, run(command)).await;
-        done.unwrap_or_else(|_elapsed| Err(format!("timed out after {PATIENCE:?}")))
+        let done = timeout(TIMEOUT_MAX, run(command)).await;
+        done.unwrap_or_else(|_elapsed| Err(format!("timed out after {TIMEOUT_MAX:?}")))
             .map_err(|problem| format!("{name}: {problem}"))
     }
 }

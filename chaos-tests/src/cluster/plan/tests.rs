@@ -80,7 +80,7 @@ fn a_bom_and_crlf_are_accepted() {
 
 #[test]
 fn errors_name_their_lines() {
-    for (text, told) in [
+    for (text, reported) in [
         ("", "it is empty"),
         ("# nothing\r\n\r\n", "it is empty"),
         ("nodes: 3\nfautls: []\n", "fautls"),
@@ -99,13 +99,13 @@ fn errors_name_their_lines() {
         ("database: file\nnodes: 1\nfaults: [{do: hold-database}]\n", "does not support a database fault"),
         ("database: oracle\n", "postgresql"),
     ] {
-        assert!(wrong(text).contains(told), "{text:?}: {}", wrong(text));
+        assert!(wrong(text).contains(reported), "{text:?}: {}", wrong(text));
     }
 }
 
 #[test]
 fn errors_in_faults_name_their_lines() {
-    for (text, told) in [
+    for (text, reported) in [
         ("do: kil", "kil"),
         ("on: 1", "do"),
         ("do: kill, on: 4", "line 2: \"4\" is not a node: use 1 to 3"),
@@ -123,7 +123,7 @@ fn errors_in_faults_name_their_lines() {
         ("do: set-clock, by: -1h", "by: takes more than 0s and 30s at most"),
         ("do: set-clock, by: back", "a duration such as 10s"),
     ] {
-        assert!(fault(text).contains(told), "{text:?}: {}", fault(text));
+        assert!(fault(text).contains(reported), "{text:?}: {}", fault(text));
     }
     let many = format!("faults:\n{}", "  - do: kill\n".repeat(FAULTS_MAX + 1));
     assert_eq!(wrong(&many), "line 102: a plan can have at most 100 faults");

@@ -22,7 +22,7 @@ use crate::workload::{
     RETRY_LIMIT, Workload,
     calls::{SHORT_CALL, WAIT, rpc},
     commands::{TASK_TIMEOUT, TYPE, input},
-    ledger::{self, ChainEnd},
+    journal::{self, ChainEnd},
     messages,
     script::Script,
     standalone::{self, ActivityClient},
@@ -164,7 +164,7 @@ pub(in crate::workload) async fn workflow(workload: Workload, number: u32, mut r
         workflow_task_timeout: Some(messages::duration(TASK_TIMEOUT)),
         ..messages::start(&workload.0.namespace, &id, &workload.0.queue)
     };
-    workload.0.ledger.borrow_mut().workflows.entry(id.clone()).or_default();
+    workload.0.journal.borrow_mut().workflows.entry(id.clone()).or_default();
     let sent = workload.0.failovers.now();
     let answer = workload.retry((first, RETRY_LIMIT, SHORT_CALL), &request, rpc!(start_workflow_execution)).await;
     let may_be_lost = workload.0.failovers.may_lose(sent);
@@ -174,14 +174,14 @@ pub(in crate::workload) async fn workflow(workload: Workload, number: u32, mut r
     workflow.record(|record| record.run_id = Some(workflow.run_id.clone()));
     match follow(&workflow.workload, &workflow.id, &workflow, may_be_lost).await {
         FollowResult::Ended(end) => workflow.record(|record| record.end = Some(end)),
-        FollowResult::Lost => drop(workflow.workload.0.ledger.borrow_mut().workflows.remove(&workflow.id)),
+        FollowResult::Lost => drop(workflow.workload.0.journal.borrow_mut().workflows.remove(&workflow.id)),
         FollowResult::Failed => {}
     }
 }
 
 impl FollowedWorkflow {
-    fn record<T>(&self, change: impl FnOnce(&mut ledger::StartedWorkflow) -> T) -> T {
-        change(self.workload.0.ledger.borrow_mut().workflows.entry(self.id.clone()).or_default())
+    fn record<T>(&self, change: impl FnOnce(&mut journal::StartedWorkflow) -> T) -> T {
+        change(self.workload.0.journal.borrow_mut().workflows.entry(self.id.clone()).or_default())
     }
 
     /// Sends a signal, unless the database must have it.
@@ -269,7 +269,7 @@ pub(in crate::workload) async fn activity(workload: Workload, number: u32) {
             }
             client.change(|activity| activity.outcome = Some(outcome));
         }
-        FollowResult::Lost => drop(workload.0.ledger.borrow_mut().activities.remove(&client.activity_id)),
+        FollowResult::Lost => drop(workload.0.journal.borrow_mut().activities.remove(&client.activity_id)),
         FollowResult::Failed => {}
     }
 }

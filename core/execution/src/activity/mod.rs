@@ -122,7 +122,7 @@ macro_rules! replies {
     ($($variant:ident($type:ty);)*) => {
         $(impl FromReply for $type {
             fn from_reply(reply: Reply) -> ServiceResult<Self> {
-                if let Reply::$variant(answer) = reply { Ok(answer) } else { Err(mistaken()) }
+                if let Reply::$variant(answer) = reply { Ok(answer) } else { Err(unexpected_reply()) }
             }
         })*
     };
@@ -143,8 +143,8 @@ impl FromReply for () {
     }
 }
 
-fn mistaken() -> ServiceError {
-    ServiceError::new(ErrorKind::Internal, "an activity answered another question")
+fn unexpected_reply() -> ServiceError {
+    ServiceError::new(ErrorKind::Internal, "an activity returned an unexpected reply")
 }
 
 /// The state machine of standalone activities.
@@ -170,7 +170,7 @@ impl Machine for Activities {
         }
         let run = run.ok_or_else(|| not_found(&key.business_id))?;
         match input {
-            Input::Start(_) => Err(mistaken()),
+            Input::Start(_) => Err(unexpected_reply()),
             Input::Describe(request, watch) => describe::describe(run, request, watch.as_ref(), env),
             Input::Poll => Ok(describe::poll(run, env)),
             Input::RequestCancel(request) => end::request_cancel(run, request, env),

@@ -75,7 +75,7 @@ impl<'a, 'e> ActivityDraft<'a, 'e> {
     }
 
     /// Like `finish`, but does not count as a state transition for clients.
-    pub(super) fn finish_unseen<R>(mut self, reply: R) -> Verdict<ActivityState, R> {
+    pub(super) fn finish_uncounted<R>(mut self, reply: R) -> Verdict<ActivityState, R> {
         self.state.record.state_transitions -= 1;
         self.finish(reply)
     }

@@ -73,7 +73,7 @@ pub(super) fn wake(run: &ActivityState, env: &mut Env<'_>) -> Verdict<ActivitySt
     match deadline {
         Deadline::ActivityRetry(_) => {
             step.dispatch();
-            return step.finish_unseen(());
+            return step.finish_uncounted(());
         }
         Deadline::ActivityTimeout(_, timeout) => step.time_out(timeout),
         Deadline::Callbacks => step.schedule_callbacks(),

@@ -108,7 +108,7 @@ impl Machine for Batches {
             return Verdict::Remove(());
         }
         let mut step = step::BatchDraft::new(run);
-        step.go_on(env.now, env.now);
+        step.schedule_next_step(env.now, env.now);
         step.finish(())
     }
 

@@ -23,7 +23,7 @@ impl BatchState {
         if !self.is_open() || task.errand != self.record.errand {
             return None;
         }
-        let lists = self.left_of_page().is_empty();
+        let lists = self.remaining_in_page().is_empty();
         Some(if lists { BatchStep::List { after: self.record.next.clone() } } else { BatchStep::Work })
     }
 }

@@ -70,15 +70,15 @@ impl BatchDraft {
             return self.close(WorkflowExecutionStatus::Failed, env);
         }
         let wait = backoff::exponential(LIST_RETRY_INITIAL, 2.0, LIST_RETRY_MAX, record.failures);
-        self.go_on(env.now + wait, env.now);
+        self.schedule_next_step(env.now + wait, env.now);
     }
 
     /// Schedules the next step for `at`, or completes the batch if no targets are left.
     fn next(&mut self, at: Timestamp, env: &mut Env<'_>) {
-        if self.state.left_of_page().is_empty() && self.state.record.is_last_page {
+        if self.state.remaining_in_page().is_empty() && self.state.record.is_last_page {
             self.close(WorkflowExecutionStatus::Completed, env);
         } else {
-            self.go_on(at, env.now);
+            self.schedule_next_step(at, env.now);
         }
     }
 }

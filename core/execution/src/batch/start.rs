@@ -45,7 +45,7 @@ pub(super) fn start(
         request: Arc::new(request),
         page: Arc::new(records::BatchPage { targets }),
     });
-    step.go_on(env.now, env.now);
+    step.schedule_next_step(env.now, env.now);
     Ok(Verdict::Begin(NewRun { run_id, transition: step.transition() }, Reply::Done))
 }
 

@@ -84,7 +84,7 @@ impl BatchState {
     }
 
     /// The unprocessed targets of the current page.
-    pub fn left_of_page(&self) -> &[records::BatchTarget] {
+    pub fn remaining_in_page(&self) -> &[records::BatchTarget] {
         let done = usize::try_from(self.record.done_of_page).unwrap_or(usize::MAX);
         self.page.targets.get(done..).unwrap_or_default()
     }

@@ -44,7 +44,7 @@ impl BatchDraft {
     }
 
     /// Schedules the next step for `at`. A step that is due within `LONG_WAIT` is enqueued immediately.
-    pub(super) fn go_on(&mut self, at: Timestamp, now: Timestamp) {
+    pub(super) fn schedule_next_step(&mut self, at: Timestamp, now: Timestamp) {
         let record = &mut self.state.record;
         if at > now + LONG_WAIT {
             record.resume_at = at.as_nanos();

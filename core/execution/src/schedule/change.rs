@@ -103,7 +103,7 @@ pub(super) fn update(
     let is_up_to_date = step.take_due();
     step.define(request.schedule.clone().unwrap_or_default());
     if is_up_to_date {
-        step.pass_over();
+        step.skip_until_now();
     }
     if let Some(memo) = &request.memo {
         step.state.memo = Arc::new(memo.clone());

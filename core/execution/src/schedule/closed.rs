@@ -49,7 +49,7 @@ pub(super) fn closed(
         step.started(&action, &close.run_id);
     }
     step.forget(close.action_id);
-    step.keep_outcome(close);
+    step.store_last_outcome(close);
     let is_it = |execution: &perdure_proto::api::common::WorkflowExecution| execution.run_id == close.run_id;
     let recent = step.recent().actions.iter_mut();
     for result in recent.filter(|result| result.start_workflow_result.as_ref().is_some_and(is_it)) {
@@ -63,7 +63,7 @@ pub(super) fn closed(
 
 impl ScheduleDraft<'_, '_> {
     /// Stores what is passed to the next run: the latest result, and the latest failure until a result follows it.
-    fn keep_outcome(&mut self, close: &ScheduledRunClosed) {
+    fn store_last_outcome(&mut self, close: &ScheduledRunClosed) {
         let has_values = |result: &&Payloads| !result.payloads.is_empty();
         let result = close.result.as_ref().filter(has_values).filter(|result| result.encoded_len() <= OUTCOME_MAX);
         let failure = close.failure.as_ref().filter(|failure| failure.encoded_len() <= OUTCOME_MAX);

@@ -53,7 +53,7 @@ fn info(run: &ScheduleState, now: Timestamp) -> ScheduleInfo {
         future_action_times: run.future_times(since, FUTURE_MAX).into_iter().map(Timestamp::to_proto).collect(),
         create_time: at(record.created_at).to_proto_opt(),
         update_time: at(record.updated_at).to_proto_opt(),
-        invalid_schedule_error: run.trouble(),
+        invalid_schedule_error: run.problem_text(),
         ..Default::default()
     }
 }
@@ -76,7 +76,7 @@ impl ScheduleState {
     }
 
     /// Problems to report to the schedule's owner; empty if there are none.
-    fn trouble(&self) -> String {
+    fn problem_text(&self) -> String {
         let record = &self.record;
         let spec = match self.spec.as_ref() {
             Err(problem) => format!("its spec cannot be loaded: {problem}"),
@@ -88,7 +88,7 @@ impl ScheduleState {
         let refused = match record.refused {
             0 => String::new(),
             1 => record.last_refusal.clone(),
-            count => format!("{count} starts were refused; most recently, {}", record.last_refusal),
+            count => format!("{count} starts were rejected; most recently, {}", record.last_refusal),
         };
         let parts: Vec<String> = [spec, refused].into_iter().filter(|part| !part.is_empty()).collect();
         parts.join("; ")

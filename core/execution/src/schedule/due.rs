@@ -86,7 +86,7 @@ impl ScheduleDraft<'_, '_> {
         let now = self.now();
         if !self.state.acts() {
             // Times that fall into a pause are not caught up.
-            self.pass_over();
+            self.skip_until_now();
             return true;
         }
         for _ in 0..TIMES_PER_STEP {
@@ -108,7 +108,7 @@ impl ScheduleDraft<'_, '_> {
     }
 
     /// Skips the spec's times up to now. A time that jitter moves past now is not skipped.
-    pub(super) fn pass_over(&mut self) {
+    pub(super) fn skip_until_now(&mut self) {
         let now = self.now();
         for _ in 0..TIMES_PER_STEP {
             match self.state.next_time(at(self.state.record.done_until)) {

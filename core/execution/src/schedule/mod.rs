@@ -93,7 +93,7 @@ impl Machine for Schedules {
         }
         let run = run.ok_or_else(|| not_found(&key.business_id))?;
         match input {
-            Input::Create(_) => Err(mistaken()),
+            Input::Create(_) => Err(unexpected_reply()),
             Input::Describe => Ok(describe::describe(run, env.now)),
             Input::Update(request) => change::update(run, request, env),
             Input::Patch(request) => change::patch(run, request, env),
@@ -160,6 +160,6 @@ fn not_found(schedule_id: &str) -> ServiceError {
     ServiceError::not_found(format!("workflow not found for ID: temporal-sys-scheduler:{schedule_id}"))
 }
 
-fn mistaken() -> ServiceError {
-    ServiceError::new(ErrorKind::Internal, "a schedule answered another question")
+fn unexpected_reply() -> ServiceError {
+    ServiceError::new(ErrorKind::Internal, "a schedule returned an unexpected reply")
 }

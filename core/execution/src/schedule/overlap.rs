@@ -27,7 +27,7 @@ struct OverlapDecision {
 
 impl ScheduleDraft<'_, '_> {
     /// Starts the buffered actions that the overlap policies allow.
-    pub(super) fn start_what_may(&mut self) {
+    pub(super) fn start_allowed(&mut self) {
         self.drop_disallowed();
         let is_running = self.state.running().is_some();
         let mut choice = OverlapDecision::default();
@@ -40,7 +40,7 @@ impl ScheduleDraft<'_, '_> {
             self.state.record.skipped += 1;
         }
         if let Some(kind) = choice.told {
-            self.tell_running(kind);
+            self.stop_running(kind);
         }
         if !choice.skipped.is_empty() || !choice.kept.is_empty() {
             self.check_running();
@@ -95,7 +95,7 @@ impl ScheduleDraft<'_, '_> {
     }
 
     /// Cancels or terminates the running action, so that the next one can start.
-    fn tell_running(&mut self, kind: ScheduleTaskKind) {
+    fn stop_running(&mut self, kind: ScheduleTaskKind) {
         let Some(running) = self.state.running().cloned() else { return };
         if running.told() == kind || running.told() == ScheduleTaskKind::Terminate {
             return;

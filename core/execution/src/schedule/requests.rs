@@ -117,7 +117,7 @@ impl ScheduleState {
             RequestOutcome::Started(run_id) if starting => step.started(&action, &run_id),
             RequestOutcome::Refused(reason) if starting => step.refused(&action, reason),
             RequestOutcome::Late if starting => {
-                step.give_back(&action);
+                step.refund_action(&action);
                 step.state.record.missed += 1;
             }
             RequestOutcome::Gone if !starting => step.forget(action_id),
@@ -249,15 +249,15 @@ impl ScheduleDraft<'_, '_> {
     }
 
     fn refused(&mut self, action: &records::ScheduledAction, reason: String) {
-        self.give_back(action);
+        self.refund_action(action);
         self.state.record.refused += 1;
-        let mut text = format!("the start of {} was refused: {reason}", action.workflow_id);
+        let mut text = format!("the start of {} was rejected: {reason}", action.workflow_id);
         text.truncate(text.floor_char_boundary(REFUSAL_MAX));
         self.state.record.last_refusal = text;
     }
 
     /// Drops an action that did not start, and adds it back to the remaining actions.
-    fn give_back(&mut self, action: &records::ScheduledAction) {
+    fn refund_action(&mut self, action: &records::ScheduledAction) {
         if !action.manual && self.state.switches().limited_actions {
             self.switches().remaining_actions += 1;
         }

@@ -128,7 +128,7 @@ impl<'a, 'e> ScheduleDraft<'a, 'e> {
     pub(super) fn transition(mut self) -> Transition<ScheduleState> {
         self.take_due();
         self.take_backfills();
-        self.start_what_may();
+        self.start_allowed();
         let Self { state, before, items, tasks, .. } = self;
         match before {
             Some(before) => {

@@ -39,16 +39,16 @@ const EAGER_REQUEST_ID: &str = "eager-activity-start";
 impl WorkflowState {
     /// Activities that were started eagerly when the workflow task with this started event completed, and that have not
     /// heartbeated since.
-    pub(crate) fn unheard_eager_activities(&self, started_event_id: i64) -> impl Iterator<Item = i64> {
+    pub(crate) fn unconfirmed_eager_activities(&self, started_event_id: i64) -> impl Iterator<Item = i64> {
         let of_task = move |attributes: &ActivityTaskScheduledEventAttributes| {
             attributes.workflow_task_completed_event_id == started_event_id + 1
         };
-        let unheard = |attempt: &records::ActivityAttempt| {
+        let is_unconfirmed = |attempt: &records::ActivityAttempt| {
             attempt.request_id == EAGER_REQUEST_ID && attempt.started_time != 0 && attempt.last_heartbeat_time == 0
         };
         let asked =
             self.activities.iter().filter(move |(_, activity)| activity.attributes.as_ref().is_some_and(of_task));
-        asked.map(|(id, _)| *id).filter(move |id| self.attempt(*id).is_some_and(|attempt| unheard(attempt)))
+        asked.map(|(id, _)| *id).filter(move |id| self.attempt(*id).is_some_and(|attempt| is_unconfirmed(attempt)))
     }
 }
 

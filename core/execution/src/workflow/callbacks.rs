@@ -152,7 +152,7 @@ impl Draft<'_, '_> {
     /// Schedules the standby callbacks when the run closes. A run that is continued or reset leaves them to its
     /// successor. Update callbacks are always scheduled, because updates end with their run.
     pub(crate) fn trigger_callbacks(&mut self, close: &Attributes) {
-        let inherited = self.state.volatile.run.was_reset || carries_on(close);
+        let inherited = self.state.volatile.run.was_reset || inherits_callbacks(close);
         self.schedule_callbacks(|callback| !inherited || !callback.update_id.is_empty());
     }
 
@@ -190,7 +190,7 @@ impl Draft<'_, '_> {
 
 /// Whether a successor inherits the callbacks of the run that this event closes. A cron successor does not: callbacks
 /// fire when the first run closes.
-fn carries_on(close: &Attributes) -> bool {
+fn inherits_callbacks(close: &Attributes) -> bool {
     match close {
         Attributes::WorkflowExecutionContinuedAsNewEventAttributes(_) => true,
         Attributes::WorkflowExecutionFailedEventAttributes(close) => close.retry_state() == RetryState::InProgress,

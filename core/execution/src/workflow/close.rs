@@ -31,7 +31,7 @@ impl Draft<'_, '_> {
     /// Closes the run and notifies its parent and children.
     fn close(&mut self, attributes: Attributes, extras: EventExtras) {
         self.end(attributes, extras);
-        self.tell_family();
+        self.notify_parent_and_children();
     }
 
     /// Writes the close event and abandons pending work. Does not notify the parent or children.

@@ -78,12 +78,12 @@ impl<'a, 'e> Draft<'a, 'e> {
             changes: Vec::new(),
             run_before: state.volatile.run.clone(),
         };
-        draft.keep_time();
+        draft.clamp_time();
         draft
     }
 
     /// Keeps the run's clock monotonic.
-    pub(crate) fn keep_time(&mut self) {
+    pub(crate) fn clamp_time(&mut self) {
         let run = &mut self.state.volatile.run;
         run.ahead = run.ahead.max(run.last_event_time.saturating_sub(self.env.now.as_nanos()));
     }

@@ -154,14 +154,14 @@ impl Draft<'_, '_> {
 
     /// Notifies the parent of the close, unless another run continues or replaces this one, and applies each child's
     /// parent close policy. A child whose start is not yet recorded is left to its start task.
-    pub(crate) fn tell_family(&mut self) {
+    pub(crate) fn notify_parent_and_children(&mut self) {
         let close_event = self.last_event().map(|event| (**event).clone());
         let state = &self.state;
         let (start, threshold) = (&state.start, self.env.limits().parent_close_policy_threshold);
         let many = state.children.len() >= threshold;
         let run = &state.volatile.run;
-        let goes_on = run.was_reset || !state.record.new_execution_run_id.is_empty();
-        if let (Some(parent), false) = (&start.parent_workflow_execution, goes_on) {
+        let continues = run.was_reset || !state.record.new_execution_run_id.is_empty();
+        if let (Some(parent), false) = (&start.parent_workflow_execution, continues) {
             let parent = records::ExecutionRef {
                 namespace_id: start.parent_workflow_namespace_id.clone(),
                 archetype: u32::from(state.key.business.archetype.0),

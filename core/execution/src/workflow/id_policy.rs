@@ -91,11 +91,13 @@ pub fn resolve(
             "already finished",
             " Workflow Id reuse policy: reject duplicate workflow Id.",
         )),
-        WorkflowIdReusePolicy::AllowDuplicateFailedOnly if !ended_badly(current.status()) => Err(already_started(
-            current,
-            "already finished successfully",
-            " Workflow Id reuse policy: allow duplicate workflow Id if last run failed.",
-        )),
+        WorkflowIdReusePolicy::AllowDuplicateFailedOnly if !ended_unsuccessfully(current.status()) => {
+            Err(already_started(
+                current,
+                "already finished successfully",
+                " Workflow Id reuse policy: allow duplicate workflow Id if last run failed.",
+            ))
+        }
         WorkflowIdReusePolicy::AllowDuplicateFailedOnly
         | WorkflowIdReusePolicy::AllowDuplicate
         | WorkflowIdReusePolicy::TerminateIfRunning
@@ -106,7 +108,7 @@ pub fn resolve(
     }
 }
 
-fn ended_badly(status: WorkflowExecutionStatus) -> bool {
+fn ended_unsuccessfully(status: WorkflowExecutionStatus) -> bool {
     use WorkflowExecutionStatus::{Canceled, Failed, Terminated, TimedOut};
     matches!(status, Failed | Canceled | Terminated | TimedOut)
 }

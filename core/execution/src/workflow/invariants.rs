@@ -11,7 +11,7 @@ impl Transition {
         for event in self.events() {
             if event.event_id != next {
                 let found = format!("expected event {next}, found {}", event.event_id);
-                return Some(broken(Invariant::EventsAreContiguous, before, &found));
+                return Some(violation(Invariant::EventsAreContiguous, before, &found));
             }
             next += 1;
         }
@@ -19,13 +19,13 @@ impl Transition {
         let closed = !before.is_open() && before.next_event_id() > 1;
         if closed && next != before.next_event_id() {
             let found = format!("event {} was appended after the run closed", before.next_event_id());
-            return Some(broken(Invariant::ClosedRunsStay, before, &found));
+            return Some(violation(Invariant::ClosedRunsStay, before, &found));
         }
         None
     }
 }
 
-fn broken(invariant: Invariant, run: &WorkflowState, found: &str) -> InvariantViolation {
+fn violation(invariant: Invariant, run: &WorkflowState, found: &str) -> InvariantViolation {
     let about = run.workflow_id().to_owned();
     InvariantViolation { invariant, about, found: format!("run {}: {found}", run.run_id()) }
 }
@@ -63,14 +63,15 @@ mod tests {
     #[test]
     fn detects_gaps_and_events_after_close() {
         use WorkflowExecutionStatus as S;
-        let breaks = |ids: &[i64], before| with(ids).breaks(&before).map(|broken| (broken.invariant, broken.found));
+        let breaks =
+            |ids: &[i64], before| with(ids).breaks(&before).map(|violation| (violation.invariant, violation.found));
         let found = |invariant, text: &str| Some((invariant, format!("run run: {text}")));
         assert_eq!(breaks(&[1, 2], run(1, S::Unspecified)), None);
         assert_eq!(breaks(&[5, 6], run(5, S::Running)), None);
         assert_eq!(breaks(&[], run(5, S::Completed)), None);
         let gap = found(Invariant::EventsAreContiguous, "expected event 6, found 7");
         assert_eq!(breaks(&[5, 7], run(5, S::Running)), gap);
-        let goes_on = found(Invariant::ClosedRunsStay, "event 5 was appended after the run closed");
-        assert_eq!(breaks(&[5], run(5, S::Completed)), goes_on);
+        let continues = found(Invariant::ClosedRunsStay, "event 5 was appended after the run closed");
+        assert_eq!(breaks(&[5], run(5, S::Completed)), continues);
     }
 }

@@ -289,7 +289,7 @@ pub(crate) fn check_override(state: &WorkflowState, given: Option<&VersioningOve
 }
 
 /// Whether the client wants the run pinned to the version that it is pinned to already.
-pub(crate) fn pins_in_place(given: Option<&VersioningOverride>) -> bool {
+pub(crate) fn pins_current_version(given: Option<&VersioningOverride>) -> bool {
     match given.and_then(|given| given.r#override.as_ref()) {
         Some(Override::Pinned(pinned)) => {
             pinned.version.is_none() && pinned.behavior() != PinnedOverrideBehavior::Unspecified

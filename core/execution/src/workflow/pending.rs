@@ -38,8 +38,8 @@ impl WorkflowState {
     fn is_at_work(&self) -> bool {
         // A started child is accounted for as its own run.
         let child = || self.children.values().any(|child| child.started_run_id.is_empty());
-        let told = || !self.external_signals.is_empty() || !self.external_cancels.is_empty();
-        self.is_open() && (self.task().is_some() || child() || told())
+        let has_external_requests = || !self.external_signals.is_empty() || !self.external_cancels.is_empty();
+        self.is_open() && (self.task().is_some() || child() || has_external_requests())
     }
 }
 

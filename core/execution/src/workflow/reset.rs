@@ -183,7 +183,7 @@ impl Draft<'_, '_> {
             self.change(Change::Event(Arc::clone(event)));
         }
         self.history_size_before = self.state.record.history_size;
-        self.keep_time();
+        self.clamp_time();
         let traces = RecoveredState::of(events);
         for request_id in traces.signals {
             self.change(Change::SignalRequest(request_id.to_owned()));
@@ -302,12 +302,12 @@ impl Draft<'_, '_> {
     }
 
     /// Reapplies an event of a child that was initiated before the reset point.
-    fn reapply_child(&mut self, told: &Attributes) {
-        let Some(PendingOperation::Child(id)) = pending(told) else { return };
+    fn reapply_child(&mut self, close_attributes: &Attributes) {
+        let Some(PendingOperation::Child(id)) = pending(close_attributes) else { return };
         let Some(child) = self.state.children.get(&id) else { return };
         let started = child.started_event_id;
-        let mut told = told.clone();
-        match &mut told {
+        let mut close_attributes = close_attributes.clone();
+        match &mut close_attributes {
             Attributes::ChildWorkflowExecutionStartedEventAttributes(_) if started != 0 => return,
             Attributes::ChildWorkflowExecutionCompletedEventAttributes(end) => end.started_event_id = started,
             Attributes::ChildWorkflowExecutionFailedEventAttributes(end) => end.started_event_id = started,
@@ -317,7 +317,7 @@ impl Draft<'_, '_> {
             // The start, or its failure.
             _ => {}
         }
-        self.emit(told);
+        self.emit(close_attributes);
     }
 
     fn reapply_options(&mut self, updated: &WorkflowExecutionOptionsUpdatedEventAttributes, event: &HistoryEvent) {

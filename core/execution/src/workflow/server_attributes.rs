@@ -68,14 +68,14 @@ fn set(attributes: &mut SearchAttributes, name: &str, values: &[impl AsRef<str>]
 }
 
 /// Whether a server-set search attribute changed.
-pub(super) fn is_news(before: &WorkflowState, after: &WorkflowState) -> bool {
-    let told = |state: &WorkflowState| {
+pub(super) fn server_attributes_changed(before: &WorkflowState, after: &WorkflowState) -> bool {
+    let values_of = |state: &WorkflowState| {
         let run = &state.volatile.run;
         run.task_problem_reported.then_some((run.task_problem_cause, run.task_problem_timeout))
     };
     before.record.pause != after.record.pause
         || before.volatile.run.pause_info != after.volatile.run.pause_info
-        || told(before) != told(after)
+        || values_of(before) != values_of(after)
         || before.record.build_ids != after.record.build_ids
         || reset_points::checksums(before) != reset_points::checksums(after)
 }

@@ -15,9 +15,9 @@ impl WorkflowState {
     pub(super) fn outgrows(&self, bound: usize) -> bool {
         // Everything except attempt data and buffered events comes from history events, and is at most about twice
         // their size. So the full sum is computed only for long histories.
-        let told = usize::try_from(self.record.history_size).unwrap_or(0).saturating_mul(2);
+        let estimate = usize::try_from(self.record.history_size).unwrap_or(0).saturating_mul(2);
         let brought = self.volatile.attempts_size + self.buffered_size();
-        told.saturating_add(brought) > bound && self.size() + brought > bound
+        estimate.saturating_add(brought) > bound && self.size() + brought > bound
     }
 
     /// The size in bytes, excluding attempt data and buffered events.

@@ -30,7 +30,7 @@ impl WorkflowState {
             return None;
         }
         let at = |nanos: i64| (nanos != 0).then(|| Timestamp::from_nanos(nanos));
-        let waits = self.volatile.deadlines.iter().find(|(_, deadline)| leads_on(*deadline)).map(|(at, _)| *at);
+        let waits = self.volatile.deadlines.iter().find(|(_, deadline)| makes_progress(*deadline)).map(|(at, _)| *at);
         let first_task = at(self.volatile.run.first_task_at);
         // A run must not skip to its timeout before its first workflow task.
         let expires = at(self.record.run_expires_at).filter(|_| self.record.first_task_scheduled);
@@ -56,7 +56,7 @@ fn waits_for_retry(attempt: &records::ActivityAttempt) -> bool {
 }
 
 /// Whether this deadline lets the run make progress. Activity timeouts do not count, because no attempt is running.
-fn leads_on(deadline: Deadline) -> bool {
+fn makes_progress(deadline: Deadline) -> bool {
     match deadline {
         Deadline::Timer(_) | Deadline::ActivityRetry(_) => true,
         Deadline::FirstTask
@@ -76,16 +76,16 @@ impl Draft<'_, '_> {
     /// Skips time if possible, and returns whether it did. The deadline is then due, and the next wake-up handles it.
     pub(super) fn skip_time(&mut self) -> bool {
         let Some(stop) = self.state.next_stop(self.now()) else { return false };
-        self.tell_of_skip(Some(stop.at), stop.ends_fast_forward);
+        self.record_skip(Some(stop.at), stop.ends_fast_forward);
         true
     }
 
     /// Ends a fast-forward whose target time passed while the run was busy. This disables time skipping.
     pub(super) fn end_fast_forward(&mut self) {
-        self.tell_of_skip(None, true);
+        self.record_skip(None, true);
     }
 
-    fn tell_of_skip(&mut self, target: Option<Timestamp>, disabled_after_fast_forward: bool) {
+    fn record_skip(&mut self, target: Option<Timestamp>, disabled_after_fast_forward: bool) {
         let attributes = WorkflowExecutionTimeSkippingTransitionedEventAttributes {
             target_time: target.map(Timestamp::to_proto),
             disabled_after_fast_forward,

@@ -108,8 +108,8 @@ impl WorkflowState {
 
     /// The number of updates that are admitted, sent or accepted.
     pub fn updates_in_flight(&self) -> usize {
-        let told = self.updates.len() - usize::try_from(self.record.completed_updates).unwrap_or(0);
-        told + self.volatile.updates.iter().filter(|pending| pending.request.is_some()).count()
+        let pending_count = self.updates.len() - usize::try_from(self.record.completed_updates).unwrap_or(0);
+        pending_count + self.volatile.updates.iter().filter(|pending| pending.request.is_some()).count()
     }
 
     /// Updates of this run: those in flight and those that completed. Rejected ones do not count.
@@ -131,14 +131,15 @@ impl WorkflowState {
             PendingStage::Admitted | PendingStage::Sent => true,
             PendingStage::Rejected(_) | PendingStage::Aborted => false,
         };
-        self.volatile.updates.iter().any(|pending| waits(&pending.stage)) || self.admitted_unseen().next().is_some()
+        self.volatile.updates.iter().any(|pending| waits(&pending.stage))
+            || self.admitted_undelivered().next().is_some()
     }
 
     /// The update request messages for the current workflow task. With `again`, includes updates that were already
     /// sent. An update admitted by an event has no message, because the worker reads the event.
     pub fn update_messages(&self, again: bool) -> Vec<Message> {
         let started_event_id = self.task().map_or(0, |task| task.started_event_id);
-        let outgoing = self.volatile.updates.iter().filter(|pending| goes_out(&pending.stage, again));
+        let outgoing = self.volatile.updates.iter().filter(|pending| is_outgoing(&pending.stage, again));
         let message = |pending: &Arc<PendingUpdate>| {
             let request = pending.request.as_ref()?;
             Some(Message {
@@ -158,7 +159,7 @@ impl WorkflowState {
     }
 
     /// Updates that an event admitted and that no worker has seen since the run was loaded.
-    fn admitted_unseen(&self) -> impl Iterator<Item = &String> {
+    fn admitted_undelivered(&self) -> impl Iterator<Item = &String> {
         // Rare: only a reset admits updates with events.
         let admitted = (self.record.admitted_updates > 0 && self.is_open()).then_some(&self.updates);
         let unaccepted = admitted.into_iter().flatten().filter(|(_, update)| update.accepted_event_id == 0);
@@ -171,7 +172,7 @@ impl Draft<'_, '_> {
     /// Returns [`WorkflowState::update_messages`] and marks those updates as sent.
     pub(crate) fn send_updates(&mut self, again: bool) -> Vec<Message> {
         let messages = self.state.update_messages(again);
-        let unseen: Vec<String> = self.state.admitted_unseen().cloned().collect();
+        let unseen: Vec<String> = self.state.admitted_undelivered().cloned().collect();
         for pending in &mut self.state.volatile.updates {
             if pending.stage == PendingStage::Admitted {
                 Arc::make_mut(pending).stage = PendingStage::Sent;
@@ -275,7 +276,7 @@ pub(crate) fn message_id(update_id: &str) -> String {
     format!("{update_id}/request")
 }
 
-fn goes_out(stage: &PendingStage, again: bool) -> bool {
+fn is_outgoing(stage: &PendingStage, again: bool) -> bool {
     match stage {
         PendingStage::Admitted => true,
         PendingStage::Sent => again,

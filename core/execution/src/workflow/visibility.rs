@@ -43,7 +43,7 @@ pub fn visibility_record(state: &WorkflowState) -> VisibilityRecord {
 /// The run's search attributes. For a closed run, includes the count and size of its external payloads, if any.
 fn listed_attributes(state: &WorkflowState) -> Arc<SearchAttributes> {
     let mut attributes = server_attributes::search_attributes(state);
-    if tells_of_external_payloads(state) {
+    if counts_external_payloads(state) {
         let fields = &mut Arc::make_mut(&mut attributes).indexed_fields;
         fields.insert("TemporalExternalPayloadCount".to_owned(), integer(state.record.external_payloads));
         fields.insert("TemporalExternalPayloadSizeBytes".to_owned(), integer(state.record.external_payload_bytes));
@@ -51,7 +51,7 @@ fn listed_attributes(state: &WorkflowState) -> Arc<SearchAttributes> {
     attributes
 }
 
-fn tells_of_external_payloads(state: &WorkflowState) -> bool {
+fn counts_external_payloads(state: &WorkflowState) -> bool {
     !state.is_open() && state.record.external_payloads > 0
 }
 
@@ -59,8 +59,8 @@ fn tells_of_external_payloads(state: &WorkflowState) -> bool {
 /// run writes a visibility record.
 pub fn visibility_change(before: &WorkflowState, after: &WorkflowState) -> Option<bool> {
     let attributes = !Arc::ptr_eq(&before.search_attributes, &after.search_attributes)
-        || server_attributes::is_news(before, after)
-        || tells_of_external_payloads(before) != tells_of_external_payloads(after);
+        || server_attributes::server_attributes_changed(before, after)
+        || counts_external_payloads(before) != counts_external_payloads(after);
     let other = before.status() != after.status() || !Arc::ptr_eq(&before.memo, &after.memo);
     (attributes || other).then_some(attributes)
 }

@@ -24,7 +24,7 @@ fn pages_are_listed_and_processed_until_none_is_left() {
     kit.list(3, "on");
     assert_eq!(kit.next_step(), Some(BatchStep::Work));
     kit.work(1, 1);
-    assert_eq!(kit.batch().left_of_page().len(), 1);
+    assert_eq!(kit.batch().remaining_in_page().len(), 1);
     let described = kit.describe();
     assert_eq!((described.complete_operation_count, described.failure_operation_count), (1, 1));
     assert_eq!(described.state(), State::Running);

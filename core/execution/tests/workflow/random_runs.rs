@@ -25,8 +25,8 @@ use proptest::prelude::*;
 use crate::kit::{Kit, Worker, family::*, make::*};
 use crate::random_acts::{attach, deliver, reset};
 use crate::random_beginnings::{any_beginning, begin};
+use crate::random_messages::{Word, any_words, reapply, words_of};
 use crate::random_operations::{Operation, any_operation, any_policy, any_span, operate};
-use crate::random_words::{Word, any_words, reapply, words_of};
 use crate::time_skipping::{any_skipping, configure};
 
 /// One random step.

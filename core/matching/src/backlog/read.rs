@@ -16,10 +16,10 @@ impl QueueMachine {
         if backlog.reading.is_some() || backlog.append.is_some() || self.draining {
             return None;
         }
-        let (reload_at, room) = (self.settings.reload_at.max(1), self.settings.page_size.max(1) * 2);
+        let (reload_at, capacity) = (self.settings.reload_at.max(1), self.settings.page_size.max(1) * 2);
         (0..LEVELS_MAX).find(|level| {
             let loaded = self.tasks.loaded_of(*level);
-            backlog.levels[*level].any_unread() && loaded < reload_at && loaded + self.aside.len() < room
+            backlog.levels[*level].any_unread() && loaded < reload_at && loaded + self.delayed.len() < capacity
         })
     }
 

@@ -84,7 +84,7 @@ impl QueueMachine {
     }
 
     pub(crate) fn appended(&mut self, out: &mut Vec<Output>) {
-        let room = self.settings.page_size + self.settings.reload_at;
+        let capacity = self.settings.page_size + self.settings.reload_at;
         for (place, entry) in self.end_append() {
             if let Some(ask) = entry.source.ask() {
                 self.unacknowledged -= 1;
@@ -93,7 +93,7 @@ impl QueueMachine {
             let loaded = self.tasks.loaded_of(place.level);
             let level = &mut self.backlog.levels[place.level];
             let at = (place.pass, place.id);
-            if at <= level.cursor || (!level.any_unread() && loaded < room) {
+            if at <= level.cursor || (!level.any_unread() && loaded < capacity) {
                 level.cursor = level.cursor.max(at);
                 self.load(place, entry);
                 self.trim(place.level);

@@ -25,7 +25,7 @@ pub const OVERSHOOT_MAX: usize = 2;
 struct WorkerEntry {
     heartbeat: Arc<WorkerHeartbeat>,
     /// Its key in [`WorkerRegistry::by_age`].
-    heard: (Timestamp, u64),
+    last_heartbeat: (Timestamp, u64),
     system: bool,
 }
 
@@ -59,7 +59,7 @@ impl WorkerRegistry {
         for heartbeat in heartbeats {
             let key = (namespace.clone(), heartbeat.worker_instance_key.clone());
             if let Some(known) = self.workers.remove(&key) {
-                self.by_age.remove(&known.heard);
+                self.by_age.remove(&known.last_heartbeat);
             }
             if heartbeat.status == i32::from(WorkerStatus::Shutdown) {
                 continue;
@@ -71,10 +71,10 @@ impl WorkerRegistry {
                 }
             }
             self.numbers += 1;
-            let heard = (now, self.numbers);
+            let last_heartbeat = (now, self.numbers);
             let system = SYSTEM_QUEUE_PREFIXES.iter().any(|prefix| heartbeat.task_queue.starts_with(prefix));
-            self.by_age.insert(heard, key.clone());
-            self.workers.insert(key, WorkerEntry { heartbeat: Arc::new(heartbeat), heard, system });
+            self.by_age.insert(last_heartbeat, key.clone());
+            self.workers.insert(key, WorkerEntry { heartbeat: Arc::new(heartbeat), last_heartbeat, system });
         }
     }
 
@@ -84,8 +84,8 @@ impl WorkerRegistry {
         self.evict_surplus(now, settings, 0);
     }
 
-    fn evict_surplus(&mut self, now: Timestamp, settings: &RegistrySettings, room: usize) {
-        while self.workers.len() + room > settings.entries_max && self.forget_oldest(now, settings.evict_age_min) {}
+    fn evict_surplus(&mut self, now: Timestamp, settings: &RegistrySettings, capacity: usize) {
+        while self.workers.len() + capacity > settings.entries_max && self.forget_oldest(now, settings.evict_age_min) {}
     }
 
     /// Evicts the least recently seen worker if its last heartbeat is older than `age`.

@@ -168,7 +168,7 @@ impl Parts {
             jobs: Arc::new(NoJobs),
             node: Arc::new(NodeFacts::default),
             others: Arc::new(|| Box::pin(async { Default::default() })),
-            unread: None,
+            confirmations: None,
             guard,
             test: None,
             seed: 7,

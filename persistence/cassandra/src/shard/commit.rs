@@ -28,8 +28,8 @@ pub(crate) async fn commit(pool: &Pool, shards: &Shards, commit: ShardCommit) ->
     let (id, range_id) = (commit.shard, commit.range_id);
     let shows = |op: &ExecutionOp| matches!(op, ExecutionOp::Put { visibility: Some(_), .. });
     if commit.executions.iter().any(|write| shows(&write.op)) {
-        let words = "Cassandra does not store visibility records; configure a separate visibility store";
-        return Err(StoreError::new(StoreErrorKind::Corrupt, OPERATION.name(), words));
+        let reason_text = "Cassandra does not store visibility records; configure a separate visibility store";
+        return Err(StoreError::new(StoreErrorKind::Corrupt, OPERATION.name(), reason_text));
     }
     let place = place::shard(id);
     let shard = shards.get(id).ok_or_else(|| lease_lost(id, 0, range_id))?;

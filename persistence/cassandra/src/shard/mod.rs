@@ -110,8 +110,8 @@ impl Shards {
 impl ShardState {
     /// Takes the shard's write lock, waiting up to the write timeout.
     async fn turn(&self, operation: Operation, limit: Duration) -> StoreResult<MutexGuard<'_, WriterState>> {
-        let words = "earlier writes of the shard take too long";
+        let reason_text = "earlier writes of the shard take too long";
         let turn = timeout(limit, self.turn.lock()).await;
-        turn.map_err(|_| StoreError::new(StoreErrorKind::Unavailable, operation.name(), words))
+        turn.map_err(|_| StoreError::new(StoreErrorKind::Unavailable, operation.name(), reason_text))
     }
 }

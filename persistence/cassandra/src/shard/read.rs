@@ -51,8 +51,8 @@ pub(super) async fn load(pool: &Pool, place: &[u8], run: &[u8]) -> StoreResult<O
         items.sort_by(|(a, _), (b, _)| a.cmp(b));
         return Ok(Some(StoredExecution { version: head.version, record: Bytes::from(head.value), items }));
     }
-    let words = "the run changes faster than it can be read";
-    Err(StoreError::new(StoreErrorKind::Unavailable, operation.name(), words))
+    let reason_text = "the run changes faster than it can be read";
+    Err(StoreError::new(StoreErrorKind::Unavailable, operation.name(), reason_text))
 }
 
 pub(crate) async fn current_run(pool: &Pool, id: ShardId, key: &BusinessKey) -> StoreResult<Option<String>> {

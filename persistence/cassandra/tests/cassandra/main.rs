@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "../../../../tests/services/faulty_ways.rs"]
-mod faulty_ways;
+#[path = "../../../../tests/services/faulty_links.rs"]
+mod faulty_links;
 mod opening;
 mod partitions;
 mod server;
@@ -14,7 +14,7 @@ use perdure_persistence::{conformance::Subject, memory::MemoryStore};
 use perdure_persistence_cassandra::{CassandraOptions, CassandraStore};
 
 use self::{
-    faulty_ways::{Nodes, Proxy},
+    faulty_links::{Nodes, Proxy},
     server::Server,
 };
 

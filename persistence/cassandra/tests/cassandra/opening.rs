@@ -11,7 +11,7 @@ use perdure_persistence_cassandra::{CassandraOpenError, CassandraOptions, Cassan
 use tokio::task::JoinSet;
 
 use super::{
-    faulty_ways::{Proxy, Way},
+    faulty_links::{Proxy, Way},
     server::Server,
 };
 

@@ -7,8 +7,8 @@ use perdure_persistence::{
 };
 
 use super::{
-    identity::demand_known,
-    pool::{DEMAND, OR_END, Pool},
+    identity::assert_known,
+    pool::{ASSERT, OR_END, Pool},
     script::{MultiRowStatement, SqlScript, SqlValue, by_keys},
     split, visibility,
 };
@@ -18,16 +18,16 @@ use crate::{
     server::writer::Transact,
 };
 
-const fn demand(group: &'static str) -> MultiRowStatement {
-    MultiRowStatement { head: DEMAND, group, between: " AND ", tail: OR_END }
+const fn assertion(group: &'static str) -> MultiRowStatement {
+    MultiRowStatement { head: ASSERT, group, between: " AND ", tail: OR_END }
 }
 
 const fn put(head: &'static str, group: &'static str, tail: &'static str) -> MultiRowStatement {
     MultiRowStatement { head, group, between: ",", tail }
 }
 
-static LEASES: MultiRowStatement = demand("(SELECT range_id FROM shard WHERE shard = ? FOR UPDATE) <=> ?");
-static POINTERS: MultiRowStatement = demand("(SELECT run_id FROM current_run WHERE business = ?) <=> ?");
+static LEASES: MultiRowStatement = assertion("(SELECT range_id FROM shard WHERE shard = ? FOR UPDATE) <=> ?");
+static POINTERS: MultiRowStatement = assertion("(SELECT run_id FROM current_run WHERE business = ?) <=> ?");
 
 static DELETE_RUNS: MultiRowStatement = by_keys!("DELETE t", "execution", "run");
 static DELETE_RUNS_ITEMS: MultiRowStatement = by_keys!("DELETE t", "item", "run");
@@ -118,7 +118,7 @@ impl Transact for Pool {
         keyed.sort_by_key(|keyed| keyed.commit.shard);
         let mut script = SqlScript::transaction();
         let leases = script.repeat(&LEASES, keyed.iter().map(|keyed| lease(keyed.commit))) + 1;
-        demand_known(&mut script);
+        assert_known(&mut script);
         write_pointers(&keyed, &mut script)?;
         write_runs(&keyed, &mut script);
         write_tasks(&keyed, &mut script);
@@ -127,7 +127,7 @@ impl Transact for Pool {
         Ok(Transaction { script, shards: keyed.iter().map(|keyed| keyed.commit.shard).collect(), leases })
     }
 
-    async fn carry_out(&self, transaction: Transaction) -> StoreResult<()> {
+    async fn execute_batch(&self, transaction: Transaction) -> StoreResult<()> {
         let Transaction { script, shards, leases } = transaction;
         self.write(Operation::Commit, script).await.map(drop).map_err(|ended| {
             let failed = |kind, what| {

@@ -232,7 +232,7 @@ impl Connector {
     async fn in_time<T>(&self, call: impl Future<Output = T>) -> Result<T, ServerOpenError> {
         timeout(self.limit, call).await.map_err(|_| ServerOpenError::Away {
             server: self.server(),
-            reason: format!("no answer within {:?}", self.limit),
+            reason: format!("no response within {:?}", self.limit),
         })
     }
 

@@ -75,7 +75,7 @@ pub(super) fn kind_of_write(error: &sqlx::Error) -> StoreErrorKind {
 }
 
 /// True if the connection can be reused after this error.
-pub(super) fn spares_connection(error: &sqlx::Error) -> bool {
+pub(super) fn leaves_connection_usable(error: &sqlx::Error) -> bool {
     match number(error) {
         // A session keeps its initial `max_allowed_packet`. A new session may get a larger one.
         Some(VALUE_TOO_LONG) => false,
@@ -117,7 +117,7 @@ mod tests {
         let lost = sqlx::Error::Io(std::io::ErrorKind::ConnectionReset.into());
         assert_eq!(kind_of_write(&lost), StoreErrorKind::OutcomeUnknown);
         assert_eq!(kind_of_read(&lost), StoreErrorKind::Unavailable);
-        assert!(!spares_connection(&lost));
+        assert!(!leaves_connection_usable(&lost));
         for (number, state, kind) in [
             (1242, "21000", Some(StoreErrorKind::Conflict)),
             (1213, "40001", Some(StoreErrorKind::Unavailable)),

@@ -7,7 +7,7 @@ use perdure_persistence::{Operation, StoreResult};
 
 use super::{
     error::unreadable,
-    pool::{DEMAND, OR_END, Pool},
+    pool::{ASSERT, OR_END, Pool},
     read::only,
     script::SqlScript,
 };
@@ -30,9 +30,9 @@ const TABLES: &str = "(SELECT CAST(md5(concat_ws('/', count(*), sum(unix_timesta
      ('current_run', 'execution', 'history', 'immediate', 'item', 'queue', 'queue_task', 'shard', 'timer'))";
 
 /// Asserts that this server issued the leases since it last started. Returns one row.
-pub(super) fn demand_known(script: &mut SqlScript) {
+pub(super) fn assert_known(script: &mut SqlScript) {
     let known = "(SELECT substring(identity, 33) FROM database_server WHERE id = 1)";
-    script.add(&format!("{DEMAND}{known} <=> {SERVER}{OR_END}"), &[]);
+    script.add(&format!("{ASSERT}{known} <=> {SERVER}{OR_END}"), &[]);
 }
 
 /// Returns the server's identity. If it changed, first revokes all leases: their holders may have cached writes that
@@ -57,7 +57,7 @@ pub(super) async fn adopt(pool: &Pool) -> StoreResult<String> {
         }
         script.add(known, &[]);
         script.commit();
-        rows = pool.look_through(operation, script).await?;
+        rows = pool.run_scan(operation, script).await?;
     }
     Ok(only(rows, operation)?.text(0).map_err(unreadable(operation))?.unwrap_or_default())
 }

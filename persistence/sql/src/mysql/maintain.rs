@@ -63,7 +63,7 @@ pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains
     let mut found = Vec::new();
     for &OrphanKind { problem, what, table, condition, ref repair } in KINDS.iter().chain(visibility::KINDS) {
         let count = SqlScript::of(&format!("SELECT count(*) FROM {table} AS t WHERE {condition}"), &[]);
-        let row = only(pool.look_through(operation, count).await?, operation)?;
+        let row = only(pool.run_scan(operation, count).await?, operation)?;
         let count = int(&row, 0).map_err(unreadable(operation))?;
         if count == 0 {
             continue;
@@ -74,7 +74,7 @@ pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains
         };
         if removed {
             let delete = SqlScript::of(&format!("DELETE t FROM {table} AS t WHERE {condition}"), &[]);
-            pool.look_through(operation, delete).await?;
+            pool.run_scan(operation, delete).await?;
         }
         found.push(Remains { problem, text: format!("{count} {what}"), removed });
     }

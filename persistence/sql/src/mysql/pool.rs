@@ -11,7 +11,7 @@ use sqlx::{AssertSqlSafe, MySqlConnection, mysql::MySqlRow};
 
 use super::{
     connect::Connector,
-    error::{DEADLOCK, REFUSED, kind_of_read, kind_of_write, number, spares_connection, words},
+    error::{DEADLOCK, REFUSED, kind_of_read, kind_of_write, leaves_connection_usable, number, words},
     script::SqlScript,
 };
 use crate::server::pool;
@@ -24,7 +24,7 @@ const TRIES_MAX: usize = 5;
 
 /// The assertion in a [`SqlScript`]. It returns a row if the condition holds, and raises error [`REFUSED`] otherwise: a
 /// scalar subquery must not return two rows, and this one is evaluated only if the condition is false.
-pub(super) const DEMAND: &str = "SELECT IF(";
+pub(super) const ASSERT: &str = "SELECT IF(";
 pub(super) const OR_END: &str = ", 1, (SELECT 1 UNION ALL SELECT 2))";
 
 /// The failure of a script.
@@ -64,16 +64,17 @@ impl Pool {
         let mut tries = 0;
         loop {
             tries += 1;
-            let mut lent = if writes { self.lend_to_write(operation).await? } else { self.lend(operation).await? };
+            let mut pooled =
+                if writes { self.check_out_for_write(operation).await? } else { self.check_out(operation).await? };
             let mut rows = Vec::new();
-            let answer = self.in_time(run(&mut lent.conn, &packets, &mut rows)).await;
-            let is_good = match &answer {
-                Err(error) if !spares_connection(error) => false,
+            let answer = self.in_time(run(&mut pooled.conn, &packets, &mut rows)).await;
+            let is_reusable = match &answer {
+                Err(error) if !leaves_connection_usable(error) => false,
                 // Roll back now: the transaction must not hold its locks until the next call.
-                Err(_) if is_transaction => self.in_time(undo(&mut lent.conn)).await.is_ok(),
+                Err(_) if is_transaction => self.in_time(undo(&mut pooled.conn)).await.is_ok(),
                 Ok(()) | Err(_) => true,
             };
-            self.settle(lent, is_good);
+            self.settle(pooled, is_reusable);
             let Err(error) = answer else { return Ok(rows) };
             if number(&error) == Some(DEADLOCK) && tries < TRIES_MAX {
                 continue;
@@ -87,13 +88,13 @@ impl Pool {
     }
 
     /// Runs statements that scan whole tables, without a timeout.
-    pub(super) async fn look_through(&self, operation: Operation, script: SqlScript) -> StoreResult<Vec<MySqlRow>> {
+    pub(super) async fn run_scan(&self, operation: Operation, script: SqlScript) -> StoreResult<Vec<MySqlRow>> {
         let failed = |error: sqlx::Error| StoreError::new(kind_of_write(&error), operation.name(), words(&error));
         // The connection is not returned to the pool, because its session settings change.
-        let mut lent = self.lend(operation).await?;
-        unhurried(&mut lent.conn).await.map_err(failed)?;
+        let mut pooled = self.check_out(operation).await?;
+        disable_timeouts(&mut pooled.conn).await.map_err(failed)?;
         let mut rows = Vec::new();
-        run(&mut lent.conn, &script.into_packets(), &mut rows).await.map_err(failed)?;
+        run(&mut pooled.conn, &script.into_packets(), &mut rows).await.map_err(failed)?;
         Ok(rows)
     }
 }
@@ -114,8 +115,8 @@ async fn undo(conn: &mut MySqlConnection) -> sqlx::Result<()> {
 }
 
 /// Removes a session's timeouts.
-pub(super) async fn unhurried(conn: &mut MySqlConnection) -> sqlx::Result<()> {
-    const UNHURRIED: &str = "SET innodb_lock_wait_timeout = 86400 /*!50708 , max_execution_time = 0 */ \
+pub(super) async fn disable_timeouts(conn: &mut MySqlConnection) -> sqlx::Result<()> {
+    const NO_TIMEOUTS: &str = "SET innodb_lock_wait_timeout = 86400 /*!50708 , max_execution_time = 0 */ \
          /*M! , max_statement_time = 0 */";
-    sqlx::raw_sql(UNHURRIED).execute(conn).await.map(drop)
+    sqlx::raw_sql(NO_TIMEOUTS).execute(conn).await.map(drop)
 }

@@ -10,8 +10,8 @@ use sqlx::mysql::MySqlRow;
 
 use super::{
     error::unreadable,
-    identity::demand_known,
-    pool::{DEMAND, OR_END, Pool},
+    identity::assert_known,
+    pool::{ASSERT, OR_END, Pool},
     read::only,
     script::{MultiRowStatement, SqlScript, SqlValue},
 };
@@ -80,8 +80,8 @@ async fn write(
 ) -> StoreResult<()> {
     let mut script = SqlScript::transaction();
     script.add(HELD, &[key::queue(queue).into(), range_id.into()]);
-    script.add(&format!("{DEMAND}@queue IS NOT NULL{OR_END}"), &[]);
-    demand_known(&mut script);
+    script.add(&format!("{ASSERT}@queue IS NOT NULL{OR_END}"), &[]);
+    assert_known(&mut script);
     change(&mut script);
     script.commit();
     let lost = || format!("queue {} is not held under range id {range_id}", queue.name);

@@ -6,7 +6,7 @@ use sqlx::{AssertSqlSafe, Connection, MySqlConnection, Row, mysql::MySqlRow};
 use super::{
     connect::Connector,
     error::{DATABASE_EXISTS, FORBIDDEN, number, words},
-    pool::unhurried,
+    pool::disable_timeouts,
     script::SqlScript,
 };
 use crate::server::{ServerOpenError, ServerSchema, pool::Connect};
@@ -22,9 +22,9 @@ const TABLES: &str = "SELECT max(table_name = 'perdure_schema'), min(table_name)
      WHERE table_schema = database() AND table_type = 'BASE TABLE'";
 
 /// Returns the database's schema version without changing anything.
-pub(super) async fn look(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
+pub(super) async fn inspect(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
     let found = match connector.session().await {
-        Ok(mut conn) => inspect(connector, &mut conn).await?,
+        Ok(mut conn) => checked_version(connector, &mut conn).await?,
         Err(ServerOpenError::NoDatabase { .. }) => 0,
         Err(error) => return Err(error),
     };
@@ -32,7 +32,7 @@ pub(super) async fn look(connector: &Connector) -> Result<ServerSchema, ServerOp
 }
 
 /// Creates or migrates the database and its schema. Returns the schema found before.
-pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
+pub(super) async fn create_or_migrate(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
     let mut conn = match connector.session().await {
         Err(ServerOpenError::NoDatabase { .. }) => {
             create_database(connector).await?;
@@ -40,7 +40,7 @@ pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSche
         }
         other => other?,
     };
-    let found = inspect(connector, &mut conn).await?;
+    let found = checked_version(connector, &mut conn).await?;
     if found < SCHEMA.current() {
         upgrade(connector, conn).await?;
     }
@@ -73,7 +73,7 @@ pub(super) async fn admit(connector: &Connector, user: &str) -> Result<(), Serve
 }
 
 /// Returns the schema version, or 0 for an empty database. Rejects a foreign database before anything is changed.
-async fn inspect(connector: &Connector, conn: &mut MySqlConnection) -> Result<u32, ServerOpenError> {
+async fn checked_version(connector: &Connector, conn: &mut MySqlConnection) -> Result<u32, ServerOpenError> {
     // Reads the newest version, and the oldest version whose builds are compatible with it.
     const VERSION: &str = "SELECT version, usable_from FROM perdure_schema ORDER BY version DESC LIMIT 1";
     let failed = |error: sqlx::Error| connector.failed(&error);
@@ -122,9 +122,9 @@ async fn upgrade(connector: &Connector, mut conn: MySqlConnection) -> Result<(),
         Some(_) | None => connector.failed(&error),
     };
     // Other nodes wait here without a timeout.
-    unhurried(&mut conn).await.map_err(failed)?;
+    disable_timeouts(&mut conn).await.map_err(failed)?;
     sqlx::raw_sql(LOCK).execute(&mut conn).await.map_err(failed)?;
-    let found = inspect(connector, &mut conn).await?;
+    let found = checked_version(connector, &mut conn).await?;
     for step in SCHEMA.steps_after(found) {
         sqlx::raw_sql(step.sql).execute(&mut conn).await.map_err(failed)?;
     }

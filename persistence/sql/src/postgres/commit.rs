@@ -51,7 +51,7 @@ impl Transact for Pool {
         Ok(rows.bind(visibility::changes(commits)))
     }
 
-    async fn carry_out(&self, statement: Statement) -> StoreResult<()> {
+    async fn execute_batch(&self, statement: Statement) -> StoreResult<()> {
         write_if_known(self, Operation::Commit, statement).await
     }
 }
@@ -197,7 +197,7 @@ impl<'a> Rows<'a> {
         }
     }
 
-    fn bind(self, lists: Option<String>) -> Statement {
+    fn bind(self, visibility_json: Option<String>) -> Statement {
         sqlx::query(COMMIT)
             .bind(self.shards)
             .bind(self.range_ids)
@@ -235,6 +235,6 @@ impl<'a> Rows<'a> {
             .bind(self.fire_ats)
             .bind(self.timer_ids)
             .bind(self.timer_tasks)
-            .bind(lists)
+            .bind(visibility_json)
     }
 }

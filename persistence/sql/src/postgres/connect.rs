@@ -242,9 +242,10 @@ impl Connector {
 
     async fn in_time<T>(&self, call: impl Future<Output = T>) -> Result<T, ServerOpenError> {
         let limit = self.attributes.connect_limit;
-        timeout(limit, call)
-            .await
-            .map_err(|_| ServerOpenError::Away { server: self.server(), reason: format!("no answer within {limit:?}") })
+        timeout(limit, call).await.map_err(|_| ServerOpenError::Away {
+            server: self.server(),
+            reason: format!("no response within {limit:?}"),
+        })
     }
 
     /// Classifies a failure to connect or to set up a session.

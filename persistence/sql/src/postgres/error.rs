@@ -81,7 +81,7 @@ pub(super) fn kind_of_write(error: &sqlx::Error) -> StoreErrorKind {
 }
 
 /// True if the connection can be reused after this error.
-pub(super) fn spares_connection(error: &sqlx::Error) -> bool {
+pub(super) fn leaves_connection_usable(error: &sqlx::Error) -> bool {
     match code(error) {
         // A read-only server may be a demoted primary. A new connection may reach the new primary.
         Some(code) => refusal(&code).is_some() && !matches!(code.as_str(), "57P03" | READ_ONLY),
@@ -127,7 +127,7 @@ mod tests {
         let lost = sqlx::Error::Io(std::io::ErrorKind::ConnectionReset.into());
         assert_eq!(kind_of_write(&lost), StoreErrorKind::OutcomeUnknown);
         assert_eq!(kind_of_read(&lost), StoreErrorKind::Unavailable);
-        assert!(!spares_connection(&lost));
+        assert!(!leaves_connection_usable(&lost));
         for (code, kind) in [
             ("PD001", Some(StoreErrorKind::LeaseLost)),
             ("PD002", Some(StoreErrorKind::Conflict)),

@@ -18,7 +18,7 @@ pub(super) async fn adopt(pool: &Pool) -> StoreResult<String> {
     let operation = Operation::ClusterRecord;
     let row = match pool.read(operation, sqlx::query(KNOWN)).await?.pop() {
         Some(row) => row,
-        None => only(pool.look_through(operation, sqlx::query(ADOPT).bind(RANGE_ID_GAP)).await?, operation)?,
+        None => only(pool.run_scan(operation, sqlx::query(ADOPT).bind(RANGE_ID_GAP)).await?, operation)?,
     };
     row.try_get(0).map_err(unreadable(operation))
 }

@@ -64,7 +64,7 @@ pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains
     let mut found = Vec::new();
     for kind in KINDS.iter().chain(visibility::KINDS) {
         let count = sqlx::query(AssertSqlSafe(format!("SELECT count(*){}", kind.rows)));
-        let row = only(pool.look_through(operation, count).await?, operation)?;
+        let row = only(pool.run_scan(operation, count).await?, operation)?;
         let count: i64 = row.try_get(0).map_err(unreadable(operation))?;
         if count == 0 {
             continue;
@@ -75,7 +75,7 @@ pub(super) async fn verify(pool: &Pool, remove: bool) -> StoreResult<Vec<Remains
         };
         let removed = repair.is_some();
         if let Some(repair) = repair {
-            pool.look_through(operation, sqlx::query(AssertSqlSafe(repair))).await?;
+            pool.run_scan(operation, sqlx::query(AssertSqlSafe(repair))).await?;
         }
         found.push(Remains { problem: kind.problem, text: format!("{count} {}", kind.what), removed });
     }

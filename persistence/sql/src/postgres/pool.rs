@@ -9,7 +9,7 @@ use sqlx::{
 
 use super::{
     connect::Connector,
-    error::{kind_of_read, kind_of_write, spares_connection, words},
+    error::{kind_of_read, kind_of_write, leaves_connection_usable, words},
 };
 use crate::server::pool;
 
@@ -22,7 +22,7 @@ pub(super) type Statement = Query<'static, Postgres, PgArguments>;
 impl Pool {
     /// Runs a read-only statement. A failure changes nothing.
     pub(super) async fn read(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
-        self.call(self.lend(operation).await?, operation, statement, kind_of_read).await
+        self.call(self.check_out(operation).await?, operation, statement, kind_of_read).await
     }
 
     /// Runs a visibility query, which may scan many rows.
@@ -32,31 +32,31 @@ impl Pool {
 
     /// Runs a writing statement, which is a transaction of its own. A failure says whether it may have been applied.
     pub(super) async fn write(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
-        self.call(self.lend_to_write(operation).await?, operation, statement, kind_of_write).await
+        self.call(self.check_out_for_write(operation).await?, operation, statement, kind_of_write).await
     }
 
     async fn call(
         &self,
-        mut lent: pool::PooledConnection<PgConnection>,
+        mut pooled: pool::PooledConnection<PgConnection>,
         operation: Operation,
         statement: Statement,
         kind: impl Fn(&sqlx::Error) -> StoreErrorKind,
     ) -> StoreResult<Vec<PgRow>> {
         let answer = if self.connector().is_pooled() {
-            self.in_time(Box::pin(self.in_transaction(&mut lent.conn, None, statement))).await
+            self.in_time(Box::pin(self.in_transaction(&mut pooled.conn, None, statement))).await
         } else {
-            self.in_time(statement.fetch_all(&mut lent.conn)).await
+            self.in_time(statement.fetch_all(&mut pooled.conn)).await
         };
-        self.settle(lent, answer.as_ref().err().is_none_or(spares_connection));
+        self.settle(pooled, answer.as_ref().err().is_none_or(leaves_connection_usable));
         answer.map_err(|error| StoreError::new(kind(&error), operation.name(), words(&error)))
     }
 
     /// Runs a statement that scans whole tables, without a timeout.
-    pub(super) async fn look_through(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
-        const UNHURRIED: &str = "SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on";
-        let mut lent = self.lend(operation).await?;
-        let answer = self.in_transaction(&mut lent.conn, Some(UNHURRIED), statement).await;
-        self.settle(lent, answer.as_ref().err().is_none_or(spares_connection));
+    pub(super) async fn run_scan(&self, operation: Operation, statement: Statement) -> StoreResult<Vec<PgRow>> {
+        const NO_TIMEOUTS: &str = "SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on";
+        let mut pooled = self.check_out(operation).await?;
+        let answer = self.in_transaction(&mut pooled.conn, Some(NO_TIMEOUTS), statement).await;
+        self.settle(pooled, answer.as_ref().err().is_none_or(leaves_connection_usable));
         answer.map_err(|error| StoreError::new(kind_of_write(&error), operation.name(), words(&error)))
     }
 

@@ -32,11 +32,11 @@ const RIGHTS: &str = "SELECT format('GRANT USAGE ON SCHEMA %I TO %I; ', current_
      AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = pg_class.oid AND deptype = 'e')";
 
 /// Returns the database's schema version without changing anything.
-pub(super) async fn look(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
+pub(super) async fn inspect(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
     let found = match connector.session().await {
         Ok(mut conn) => {
             let mut transaction = connector.begin(&mut conn).await.map_err(|error| connector.failed(&error))?;
-            let found = inspect(connector, &mut transaction).await?;
+            let found = checked_version(connector, &mut transaction).await?;
             transaction.commit().await.map_err(|error| connector.failed(&error))?;
             found
         }
@@ -47,7 +47,7 @@ pub(super) async fn look(connector: &Connector) -> Result<ServerSchema, ServerOp
 }
 
 /// Creates or migrates the database and its schema. Returns the schema found before.
-pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
+pub(super) async fn create_or_migrate(connector: &Connector) -> Result<ServerSchema, ServerOpenError> {
     let mut conn = match connector.session().await {
         Err(ServerOpenError::NoDatabase { .. }) => {
             create_database(connector).await?;
@@ -62,7 +62,7 @@ pub(super) async fn bring_up_to_date(connector: &Connector) -> Result<ServerSche
         .execute(&mut *transaction)
         .await
         .map_err(failed)?;
-    let found = inspect(connector, &mut transaction).await?;
+    let found = checked_version(connector, &mut transaction).await?;
     if found < SCHEMA.current() {
         upgrade(connector, &mut transaction).await?;
     }
@@ -87,7 +87,7 @@ pub(super) async fn admit(connector: &Connector, role: &str) -> Result<(), Serve
 }
 
 /// Returns the schema version, or 0 for an empty database. Rejects a foreign database before anything is changed.
-async fn inspect(connector: &Connector, conn: &mut PgConnection) -> Result<u32, ServerOpenError> {
+async fn checked_version(connector: &Connector, conn: &mut PgConnection) -> Result<u32, ServerOpenError> {
     // Reads the newest version, and the oldest version whose builds are compatible with it.
     const VERSION: &str = "SELECT version, usable_from FROM perdure_schema ORDER BY version DESC LIMIT 1";
     let failed = |error: sqlx::Error| connector.failed(&error);
@@ -153,7 +153,7 @@ async fn upgrade(connector: &Connector, transaction: &mut PgConnection) -> Resul
     let lock = format!("SELECT pg_advisory_xact_lock({LOCK})");
     sqlx::raw_sql(AssertSqlSafe(lock)).execute(&mut *transaction).await.map_err(failed)?;
     // Another node may have done it meanwhile.
-    let found = inspect(connector, transaction).await?;
+    let found = checked_version(connector, transaction).await?;
     for step in SCHEMA.steps_after(found) {
         sqlx::raw_sql(step.sql).execute(&mut *transaction).await.map_err(failed)?;
     }

@@ -4,7 +4,7 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ServerOpenError {
     /// The server is unreachable, possibly temporarily.
-    #[error("{server} does not answer ({reason}); start it, or correct its address")]
+    #[error("{server} is not responding ({reason}); start it, or correct its address")]
     Away {
         /// The product name, with host and port or the socket.
         server: String,

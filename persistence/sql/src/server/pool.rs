@@ -30,7 +30,7 @@ use super::{ServerOpenError, ServerOptions};
 const CONNECTIONS_MIN: u32 = 2;
 
 /// A connection idle for this long is pinged before use.
-const RESTED: Duration = Duration::from_secs(30);
+const IDLE_CHECK_AFTER: Duration = Duration::from_secs(30);
 
 /// How much longer than the server's timeout the client waits. Within this time the server reports the call's outcome;
 /// after it the outcome is unknown.
@@ -67,12 +67,12 @@ struct Shared<C: Connect> {
     size: u32,
     permits: Arc<Semaphore>,
     /// Extra permits that visibility queries need.
-    lists: Semaphore,
+    scan_permits: Semaphore,
     /// Extra permits that writes need.
     writes: Arc<Semaphore>,
     unanswered: StuckWrites,
     /// Idle connections, most recently used last.
-    resting: Mutex<Vec<IdleConnection<C::Connection>>>,
+    idle_connections: Mutex<Vec<IdleConnection<C::Connection>>>,
     /// The pool's generation. A connection failure increments it, and older connections are not reused.
     generation: AtomicU64,
     closed: watch::Sender<bool>,
@@ -123,10 +123,10 @@ impl<C: Connect> Pool<C> {
             connector,
             size,
             permits: Arc::new(Semaphore::new(size as usize)),
-            lists: Semaphore::new(size as usize / 2),
+            scan_permits: Semaphore::new(size as usize / 2),
             writes: Arc::new(Semaphore::new(size as usize - 1)),
             unanswered: StuckWrites::default(),
-            resting: Mutex::new(Vec::new()),
+            idle_connections: Mutex::new(Vec::new()),
             generation: AtomicU64::new(0),
             closed: watch::Sender::new(false),
         };
@@ -137,20 +137,23 @@ impl<C: Connect> Pool<C> {
         &self.shared.connector
     }
 
-    pub(crate) async fn lend(&self, operation: Operation) -> StoreResult<PooledConnection<C::Connection>> {
+    pub(crate) async fn check_out(&self, operation: Operation) -> StoreResult<PooledConnection<C::Connection>> {
         self.is_stalled(operation).await?;
         self.connection(operation).await
     }
 
     /// A connection for a write. Fails while an earlier write is stuck on the server.
-    pub(crate) async fn lend_to_write(&self, operation: Operation) -> StoreResult<PooledConnection<C::Connection>> {
+    pub(crate) async fn check_out_for_write(
+        &self,
+        operation: Operation,
+    ) -> StoreResult<PooledConnection<C::Connection>> {
         if self.is_stalled(operation).await? {
-            return Err(unavailable(operation, "commits wait for a synchronous standby that does not answer"));
+            return Err(unavailable(operation, "commits wait for a synchronous standby that is not responding"));
         }
         let write = self.permit(operation, &self.shared.writes).await?;
-        let mut lent = self.connection(operation).await?;
-        lent.slot.write = Some((write, Arc::clone(&self.shared.unanswered)));
-        Ok(lent)
+        let mut pooled = self.connection(operation).await?;
+        pooled.slot.write = Some((write, Arc::clone(&self.shared.unanswered)));
+        Ok(pooled)
     }
 
     /// Asks the server only after a write that got no answer. Frees the permits of such writes unless it is stalled.
@@ -158,9 +161,9 @@ impl<C: Connect> Pool<C> {
         if locked(&self.shared.unanswered).is_empty() {
             return Ok(false);
         }
-        let mut lent = Box::pin(self.connection(operation)).await?;
-        let answer = Box::pin(self.in_time(C::is_stalled(&mut lent.conn))).await;
-        self.settle(lent, answer.is_ok());
+        let mut pooled = Box::pin(self.connection(operation)).await?;
+        let answer = Box::pin(self.in_time(C::is_stalled(&mut pooled.conn))).await;
+        self.settle(pooled, answer.is_ok());
         let is_stalled = answer.map_err(|error| unavailable(operation, error.to_string()))?;
         if !is_stalled {
             locked(&self.shared.unanswered).clear();
@@ -179,7 +182,7 @@ impl<C: Connect> Pool<C> {
 
     async fn connection(&self, operation: Operation) -> StoreResult<PooledConnection<C::Connection>> {
         let slot = ConnectionPermits { permit: Some(self.permit(operation, &self.shared.permits).await?), write: None };
-        if let Some(IdleConnection { conn, life, .. }) = self.shared.rested().await {
+        if let Some(IdleConnection { conn, life, .. }) = self.shared.take_idle().await {
             return Ok(PooledConnection { conn, life, slot });
         }
         let life = ConnectionAge { born: Instant::now(), generation: self.shared.generation.load(Ordering::Acquire) };
@@ -189,11 +192,11 @@ impl<C: Connect> Pool<C> {
     }
 
     /// Returns a connection to the pool. If it failed, discards it and all older connections.
-    pub(crate) fn settle(&self, lent: PooledConnection<C::Connection>, is_good: bool) {
-        if is_good {
-            self.shared.take_back(lent);
+    pub(crate) fn settle(&self, pooled: PooledConnection<C::Connection>, is_reusable: bool) {
+        if is_reusable {
+            self.shared.check_in(pooled);
         } else {
-            self.shared.begin_era(lent.life.generation);
+            self.shared.next_generation(pooled.life.generation);
         }
     }
 
@@ -210,7 +213,7 @@ impl<C: Connect> Pool<C> {
         read: impl Future<Output = StoreResult<T>>,
     ) -> StoreResult<T> {
         let in_turn = async {
-            let turn = timeout(self.shared.connector.options().call_timeout, self.shared.lists.acquire());
+            let turn = timeout(self.shared.connector.options().call_timeout, self.shared.scan_permits.acquire());
             // The semaphore is never closed.
             let _turn = turn.await.map_err(|_| busy(operation, self.shared.size / 2))?;
             read.await
@@ -232,8 +235,8 @@ impl<C: Connect> Pool<C> {
         self.shared.permits.close();
         self.shared.writes.close();
         drop(all);
-        let resting = std::mem::take(&mut *self.shared.resting());
-        for IdleConnection { conn, .. } in resting {
+        let idle_connections = std::mem::take(&mut *self.shared.idle_connections());
+        for IdleConnection { conn, .. } in idle_connections {
             // The connection is discarded even if closing fails.
             drop(timeout(GRACE, conn.close()).await);
         }
@@ -253,46 +256,46 @@ fn busy(operation: Operation, connections: u32) -> StoreError {
 }
 
 impl<C: Connect> Shared<C> {
-    fn resting(&self) -> MutexGuard<'_, Vec<IdleConnection<C::Connection>>> {
-        locked(&self.resting)
+    fn idle_connections(&self) -> MutexGuard<'_, Vec<IdleConnection<C::Connection>>> {
+        locked(&self.idle_connections)
     }
 
     /// Returns an idle connection that is still alive.
-    async fn rested(&self) -> Option<IdleConnection<C::Connection>> {
+    async fn take_idle(&self) -> Option<IdleConnection<C::Connection>> {
         loop {
-            let mut found = self.resting().pop()?;
-            if !self.is_good(found.life) {
+            let mut found = self.idle_connections().pop()?;
+            if !self.is_reusable(found.life) {
                 continue;
             }
-            if found.since.elapsed() < RESTED {
+            if found.since.elapsed() < IDLE_CHECK_AFTER {
                 return Some(found);
             }
             match timeout(GRACE, found.conn.ping()).await {
                 Ok(Ok(())) => return Some(found),
-                Ok(Err(_)) | Err(_) => self.begin_era(found.life.generation),
+                Ok(Err(_)) | Err(_) => self.next_generation(found.life.generation),
             }
         }
     }
 
-    fn take_back(&self, lent: PooledConnection<C::Connection>) {
-        let PooledConnection { conn, life, mut slot } = lent;
+    fn check_in(&self, pooled: PooledConnection<C::Connection>) {
+        let PooledConnection { conn, life, mut slot } = pooled;
         slot.write = None;
-        let mut resting = self.resting();
-        if self.is_good(life) && resting.len() < self.connector.options().max_idle_connections as usize {
-            resting.push(IdleConnection { conn, since: Instant::now(), life });
+        let mut idle_connections = self.idle_connections();
+        if self.is_reusable(life) && idle_connections.len() < self.connector.options().max_idle_connections as usize {
+            idle_connections.push(IdleConnection { conn, since: Instant::now(), life });
         }
     }
 
-    fn is_good(&self, life: ConnectionAge) -> bool {
+    fn is_reusable(&self, life: ConnectionAge) -> bool {
         let lifetime = self.connector.options().max_connection_lifetime;
         life.generation == self.generation.load(Ordering::Acquire)
             && lifetime.is_none_or(|lifetime| life.born.elapsed() < lifetime)
     }
 
     /// Starts a new generation after a connection of generation `failed` broke. Concurrent failures increment it once.
-    fn begin_era(&self, failed: u64) {
+    fn next_generation(&self, failed: u64) {
         if self.generation.compare_exchange(failed, failed + 1, Ordering::AcqRel, Ordering::Acquire).is_ok() {
-            self.resting().clear();
+            self.idle_connections().clear();
         }
     }
 }

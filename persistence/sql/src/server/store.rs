@@ -44,7 +44,7 @@ macro_rules! server_store {
 
             async fn opened(options: ServerOptions) -> Result<Self, ServerOpenError> {
                 let connector = Connector::new(options)?;
-                schema::bring_up_to_date(&connector).await?;
+                schema::create_or_migrate(&connector).await?;
                 let pool = Pool::new(connector);
                 identity::adopt(&pool).await.map_err(|error| {
                     let (server, reason) = (pool.connector().server(), error.message);
@@ -73,7 +73,7 @@ macro_rules! server_store {
 
             /// Creates or migrates the database and its schema. Returns the schema found before.
             pub fn migrate(options: ServerOptions) -> Boxed<'static, Result<ServerSchema, ServerOpenError>> {
-                Box::pin(async { schema::bring_up_to_date(&Connector::new(options)?).await })
+                Box::pin(async { schema::create_or_migrate(&Connector::new(options)?).await })
             }
 
             /// Grants `role` only what a node needs: reading and writing, but not creating tables. The role in
@@ -84,7 +84,7 @@ macro_rules! server_store {
 
             /// Returns the database's schema version without changing anything.
             pub fn schema(options: ServerOptions) -> Boxed<'static, Result<ServerSchema, ServerOpenError>> {
-                Box::pin(async { schema::look(&Connector::new(options)?).await })
+                Box::pin(async { schema::inspect(&Connector::new(options)?).await })
             }
         }
 

@@ -25,7 +25,7 @@ use crate::merge::{self, MAX_MERGED, Mergeable, size_of_commit};
 const QUEUE_CAPACITY: usize = 1024;
 
 /// The next transaction waits at most this long for the current one.
-const PATIENCE: Duration = Duration::from_millis(50);
+const WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// A group with this many runs amortizes the cost of a transaction, so it need not wait.
 const RUNS_ENOUGH: usize = 128;
@@ -40,7 +40,7 @@ pub(crate) trait Transact: Clone + Send + Sync + 'static {
     /// Builds one atomic transaction from commits of distinct shards. Fails if a commit contradicts itself.
     fn transaction(commits: &[&ShardCommit]) -> StoreResult<Self::Transaction>;
 
-    fn carry_out(&self, transaction: Self::Transaction) -> impl Future<Output = StoreResult<()>> + Send;
+    fn execute_batch(&self, transaction: Self::Transaction) -> impl Future<Output = StoreResult<()>> + Send;
 }
 
 /// A commit and its reply channel.
@@ -81,7 +81,7 @@ impl Writer {
     /// Spawns the writer task on the current tokio runtime.
     pub(crate) fn start(database: impl Transact) -> Self {
         let (requests, receiver) = mpsc::channel(QUEUE_CAPACITY);
-        let carrier = tokio::spawn(carry(database, receiver));
+        let carrier = tokio::spawn(write_loop(database, receiver));
         Self { requests, carrier: Mutex::new(Some(carrier)) }
     }
 
@@ -145,7 +145,7 @@ impl CommitQueue {
 }
 
 /// Writes commits until the writer is closed or every sender is dropped.
-async fn carry<D: Transact>(database: D, requests: mpsc::Receiver<WriterRequest>) {
+async fn write_loop<D: Transact>(database: D, requests: mpsc::Receiver<WriterRequest>) {
     let mut waiting = CommitQueue { requests, jobs: VecDeque::new() };
     let mut overtaken = JoinSet::new();
     while let Some(jobs) = waiting.take().await {
@@ -153,7 +153,7 @@ async fn carry<D: Transact>(database: D, requests: mpsc::Receiver<WriterRequest>
         tokio::select! {
             biased;
             () = &mut transaction => {}
-            _ = timeout(PATIENCE, waiting.until_enough()) => drop(overtaken.spawn(transaction)),
+            _ = timeout(WAIT_MAX, waiting.until_enough()) => drop(overtaken.spawn(transaction)),
         }
         while overtaken.try_join_next().is_some() {}
         if overtaken.len() >= IN_FLIGHT_MAX {
@@ -196,11 +196,11 @@ fn is_of_one(kind: StoreErrorKind) -> bool {
 
 async fn transact<D: Transact>(database: &D, commits: &[&ShardCommit]) -> StoreResult<()> {
     match (D::transaction(commits), commits) {
-        (Ok(transaction), _) => database.carry_out(transaction).await,
+        (Ok(transaction), _) => database.execute_batch(transaction).await,
         // A self-contradictory commit always conflicts, but `LeaseLost` takes precedence.
         (Err(conflict), [commit]) => {
             let lease = ShardCommit::new(commit.shard, commit.range_id);
-            database.carry_out(D::transaction(&[&lease])?).await?;
+            database.execute_batch(D::transaction(&[&lease])?).await?;
             Err(conflict)
         }
         (Err(conflict), _) => Err(conflict),
@@ -230,7 +230,7 @@ mod tests {
             Ok(commits.iter().map(|commit| commit.shard.0).collect())
         }
 
-        async fn carry_out(&self, shards: Vec<u32>) -> StoreResult<()> {
+        async fn execute_batch(&self, shards: Vec<u32>) -> StoreResult<()> {
             self.0.send(shards).await.unwrap();
             pending().await
         }
@@ -250,12 +250,12 @@ mod tests {
                 let writer = Arc::clone(&writer);
                 tokio::spawn(async move { writer.commit(commit).await });
             }
-            assert_eq!(timeout(PATIENCE * 100, begun.recv()).await.ok()??, shards);
+            assert_eq!(timeout(WAIT_MAX * 100, begun.recv()).await.ok()??, shards);
             Some(since.elapsed())
         };
         assert_eq!(next(&[1], 1).await, Some(Duration::ZERO));
         assert_eq!(next(&[2, 3], RUNS_ENOUGH / 2).await, Some(Duration::ZERO));
-        assert_eq!(next(&[4], RUNS_ENOUGH - 1).await, Some(PATIENCE));
+        assert_eq!(next(&[4], RUNS_ENOUGH - 1).await, Some(WAIT_MAX));
         assert_eq!(next(&[5], RUNS_ENOUGH).await, Some(Duration::ZERO));
         assert_eq!(next(&[6], RUNS_ENOUGH).await, None, "no more may be in flight");
     }

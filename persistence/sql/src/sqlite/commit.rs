@@ -130,7 +130,7 @@ pub(super) async fn apply(
     let mut answers = Vec::with_capacity(commits.len());
     let mut accepted = Vec::with_capacity(commits.len());
     for (index, commit) in places.into_iter().zip(&commits) {
-        let answer = facts.judge(commit).map(|pointers| {
+        let answer = facts.check_preconditions(commit).map(|pointers| {
             accepted.push(commit);
             rows.pointers.extend(pointers);
         });
@@ -187,7 +187,7 @@ impl StoredState {
     }
 
     /// Checks a commit's preconditions and returns its new pointers.
-    fn judge<'k>(&self, keyed: &'k Keyed<'_>) -> StoreResult<Pointers<'k>> {
+    fn check_preconditions<'k>(&self, keyed: &'k Keyed<'_>) -> StoreResult<Pointers<'k>> {
         let commit = keyed.commit;
         let range_id = self.range_ids.get(&commit.shard.0).copied().unwrap_or(0);
         if range_id != commit.range_id || range_id == 0 {

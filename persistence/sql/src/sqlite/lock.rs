@@ -25,12 +25,12 @@ pub(super) struct FileLock(#[expect(dead_code, reason = "the lock is the open fi
 pub(super) struct LockHolder(pub(super) Option<u32>);
 
 impl FileLock {
-    /// Takes the lock of the database at `path`, waiting up to `patience` for a holder that is stopping. `None` if the
+    /// Takes the lock of the database at `path`, waiting up to `wait_max` for a holder that is stopping. `None` if the
     /// file system does not support locks: then only range ids fence servers from each other.
-    pub(super) async fn take(path: &Path, patience: Duration) -> Result<Option<Self>, LockHolder> {
+    pub(super) async fn take(path: &Path, wait_max: Duration) -> Result<Option<Self>, LockHolder> {
         let open = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(beside(path));
         let Ok(mut file) = open else { return Ok(None) };
-        let until = Instant::now() + patience;
+        let until = Instant::now() + wait_max;
         loop {
             match file.try_lock() {
                 Ok(()) => break,

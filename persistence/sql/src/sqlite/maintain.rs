@@ -3,7 +3,7 @@
 use perdure_persistence::{Operation, StoreResult, maintenance::Remains};
 use sqlx::{AssertSqlSafe, Row, SqliteConnection};
 
-use super::{error::read_failed, lists::ScanPool};
+use super::{error::read_failed, scans::ScanPool};
 
 /// Maximum lines reported from SQLite's integrity check.
 const DAMAGES_MAX: u32 = 20;
@@ -78,9 +78,9 @@ pub(super) static KINDS: &[OrphanKind] = &[
 ];
 
 /// Counts the inconsistent rows of a kind.
-async fn count(lists: &ScanPool, kind: &OrphanKind) -> StoreResult<i64> {
+async fn count(scans: &ScanPool, kind: &OrphanKind) -> StoreResult<i64> {
     let count = sqlx::query(AssertSqlSafe(format!("SELECT count(*){}", kind.rows)));
-    let rows = lists.read(Operation::Verify, count).await?;
+    let rows = scans.read(Operation::Verify, count).await?;
     rows.first().map_or(Ok(0), |row| row.try_get(0)).map_err(read_failed(Operation::Verify))
 }
 
@@ -95,21 +95,21 @@ pub(super) async fn repair(conn: &mut SqliteConnection, kind: &OrphanKind) -> sq
 }
 
 /// Returns all findings with `removed` false. Repairable findings come with their kind.
-pub(super) async fn look(lists: &ScanPool) -> StoreResult<Vec<(Option<&'static OrphanKind>, Remains)>> {
+pub(super) async fn inspect(scans: &ScanPool) -> StoreResult<Vec<(Option<&'static OrphanKind>, Remains)>> {
     let mut found = Vec::new();
     for kind in KINDS {
-        let count = count(lists, kind).await?;
+        let count = count(scans, kind).await?;
         if count > 0 {
             let remains = Remains { problem: kind.problem, text: format!("{count} {}", kind.what), removed: false };
             found.push(((!matches!(kind.repair, Repair::Never)).then_some(kind), remains));
         }
     }
     let check = sqlx::query(AssertSqlSafe(format!("PRAGMA integrity_check({DAMAGES_MAX})")));
-    let lines = lists.read(Operation::Verify, check).await?;
+    let lines = scans.read(Operation::Verify, check).await?;
     let damages = lines.iter().map(|line| line.try_get(0)).collect::<sqlx::Result<Vec<String>>>();
     let damages = damages.map_err(read_failed(Operation::Verify))?;
     for damage in damages.into_iter().filter(|line| line != "ok") {
-        found.push((None, Remains { problem: "damaged", text: format!("SQLite says: {damage}"), removed: false }));
+        found.push((None, Remains { problem: "damaged", text: format!("SQLite reports: {damage}"), removed: false }));
     }
     Ok(found)
 }

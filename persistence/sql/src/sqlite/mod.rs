@@ -1,7 +1,7 @@
 //! The SQLite store.
 //!
 //! One task owns the only write connection. It groups pending shard commits and task queue writes into one transaction,
-//! so they share one fsync; see [`writer`]. Reads use a separate pool, and visibility queries a third ([`lists`]). In
+//! so they share one fsync; see [`writer`]. Reads use a separate pool, and visibility queries a third ([`scans`]). In
 //! WAL mode, readers and the writer do not block each other.
 //!
 //! A second server on the file is rejected ([`lock`]), because the two would steal each other's shards forever. Safety
@@ -10,7 +10,6 @@
 
 mod commit;
 mod error;
-mod lists;
 mod lock;
 mod maintain;
 mod open;
@@ -20,6 +19,7 @@ mod plan;
 mod queue;
 mod read;
 mod registry;
+mod scans;
 mod statement;
 mod store;
 mod visibility;

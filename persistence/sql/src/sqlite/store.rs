@@ -27,12 +27,13 @@ use tracing::{error, warn};
 
 use super::{
     SqliteLocation, SqliteOpenError, SqliteOptions, SqliteSchema,
-    lists::ScanPool,
     lock::{FileLock, LockHolder},
     maintain,
     open::Connector,
     queue::{QueueChange, QueueWrite},
-    read, registry, visibility,
+    read, registry,
+    scans::ScanPool,
+    visibility,
     writer::{PendingWrite, QUEUE_CAPACITY, Write, WriteResult, Writer, WriterRequest},
 };
 use crate::{Boxed, key::RunKey, rows};
@@ -47,7 +48,7 @@ const READS_END: Duration = Duration::from_secs(5);
 pub struct SqliteStore {
     requests: mpsc::Sender<WriterRequest>,
     readers: SqlitePool,
-    lists: ScanPool,
+    scans: ScanPool,
     /// The writer task. Taken by the first call to `close`.
     writer: Mutex<Option<JoinHandle<()>>>,
 }
@@ -62,13 +63,13 @@ impl SqliteStore {
         let lock = lock(&options).await?;
         let connector = Connector::new(options)?;
         let conn = connector.writer().await?;
-        let (readers, lists) = (connector.readers(), ScanPool::new(connector.readers()));
+        let (readers, scans) = (connector.readers(), ScanPool::new(connector.readers()));
         let (requests, receiver) = mpsc::channel(QUEUE_CAPACITY);
         let writer = tokio::spawn(async move {
             Writer::new(connector, conn, receiver).run().await;
             drop(lock);
         });
-        Ok(Self { requests, readers, lists, writer: Mutex::new(Some(writer)) })
+        Ok(Self { requests, readers, scans, writer: Mutex::new(Some(writer)) })
     }
 
     /// Returns the schema version of an existing database without changing anything.
@@ -113,7 +114,7 @@ async fn lock(options: &SqliteOptions) -> Result<Option<FileLock>, SqliteOpenErr
 
 /// The error for a result of the wrong kind. The writer never returns one; if it did, the outcome would be unknown.
 fn mismatched<T>(operation: Operation, written: &WriteResult) -> StoreResult<T> {
-    let message = format!("the writer answered {written:?}");
+    let message = format!("the writer returned {written:?}");
     Err(StoreError::new(StoreErrorKind::OutcomeUnknown, operation.name(), message))
 }
 
@@ -281,7 +282,7 @@ impl ClusterStore for SqliteStore {
         let Some(handle) = writer.take() else { return };
         // Close readers first, so that none blocks the final checkpoint.
         let reads = async {
-            self.lists.close().await;
+            self.scans.close().await;
             self.readers.close().await;
         };
         if timeout(READS_END, reads).await.is_err() {
@@ -304,11 +305,11 @@ impl VisibilityStore for SqliteStore {
         after: Option<&Position>,
         limit: usize,
     ) -> StoreResult<Page> {
-        visibility::list(&self.lists, namespace, query, after, limit).await
+        visibility::list(&self.scans, namespace, query, after, limit).await
     }
 
     async fn count_visibility(&self, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {
-        visibility::count(&self.lists, namespace, query).await
+        visibility::count(&self.scans, namespace, query).await
     }
 
     async fn count_visibility_groups(
@@ -317,7 +318,7 @@ impl VisibilityStore for SqliteStore {
         query: &Query,
         by: &GroupBy,
     ) -> StoreResult<Vec<(String, u64)>> {
-        visibility::groups(&self.lists, namespace, query, by).await
+        visibility::groups(&self.scans, namespace, query, by).await
     }
 }
 
@@ -325,7 +326,7 @@ impl VisibilityStore for SqliteStore {
 impl MaintenanceStore for SqliteStore {
     async fn verify(&self, remove: bool) -> StoreResult<Vec<Remains>> {
         let mut all = Vec::new();
-        for (kind, mut remains) in maintain::look(&self.lists).await? {
+        for (kind, mut remains) in maintain::inspect(&self.scans).await? {
             if let Some(kind) = kind.filter(|_| remove) {
                 self.write(Operation::Verify, Write::MendRemains(kind)).await?;
                 remains.removed = true;
@@ -336,11 +337,11 @@ impl MaintenanceStore for SqliteStore {
     }
 
     async fn scan_visibility(&self, after: Option<&ExecutionKey>, limit: usize) -> StoreResult<Vec<VisibilityRecord>> {
-        visibility::scan(&self.lists, after, rows::limit(limit)).await
+        visibility::scan(&self.scans, after, rows::limit(limit)).await
     }
 
     async fn load_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<VisibilityRecord>>> {
-        visibility::load(&self.lists, runs).await
+        visibility::load(&self.scans, runs).await
     }
 
     async fn remove_visibility(&self, runs: &[ExecutionKey]) -> StoreResult<()> {
@@ -357,7 +358,7 @@ mod tests {
     use super::*;
 
     /// The timeout after which the test assumes a hang.
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const WAIT_MAX: Duration = Duration::from_secs(60);
 
     /// Visibility queries never block shards, task queues or shutdown, however many run.
     #[tokio::test]
@@ -367,12 +368,12 @@ mod tests {
         let store = Arc::new(SqliteStore::open(SqliteOptions::memory()).await.unwrap());
         let endless = || {
             let store = Arc::clone(&store);
-            tokio::spawn(async move { store.lists.read(Operation::CountVisibility, sqlx::query(ENDLESS)).await })
+            tokio::spawn(async move { store.scans.read(Operation::CountVisibility, sqlx::query(ENDLESS)).await })
         };
-        let lists: Vec<_> = (0..2 * SqliteOptions::memory().readers).map(|_| endless()).collect();
-        assert_eq!(timeout(PATIENCE, store.cluster_record("x")).await.unwrap(), Ok(None));
-        timeout(PATIENCE, store.close()).await.unwrap();
-        for list in lists {
+        let scans: Vec<_> = (0..2 * SqliteOptions::memory().readers).map(|_| endless()).collect();
+        assert_eq!(timeout(WAIT_MAX, store.cluster_record("x")).await.unwrap(), Ok(None));
+        timeout(WAIT_MAX, store.close()).await.unwrap();
+        for list in scans {
             assert_eq!(list.await.unwrap().unwrap_err().kind, StoreErrorKind::Unavailable);
         }
     }

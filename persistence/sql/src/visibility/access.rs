@@ -26,7 +26,7 @@ const ALTERNATIVES_MAX: usize = 64;
 #[derive(Clone, Debug)]
 pub(crate) struct AccessPath<'q> {
     /// The predicate.
-    pub(crate) demand: &'q Filter,
+    pub(crate) assertion: &'q Filter,
     /// An index of `visibility`, and a condition on `v` that the index serves and the predicate implies. `None` if rows
     /// are looked up by run only.
     pub(crate) index: Option<(&'static str, Sql)>,
@@ -83,7 +83,7 @@ pub(super) fn accesses<'q>(query: &'q Query, division: Option<&str>, scope: &Div
         accesses.truncate(1);
     }
     // Boolean predicates are not selective, so they come last.
-    accesses.sort_by_key(|access| is_of_bools(access.demand));
+    accesses.sort_by_key(|access| is_of_bools(access.assertion));
     accesses.truncate(PROBES_MAX);
     accesses
 }
@@ -183,31 +183,31 @@ fn imply_open(filter: &Filter, sql: &mut Sql) {
 }
 
 /// The access path for a predicate, if any.
-pub(crate) fn access<'q>(demand: &'q Filter, scope: &DivisionScope) -> Option<AccessPath<'q>> {
-    match demand {
+pub(crate) fn access<'q>(assertion: &'q Filter, scope: &DivisionScope) -> Option<AccessPath<'q>> {
+    match assertion {
         Filter::Compare { field, comparison: Comparison::Equal, value } => {
-            equal(demand, field, std::slice::from_ref(value), scope)
+            equal(assertion, field, std::slice::from_ref(value), scope)
         }
-        Filter::OneOf { field, negated: false, values } => equal(demand, field, values, scope),
+        Filter::OneOf { field, negated: false, values } => equal(assertion, field, values, scope),
         Filter::StartsWith { field: Field::WorkflowId, negated: false, prefix } if !prefix.is_empty() => {
-            Some(by_column(demand, "visibility_by_workflow", scope))
+            Some(by_column(assertion, "visibility_by_workflow", scope))
         }
         Filter::StartsWith { field: field @ Field::Attribute(_), negated: false, prefix } if !prefix.is_empty() => {
-            by_value(demand, field, scope)
+            by_value(assertion, field, scope)
         }
         Filter::Compare { field, comparison, value: _ } => match comparison {
             Comparison::Less | Comparison::LessOrEqual | Comparison::Greater | Comparison::GreaterOrEqual => {
-                by_span(demand, field, scope)
+                by_span(assertion, field, scope)
             }
             Comparison::Equal | Comparison::NotEqual => None,
         },
-        Filter::Between { field, negated: false, .. } => by_span(demand, field, scope),
-        Filter::Holds { field, negated: false, keywords } => by_attribute(demand, field, scope, |sql| {
+        Filter::Between { field, negated: false, .. } => by_span(assertion, field, scope),
+        Filter::Holds { field, negated: false, keywords } => by_attribute(assertion, field, scope, |sql| {
             sql.push("value IN ").list(keywords.iter().map(|keyword| keyword_of(keyword)));
         }),
         Filter::Mentions { field, negated: false, phrases } => {
             let first: Vec<&String> = phrases.iter().filter_map(|phrase| phrase.first()).collect();
-            let access = by_attribute(demand, field, scope, |sql| match &first[..] {
+            let access = by_attribute(assertion, field, scope, |sql| match &first[..] {
                 [] => {
                     sql.push("false");
                 }
@@ -218,10 +218,10 @@ pub(crate) fn access<'q>(demand: &'q Filter, scope: &DivisionScope) -> Option<Ac
             let is_exact = phrases.iter().all(|phrase| phrase.len() == 1);
             Some(AccessPath { is_exact, ..access })
         }
-        Filter::IsNull { field, negated: true } => by_attribute(demand, field, scope, |sql| {
+        Filter::IsNull { field, negated: true } => by_attribute(assertion, field, scope, |sql| {
             sql.push("true");
         }),
-        Filter::Any(any) => alternatives(demand, any, scope),
+        Filter::Any(any) => alternatives(assertion, any, scope),
         Filter::All(_)
         | Filter::Not(_)
         | Filter::OneOf { .. }
@@ -234,7 +234,7 @@ pub(crate) fn access<'q>(demand: &'q Filter, scope: &DivisionScope) -> Option<Ac
 }
 
 /// The union of the access paths of all alternatives, if each has one.
-fn alternatives<'q>(demand: &'q Filter, any: &'q [Filter], scope: &DivisionScope) -> Option<AccessPath<'q>> {
+fn alternatives<'q>(assertion: &'q Filter, any: &'q [Filter], scope: &DivisionScope) -> Option<AccessPath<'q>> {
     if any.len() > ALTERNATIVES_MAX {
         return None;
     }
@@ -245,29 +245,29 @@ fn alternatives<'q>(demand: &'q Filter, any: &'q [Filter], scope: &DivisionScope
         }
         filter => access(filter, scope),
     };
-    let ways: Vec<AccessPath<'_>> = any.iter().map(of_one).collect::<Option<_>>()?;
-    let entries: Vec<Sql> = ways.iter().flat_map(|way| way.entries.clone()).collect();
+    let paths: Vec<AccessPath<'_>> = any.iter().map(of_one).collect::<Option<_>>()?;
+    let entries: Vec<Sql> = paths.iter().flat_map(|way| way.entries.clone()).collect();
     if entries.len() > ALTERNATIVES_MAX {
         return None;
     }
-    let is_exact = ways.iter().all(|way| way.is_exact);
-    let is_best = ways.iter().all(|way| way.is_best);
-    Some(AccessPath { is_exact, is_best, ..by_entries(demand, entries) })
+    let is_exact = paths.iter().all(|way| way.is_exact);
+    let is_best = paths.iter().all(|way| way.is_best);
+    Some(AccessPath { is_exact, is_best, ..by_entries(assertion, entries) })
 }
 
 /// The access path for `=` and `IN`.
-fn equal<'q>(demand: &'q Filter, field: &Field, values: &[Scalar], scope: &DivisionScope) -> Option<AccessPath<'q>> {
+fn equal<'q>(assertion: &'q Filter, field: &Field, values: &[Scalar], scope: &DivisionScope) -> Option<AccessPath<'q>> {
     match (field, values) {
         (Field::WorkflowId, _) => {
-            Some(AccessPath { is_best: true, ..by_column(demand, "visibility_by_workflow", scope) })
+            Some(AccessPath { is_best: true, ..by_column(assertion, "visibility_by_workflow", scope) })
         }
-        (Field::RunId, _) => Some(AccessPath { is_best: true, ..by_column(demand, "visibility_by_run", scope) }),
+        (Field::RunId, _) => Some(AccessPath { is_best: true, ..by_column(assertion, "visibility_by_run", scope) }),
         (Field::WorkflowType, [_]) => {
-            Some(AccessPath { is_sorted: true, ..by_column(demand, "visibility_by_type", scope) })
+            Some(AccessPath { is_sorted: true, ..by_column(assertion, "visibility_by_type", scope) })
         }
-        (Field::WorkflowType, _) => Some(by_column(demand, "visibility_by_type", scope)),
-        (Field::TaskQueue, _) => Some(by_column(demand, "visibility_by_queue", scope)),
-        (Field::ParentWorkflowId, _) => Some(by_column(demand, "visibility_by_parent", scope)),
+        (Field::WorkflowType, _) => Some(by_column(assertion, "visibility_by_type", scope)),
+        (Field::TaskQueue, _) => Some(by_column(assertion, "visibility_by_queue", scope)),
+        (Field::ParentWorkflowId, _) => Some(by_column(assertion, "visibility_by_parent", scope)),
         (Field::RootWorkflowId, _) => {
             let below = scope.entries("visibility_by_root", |sql| {
                 sql.push("v.root_workflow_id IN ").list(values.iter().map(|value| bind(field, value)));
@@ -277,35 +277,35 @@ fn equal<'q>(demand: &'q Filter, field: &Field, values: &[Scalar], scope: &Divis
                 sql.push("v.workflow_id IN ").list(values.iter().map(|value| bind(field, value)));
                 sql.push(" AND v.root_workflow_id IS NULL");
             });
-            Some(AccessPath { is_best: true, ..by_entries(demand, vec![below, above]) })
+            Some(AccessPath { is_best: true, ..by_entries(assertion, vec![below, above]) })
         }
         (Field::ExecutionStatus, [Scalar::Int(status)]) if ![1, 2, 6].contains(status) => {
             // The redundant second condition lets the planner use the partial index.
-            let access = by_condition(demand, "visibility_by_outcome", scope, |sql| {
+            let access = by_condition(assertion, "visibility_by_outcome", scope, |sql| {
                 sql.push("v.status = ").int(*status).push(" AND v.status NOT IN (1, 2, 6)");
             });
             Some(AccessPath { is_sorted: true, ..access })
         }
-        (Field::Attribute(_), _) if *field != Field::division() => by_value(demand, field, scope),
-        (field, _) => Some(by_column(demand, index_of_spans(field)?, scope)),
+        (Field::Attribute(_), _) if *field != Field::division() => by_value(assertion, field, scope),
+        (field, _) => Some(by_column(assertion, index_of_spans(field)?, scope)),
     }
 }
 
 /// The access path for a range predicate on a column or an attribute.
-fn by_span<'q>(demand: &'q Filter, field: &Field, scope: &DivisionScope) -> Option<AccessPath<'q>> {
+fn by_span<'q>(assertion: &'q Filter, field: &Field, scope: &DivisionScope) -> Option<AccessPath<'q>> {
     match index_of_spans(field) {
-        Some(index) => Some(by_column(demand, index, scope)),
-        None => by_value(demand, field, scope),
+        Some(index) => Some(by_column(assertion, index, scope)),
+        None => by_value(assertion, field, scope),
     }
 }
 
 /// The access path through an index of `visibility` that serves the predicate directly.
-fn by_column<'q>(demand: &'q Filter, index: &'static str, scope: &DivisionScope) -> AccessPath<'q> {
-    by_condition(demand, index, scope, |sql| condition(scope.dialect, demand, sql))
+fn by_column<'q>(assertion: &'q Filter, index: &'static str, scope: &DivisionScope) -> AccessPath<'q> {
+    by_condition(assertion, index, scope, |sql| condition(scope.dialect, assertion, sql))
 }
 
 fn by_condition<'q>(
-    demand: &'q Filter,
+    assertion: &'q Filter,
     index: &'static str,
     scope: &DivisionScope,
     condition: impl Fn(&mut Sql),
@@ -313,30 +313,30 @@ fn by_condition<'q>(
     let entries = vec![scope.entries(index, &condition)];
     let mut on_index = Sql::default();
     condition(&mut on_index);
-    AccessPath { index: Some((index, on_index)), is_single: true, ..by_entries(demand, entries) }
+    AccessPath { index: Some((index, on_index)), is_single: true, ..by_entries(assertion, entries) }
 }
 
 /// The access path through several indexes, or through the attribute index.
-fn by_entries(demand: &Filter, entries: Vec<Sql>) -> AccessPath<'_> {
-    AccessPath { demand, index: None, entries, is_exact: true, is_single: false, is_sorted: false, is_best: false }
+fn by_entries(assertion: &Filter, entries: Vec<Sql>) -> AccessPath<'_> {
+    AccessPath { assertion, index: None, entries, is_exact: true, is_single: false, is_sorted: false, is_best: false }
 }
 
 /// The access path to the attribute values that match the predicate.
-pub(crate) fn by_value<'q>(demand: &'q Filter, field: &Field, scope: &DivisionScope) -> Option<AccessPath<'q>> {
+pub(crate) fn by_value<'q>(assertion: &'q Filter, field: &Field, scope: &DivisionScope) -> Option<AccessPath<'q>> {
     let value = |sql: &mut Sql| {
         sql.push("value");
     };
-    by_attribute(demand, field, scope, |sql| compared(scope.dialect, demand, value, sql))
+    by_attribute(assertion, field, scope, |sql| compared(scope.dialect, assertion, value, sql))
 }
 
 /// The access path through the attribute index. `None` if the field is not an attribute.
 fn by_attribute<'q>(
-    demand: &'q Filter,
+    assertion: &'q Filter,
     field: &Field,
     scope: &DivisionScope,
     condition: impl Fn(&mut Sql),
 ) -> Option<AccessPath<'q>> {
     let Field::Attribute(attribute) = field else { return None };
     let is_single = !matches!(field.kind(), Kind::KeywordList | Kind::Text);
-    Some(AccessPath { is_single, ..by_entries(demand, vec![scope.values(&stored_field(attribute), condition)]) })
+    Some(AccessPath { is_single, ..by_entries(assertion, vec![scope.values(&stored_field(attribute), condition)]) })
 }

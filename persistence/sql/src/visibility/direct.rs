@@ -8,7 +8,7 @@ use super::{
     Dialect, DivisionScope, VisibilityDatabase,
     access::{AccessPath, access, demands, imply_list_time, index_of_spans},
     condition::condition,
-    passing::{ReadRange, RowSelection, choose},
+    selection::{ReadRange, RowSelection, choose},
     sql::Sql,
 };
 
@@ -86,9 +86,9 @@ fn count_by_attributes(dialect: Dialect, query: &Query, division: Option<&str>, 
         sql.append(entries.clone());
     });
     sql.push(") AS v WHERE 1");
-    for demand in demands.iter().filter(|demand| !std::ptr::eq(**demand, first.demand)) {
+    for assertion in demands.iter().filter(|assertion| !std::ptr::eq(**assertion, first.assertion)) {
         sql.push(" AND ");
-        condition(dialect, demand, &mut sql);
+        condition(dialect, assertion, &mut sql);
     }
     Some(sql)
 }

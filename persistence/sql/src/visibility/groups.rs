@@ -19,15 +19,15 @@ pub(crate) async fn only<D: VisibilityDatabase>(database: &D, operation: Operati
 pub(crate) async fn groups<D: VisibilityDatabase>(
     database: &D,
     by: &GroupBy,
-    passing: Sql,
+    selection: Sql,
 ) -> StoreResult<Vec<(String, u64)>> {
     match by {
-        GroupBy::ExecutionStatus => by_status(database, passing).await,
-        GroupBy::Keyword(name) => by_keyword(database, name, passing).await,
+        GroupBy::ExecutionStatus => by_status(database, selection).await,
+        GroupBy::Keyword(name) => by_keyword(database, name, selection).await,
     }
 }
 
-async fn by_status<D: VisibilityDatabase>(database: &D, passing: Sql) -> StoreResult<Vec<(String, u64)>> {
+async fn by_status<D: VisibilityDatabase>(database: &D, selection: Sql) -> StoreResult<Vec<(String, u64)>> {
     let operation = Operation::CountVisibilityGroups;
     let unreadable = |error| D::unreadable(operation, error);
     let mut groups: BTreeMap<i32, u64> = BTreeMap::new();
@@ -39,7 +39,7 @@ async fn by_status<D: VisibilityDatabase>(database: &D, passing: Sql) -> StoreRe
             sql.push("SELECT ").joined(&statuses, ", ", |sql, status| {
                 sql.push(&format!("count(*) FILTER (WHERE v.status = {status})"));
             });
-            sql.append(passing);
+            sql.append(selection);
             let rows = database.read(operation, sql).await?;
             for (column, status) in statuses.into_iter().enumerate() {
                 groups.insert(status, rows.first().map_or(Ok(0), |row| number(row, column)).map_err(unreadable)?);
@@ -47,7 +47,7 @@ async fn by_status<D: VisibilityDatabase>(database: &D, passing: Sql) -> StoreRe
         }
         Dialect::Postgres | Dialect::Mysql => {
             let mut sql = Sql::default();
-            sql.push("SELECT v.status, count(*)").append(passing).push(" GROUP BY v.status");
+            sql.push("SELECT v.status, count(*)").append(selection).push(" GROUP BY v.status");
             for row in &database.read(operation, sql).await? {
                 let status = row.int(0).map_err(unreadable)?.and_then(|status| i32::try_from(status).ok());
                 groups.insert(status.unwrap_or_default(), number(row, 1).map_err(unreadable)?);
@@ -58,12 +58,16 @@ async fn by_status<D: VisibilityDatabase>(database: &D, passing: Sql) -> StoreRe
     Ok(groups.into_iter().filter(|(_, count)| *count > 0).map(|(status, count)| (name(status), count)).collect())
 }
 
-async fn by_keyword<D: VisibilityDatabase>(database: &D, name: &str, passing: Sql) -> StoreResult<Vec<(String, u64)>> {
+async fn by_keyword<D: VisibilityDatabase>(
+    database: &D,
+    name: &str,
+    selection: Sql,
+) -> StoreResult<Vec<(String, u64)>> {
     let operation = Operation::CountVisibilityGroups;
     let field = stored_field(&Attribute { name: name.to_owned(), kind: Kind::Keyword });
     let mut sql = Sql::default();
     sql.push("SELECT coalesce((SELECT a.value FROM visibility_attribute AS a WHERE a.run = v.run AND a.position = 0 AND a.field = ");
-    sql.text(&field).push("), '') AS held, count(*)").append(passing).push(" GROUP BY held ORDER BY held");
+    sql.text(&field).push("), '') AS held, count(*)").append(selection).push(" GROUP BY held ORDER BY held");
     let rows = database.read(operation, sql).await?;
     let group = |row: &D::Row| Ok((row.text(0)?.unwrap_or_default(), number(row, 1)?));
     rows.iter().map(group).collect::<sqlx::Result<_>>().map_err(|error| D::unreadable(operation, error))

@@ -16,8 +16,8 @@ use perdure_visibility::{Comparison, Field, Filter, Query, Scalar, SortKey};
 
 use super::{
     Columns, Dialect, DivisionScope, VisibilityDatabase,
-    passing::{ReadRange, RowSelection, passing},
     record::{COLUMN_COUNT, COLUMNS, decode},
+    selection::{ReadRange, RowSelection, selection},
     sql::{Bind, Sql},
 };
 
@@ -204,7 +204,7 @@ impl<D: VisibilityDatabase> Listing<'_, D> {
         }
         let since = ReadRange::ClosedSince(closes);
         let everything = Query { filter: None, group_by: None };
-        let passing = match division {
+        let selection = match division {
             Some(division) => {
                 let scope = DivisionScope::new(D::DIALECT, self.namespace, division);
                 RowSelection::within(&everything, division, &scope, since, None)
@@ -212,7 +212,7 @@ impl<D: VisibilityDatabase> Listing<'_, D> {
             None => RowSelection::anywhere(D::DIALECT, self.namespace, &everything, since),
         };
         let mut sql = Sql::default();
-        sql.push("SELECT count(*) FROM (SELECT 1").append(passing.unsorted());
+        sql.push("SELECT count(*) FROM (SELECT 1").append(selection.unsorted());
         sql.push(" LIMIT ").int(max.saturating_add(1)).push(") AS closed");
         let rows = self.database.read(OPERATION, sql).await?;
         let count = rows.first().map_or(Ok(None), |row| row.int(0)).map_err(unreadable)?;
@@ -266,15 +266,15 @@ impl<D: VisibilityDatabase> Listing<'_, D> {
         limit: usize,
     ) -> StoreResult<Vec<D::Row>> {
         let query = self.of_paused.as_ref().filter(|_| part == ReadRange::Open).unwrap_or(self.query);
-        let mut passing = passing(self.database, OPERATION, self.namespace, query, part).await?;
+        let mut selection = selection(self.database, OPERATION, self.namespace, query, part).await?;
         if let Some(after) = after {
-            behind(D::DIALECT, part, after, &mut passing.served);
+            behind(D::DIALECT, part, after, &mut selection.served);
         }
         let order = match part {
             ReadRange::All | ReadRange::Counted | ReadRange::ClosedBefore(..) => ORDER,
             ReadRange::Open | ReadRange::ClosedSince(_) => ORDER_OF_OPEN,
         };
-        sql.append(passing.sorted(&format!("{order}{}", D::DIALECT.by_run_id()), limit));
+        sql.append(selection.sorted(&format!("{order}{}", D::DIALECT.by_run_id()), limit));
         self.database.read(OPERATION, sql).await
     }
 }

@@ -11,9 +11,9 @@ pub(crate) mod condition;
 pub(crate) mod direct;
 pub(crate) mod groups;
 mod list;
-pub(crate) mod passing;
 pub(crate) mod record;
 mod rows;
+pub(crate) mod selection;
 pub(crate) mod sql;
 pub(crate) mod typed;
 pub(crate) mod value;
@@ -73,16 +73,16 @@ impl Dialect {
     }
 
     /// Appends ` AND ..` for a predicate that is evaluated row by row.
-    pub(crate) fn also(self, demand: &Filter, sql: &mut Sql) {
+    pub(crate) fn also(self, assertion: &Filter, sql: &mut Sql) {
         match self {
             Self::Sqlite | Self::Mysql => {
                 sql.push(" AND ");
-                condition(self, demand, sql);
+                condition(self, assertion, sql);
             }
             // Otherwise the planner may turn it into a join, and a page would wait for the whole join.
             Self::Postgres => {
                 sql.push(" AND (");
-                condition(self, demand, sql);
+                condition(self, assertion, sql);
                 sql.push(") IS TRUE");
             }
         }

@@ -43,10 +43,10 @@ fn compare(field: &Field, comparison: Comparison, value: &Scalar) -> Filter {
     let own = own(field, value);
     let (comparison, value) = match (comparison, &own) {
         (_, NumberPosition::As(value)) => (comparison, Some(value.clone())),
-        (Less | LessOrEqual, NumberPosition::Amid { .. }) => (LessOrEqual, own.greatest()),
-        (Greater | GreaterOrEqual, NumberPosition::Amid { .. }) => (GreaterOrEqual, own.least()),
-        (Equal, NumberPosition::Amid { .. }) => return nothing(field, false),
-        (NotEqual, NumberPosition::Amid { .. }) => return nothing(field, true),
+        (Less | LessOrEqual, NumberPosition::Between { .. }) => (LessOrEqual, own.greatest()),
+        (Greater | GreaterOrEqual, NumberPosition::Between { .. }) => (GreaterOrEqual, own.least()),
+        (Equal, NumberPosition::Between { .. }) => return nothing(field, false),
+        (NotEqual, NumberPosition::Between { .. }) => return nothing(field, true),
     };
     match value {
         Some(value) => Filter::Compare { field: field.clone(), comparison, value },
@@ -68,14 +68,14 @@ enum NumberPosition {
     /// The number is exactly representable.
     As(Scalar),
     /// The number is not representable. These are its neighbours, if any.
-    Amid { below: Option<Scalar>, above: Option<Scalar> },
+    Between { below: Option<Scalar>, above: Option<Scalar> },
 }
 
 impl NumberPosition {
     fn exact(self) -> Option<Scalar> {
         match self {
             Self::As(value) => Some(value),
-            Self::Amid { .. } => None,
+            Self::Between { .. } => None,
         }
     }
 
@@ -83,7 +83,7 @@ impl NumberPosition {
     fn greatest(&self) -> Option<Scalar> {
         match self {
             Self::As(value) => Some(value.clone()),
-            Self::Amid { below, above: _ } => below.clone(),
+            Self::Between { below, above: _ } => below.clone(),
         }
     }
 
@@ -91,7 +91,7 @@ impl NumberPosition {
     fn least(&self) -> Option<Scalar> {
         match self {
             Self::As(value) => Some(value.clone()),
-            Self::Amid { below: _, above } => above.clone(),
+            Self::Between { below: _, above } => above.clone(),
         }
     }
 }
@@ -106,26 +106,26 @@ fn own(field: &Field, value: &Scalar) -> NumberPosition {
             let near = *int as f64;
             match (near as i128).cmp(&i128::from(*int)) {
                 Ordering::Equal => NumberPosition::As(Scalar::Double(near)),
-                Ordering::Less => amid(Some(near), Some(near.next_up()), Scalar::Double),
-                Ordering::Greater => amid(Some(near.next_down()), Some(near), Scalar::Double),
+                Ordering::Less => between_values(Some(near), Some(near.next_up()), Scalar::Double),
+                Ordering::Greater => between_values(Some(near.next_down()), Some(near), Scalar::Double),
             }
         }
         Scalar::Double(double) if !is_double(field) => {
             let (below, above) = (double.floor() as i128, double.ceil() as i128);
             match i64::try_from(below) {
                 Ok(int) if below == above => NumberPosition::As(Scalar::Int(int)),
-                Ok(below) => amid(Some(below), i64::try_from(above).ok(), Scalar::Int),
+                Ok(below) => between_values(Some(below), i64::try_from(above).ok(), Scalar::Int),
                 // The number is out of range, so all values are below it or all are above it.
-                Err(_) if below > 0 => amid(Some(i64::MAX), None, Scalar::Int),
-                Err(_) => amid(None, Some(i64::MIN), Scalar::Int),
+                Err(_) if below > 0 => between_values(Some(i64::MAX), None, Scalar::Int),
+                Err(_) => between_values(None, Some(i64::MIN), Scalar::Int),
             }
         }
         Scalar::Keyword(_) | Scalar::Int(_) | Scalar::Double(_) | Scalar::Bool(_) => NumberPosition::As(value.clone()),
     }
 }
 
-fn amid<T>(below: Option<T>, above: Option<T>, scalar: fn(T) -> Scalar) -> NumberPosition {
-    NumberPosition::Amid { below: below.map(scalar), above: above.map(scalar) }
+fn between_values<T>(below: Option<T>, above: Option<T>, scalar: fn(T) -> Scalar) -> NumberPosition {
+    NumberPosition::Between { below: below.map(scalar), above: above.map(scalar) }
 }
 
 #[cfg(test)]

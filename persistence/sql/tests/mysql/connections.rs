@@ -276,7 +276,7 @@ async fn connection_errors_are_one_clear_line() {
     };
     // This listener accepts connections and never responds.
     let silent = refuse(at(port)).await;
-    assert!(silent.may_pass() && silent.to_string().contains("no answer within 100ms"), "{silent}");
+    assert!(silent.may_pass() && silent.to_string().contains("no response within 100ms"), "{silent}");
     drop(listener);
     let away = refuse(at(port)).await;
     assert!(away.may_pass() && away.to_string().contains(&port.to_string()), "{away}");

@@ -9,7 +9,7 @@ use perdure_proto::api::common::{Memo, Payload};
 use crate::{
     Store,
     server::Server,
-    servers::{SHARD, lists},
+    servers::{SHARD, listings},
 };
 
 #[tokio::test]
@@ -17,7 +17,7 @@ async fn closes_in_flight_keep_their_position() {
     const CLOSE: &str = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN; INSERT INTO closing () VALUES (); UPDATE visibility SET status = 2, list_time = 100, \
          closed_number = last_insert_id() WHERE workflow_id IN ('order-5', 'order-0')";
     for server in Server::all() {
-        lists::closes_in_flight_keep_their_position(server, CLOSE).await;
+        listings::closes_in_flight_keep_their_position(server, CLOSE).await;
     }
 }
 
@@ -35,7 +35,7 @@ async fn a_listing_follows_a_bounded_number_of_closes() {
              (SELECT scope FROM visibility LIMIT 1) AS s WHERE n BETWEEN {from} AND {to}"
         )
     };
-    lists::a_listing_follows_a_bounded_number_of_closes(Server::newest(), close).await;
+    listings::a_listing_follows_a_bounded_number_of_closes(Server::newest(), close).await;
 }
 
 /// MariaDB does not count reads by default, so only MySQL can fail this.
@@ -48,9 +48,9 @@ async fn a_first_page_looks_at_the_closes_once_however_long_it_is() {
     let store = Store::open(options.clone()).await.unwrap();
     let range_id = store.acquire_shard(SHARD, "me").await.unwrap().range_id;
     for n in 0..RUNS {
-        store.commit(lists::showing(range_id, n, None, lists::shown(n, Some(100)))).await.unwrap();
+        store.commit(listings::showing(range_id, n, None, listings::shown(n, Some(100)))).await.unwrap();
     }
-    let page = store.list_visibility(&lists::namespace(), &lists::query(""), None, 100).await.unwrap();
+    let page = store.list_visibility(&listings::namespace(), &listings::query(""), None, 100).await.unwrap();
     assert_eq!(page.records.len(), RUNS as usize);
     let reads: i64 = sqlx::query_scalar(READS).fetch_one(&mut Server::newest().raw(&options).await).await.unwrap();
     assert!(reads < i64::from(5 * RUNS), "{reads}");
@@ -63,8 +63,8 @@ async fn rows_larger_than_the_sort_buffer_are_listed() {
     let note = Payload { data: vec![7; 1 << 20].into(), ..Payload::default() };
     let memo = Arc::new(Memo { fields: [("note".to_owned(), note)].into() });
     for n in 0..3 {
-        let record = VisibilityRecord { memo: Arc::clone(&memo), ..lists::shown(n, None) };
-        store.commit(lists::showing(range_id, n, None, record)).await.unwrap();
+        let record = VisibilityRecord { memo: Arc::clone(&memo), ..listings::shown(n, None) };
+        store.commit(listings::showing(range_id, n, None, record)).await.unwrap();
     }
-    assert_eq!(lists::rest(&store, None).await, ["order-2", "order-1", "order-0"]);
+    assert_eq!(listings::rest(&store, None).await, ["order-2", "order-1", "order-0"]);
 }

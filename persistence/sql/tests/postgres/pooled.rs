@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use super::Server;
 use crate::servers::{
     SHARD,
-    lists::{namespace, query, showing, shown},
+    listings::{namespace, query, showing, shown},
 };
 
 const CALLERS: u32 = 8;

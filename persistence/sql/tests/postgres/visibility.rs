@@ -6,7 +6,7 @@ use perdure_persistence_sql::PostgresStore;
 use crate::{
     SHARD,
     server::{Server, run},
-    servers::lists::{self, rest, showing, shown},
+    servers::listings::{self, rest, showing, shown},
 };
 
 #[tokio::test]
@@ -14,7 +14,7 @@ async fn closes_in_flight_keep_their_position() {
     const CLOSE: &str = "BEGIN; UPDATE visibility SET status = 2, list_time = 100, closed_number = txid_current() \
          WHERE workflow_id IN ('order-5', 'order-0')";
     for server in Server::all() {
-        lists::closes_in_flight_keep_their_position(server, CLOSE).await;
+        listings::closes_in_flight_keep_their_position(server, CLOSE).await;
     }
 }
 
@@ -47,5 +47,5 @@ async fn a_listing_follows_a_bounded_number_of_closes() {
              txid_current() FROM generate_series({from}, {to}) AS n"
         )
     };
-    lists::a_listing_follows_a_bounded_number_of_closes(Server::newest(), close).await;
+    listings::a_listing_follows_a_bounded_number_of_closes(Server::newest(), close).await;
 }

@@ -1,9 +1,9 @@
 //! Tests shared by the PostgreSQL and MySQL stores. The including test crate defines `Store` and `Server`.
 
 mod failovers;
-#[path = "../../../../tests/services/faulty_ways.rs"]
-mod faulty_ways;
-pub(crate) mod lists;
+#[path = "../../../../tests/services/faulty_links.rs"]
+mod faulty_links;
+pub(crate) mod listings;
 mod owners;
 
 use std::{sync::Arc, time::Duration};
@@ -15,12 +15,12 @@ use perdure_persistence_sql::{ServerAddress, ServerOptions};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::{Server, Store};
-use faulty_ways::{Nodes, Proxy};
+use faulty_links::{Nodes, Proxy};
 
 pub(crate) const SHARD: ShardId = ShardId(1);
 
 /// The timeout for any condition on a server.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Polls until `ask` returns a value.
 pub(crate) async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
@@ -31,7 +31,7 @@ pub(crate) async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>
             }
         }
     };
-    tokio::time::timeout(PATIENCE, answered).await.unwrap_or_else(|_| panic!("timed out waiting until {what}"))
+    tokio::time::timeout(WAIT_MAX, answered).await.unwrap_or_else(|_| panic!("timed out waiting until {what}"))
 }
 
 async fn two_nodes() -> Option<Nodes> {

@@ -71,7 +71,7 @@ impl Shard {
     }
 
     /// Writes an unchanged run with a timer row for its next wake-up.
-    pub(in crate::shard) fn rest_archetype_run(
+    pub(in crate::shard) fn reschedule_archetype_run(
         &mut self,
         key: &BusinessKey,
         executions: &mut Executions,

@@ -49,7 +49,7 @@ impl Shard {
             Err(error) => return ask.refuse(error),
         };
         let changes = matches!(verdict, Verdict::Change(..) | Verdict::Begin(..) | Verdict::Remove(_));
-        if let Some(refusal) = self.refusal_of_changes().filter(|_| changes) {
+        if let Some(refusal) = self.read_only_error().filter(|_| changes) {
             return ask.refuse(refusal);
         }
         match (verdict, found) {
@@ -62,8 +62,8 @@ impl Shard {
             }
             (Verdict::Wait { until: longest, otherwise }, Some(index)) => {
                 let longest = ctx.at_time_of_day(longest);
-                let patience = ask.caller.deadline.map_or(longest, |deadline| longest.min(deadline - LONG_POLL_TAIL));
-                let until = until.unwrap_or(patience);
+                let latest = ask.caller.deadline.map_or(longest, |deadline| longest.min(deadline - LONG_POLL_TAIL));
+                let until = until.unwrap_or(latest);
                 self.waits.add(key, &mut executions.archetype_runs[index], until, ask, otherwise);
             }
             // This may acknowledge a duplicate. A long poll that a commit has just woken cannot be one.
@@ -80,7 +80,7 @@ impl Shard {
     }
 
     /// Returns a run's visibility change, or `None` if the run has no visibility record.
-    pub(in crate::shard) fn shown_of_archetype_run(
+    pub(in crate::shard) fn archetype_visibility_change(
         &self,
         key: &BusinessKey,
         executions: &Executions,

@@ -15,7 +15,7 @@ use crate::shard::{Shard, calls::outcome_of, dispatch::CallContext, memory::job:
 
 impl Shard {
     /// Passes a call to the activity's state machine.
-    pub(in crate::shard) fn ask_activity(&mut self, at: CallContext<'_>, call: HistoryCall, ctx: &Ctx<Self>) {
+    pub(in crate::shard) fn call_activity(&mut self, at: CallContext<'_>, call: HistoryCall, ctx: &Ctx<Self>) {
         let ask = match call {
             HistoryCall::StartActivityTask(ask) => as_act(ask, |start, caller| {
                 let sdk_name = caller.client_name.clone();
@@ -51,7 +51,7 @@ where
     let input: AnyValue = Box::new(input(request, &caller));
     let act = Box::new(Act { input });
     let answer = move |result: ServiceResult<Acted>| {
-        let foreign = |_| ServiceError::new(ErrorKind::Internal, "another archetype answered for an activity");
+        let foreign = |_| ServiceError::new(ErrorKind::Internal, "an activity call got another archetype's reply");
         let answer = result.and_then(|Acted(reply)| reply.downcast::<Reply>().map_err(foreign));
         reply.send(answer.and_then(|reply| R::from_reply(*reply)));
     };

@@ -51,7 +51,7 @@ impl Shard {
                     self.batcher.timers.postpone(entry, now + IDLE_WAKE_DELAY, run.key.clone());
                 }
                 // The run's next wake-up is later, or it has none. Store that before the old row is deleted.
-                Some(_) | None => self.rest_archetype_run(key, executions, index, after),
+                Some(_) | None => self.reschedule_archetype_run(key, executions, index, after),
             },
         }
     }

@@ -48,10 +48,10 @@ struct Outstanding {
 impl Immediate {
     /// Adds a task whose commit is not durable yet.
     pub(in crate::shard) fn stage(&mut self, task: records::ImmediateTask) {
-        self.take_in(task, false);
+        self.insert(task, false);
     }
 
-    fn take_in(&mut self, task: records::ImmediateTask, resumed: bool) {
+    fn insert(&mut self, task: records::ImmediateTask, resumed: bool) {
         let entry = Outstanding { task, failures: 0, resumed, start: String::new() };
         self.outstanding.insert(entry.task.id, Box::new(entry));
     }
@@ -60,7 +60,7 @@ impl Immediate {
     pub(in crate::shard) fn resume(&mut self, tasks: Vec<records::ImmediateTask>) {
         for task in tasks {
             self.resumed.push(task.id);
-            self.take_in(task, true);
+            self.insert(task, true);
         }
     }
 
@@ -119,7 +119,7 @@ impl Immediate {
     }
 
     /// Sets the start request id that a task returned by matching must reuse.
-    pub(in crate::shard) fn go_on_with(&mut self, id: i64, start: String) {
+    pub(in crate::shard) fn reuse_start(&mut self, id: i64, start: String) {
         if let Some(outstanding) = self.outstanding.get_mut(&id) {
             outstanding.start = start;
         }

@@ -323,7 +323,7 @@ impl<A> WriteBatcher<A> {
                 self.timers.insert_stored(*fire_at, *id, run.clone());
             }
             if let Some(wake) = decision.void_wake {
-                self.timers.make_void(wake);
+                self.timers.supersede(wake);
             }
             if let Some(id) = decision.kept_row {
                 self.immediate.release(id);

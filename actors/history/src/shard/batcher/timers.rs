@@ -142,7 +142,7 @@ impl TimerQueue {
     }
 
     /// Marks a timer as superseded. When it is due it wakes nothing, and its row is deleted with the others.
-    pub(in crate::shard) fn make_void(&mut self, entry: TimerKey) {
+    pub(in crate::shard) fn supersede(&mut self, entry: TimerKey) {
         if let Some(pending) = self.entries.get_mut(&entry) {
             pending.void = true;
         }
@@ -309,7 +309,7 @@ mod tests {
     fn a_superseded_timer_wakes_no_run() {
         let mut queue = TimerQueue::default();
         queue.resume((1..=3).map(row).collect(), 10);
-        queue.make_void((at(2), 2));
+        queue.supersede((at(2), 2));
         assert_eq!(queue.take_ack(0, at(1)), Some(at(1)));
         assert_eq!(fire(&mut queue, at(3)), [1, 3]);
         [1, 3].into_iter().for_each(|second| queue.finish((at(second), second)));

@@ -152,7 +152,7 @@ impl VisibilityQueue {
     }
 
     /// Whether the queue can make progress now.
-    pub(in crate::shard) fn can_go_on(&mut self, now: Timestamp) -> bool {
+    pub(in crate::shard) fn can_progress(&mut self, now: Timestamp) -> bool {
         if !self.writing.is_empty() || self.stopping.is_raised() {
             return false;
         }
@@ -287,7 +287,7 @@ mod tests {
 
     /// Requests and supplies as many records as possible. Returns the tasks of the write that starts, if one is due.
     fn turn(queue: &mut VisibilityQueue, now: Timestamp) -> Option<Vec<i64>> {
-        if queue.is_empty() || !queue.can_go_on(now) {
+        if queue.is_empty() || !queue.can_progress(now) {
             return None;
         }
         while let Some((id, key)) = queue.ask_next() {
@@ -397,7 +397,7 @@ mod tests {
         // A retried task is not spilled.
         turn(&mut queue, NOW);
         queue.failed(NOW, &mut SplitMix::new(1));
-        assert!(queue.can_go_on(NOW + RETRY_MAX));
+        assert!(queue.can_progress(NOW + RETRY_MAX));
         let (id, _) = queue.ask_next().unwrap();
         queue.no_answer(id);
         assert_eq!(due(&mut queue, id), Enqueued::Held);

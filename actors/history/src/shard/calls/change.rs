@@ -34,7 +34,7 @@ pub(super) struct Decided<Q, R> {
 
 impl Shard {
     /// Runs the state machine on a request whose response is empty.
-    pub(super) fn order<Q, R>(
+    pub(super) fn change_without_result<Q, R>(
         &mut self,
         at: CallContext<'_>,
         ask: Ask<Q, R>,
@@ -103,12 +103,12 @@ impl Shard {
         let saved_request = self.saved_request(target.key, target.asked, &caller, &request);
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let decision = decide(state, request, &mut env);
-        self.conclude(target, decision, Decided { namespace, saved_request, reply, permit }, answer, ctx);
+        self.apply_decision(target, decision, Decided { namespace, saved_request, reply, permit }, answer, ctx);
     }
 
     /// Commits a decision, if it changes anything, and responds. If the decision would make the run exceed its limits,
     /// the run is terminated instead.
-    pub(super) fn conclude<Q, R, A>(
+    pub(super) fn apply_decision<Q, R, A>(
         &mut self,
         target: RunContext<'_>,
         decision: ServiceResult<Decision<A>>,
@@ -127,10 +127,10 @@ impl Shard {
             Err(error) => return reply.send(Err(error)),
         };
         let state = &target.executions.runs[target.index].state;
-        let outgrown = |transition| limits::exceeded(state, transition, &namespace.limits);
-        if let Some(reason) = decision.transition.as_ref().and_then(outgrown) {
+        let exceeded_limit = |transition| limits::exceeded(state, transition, &namespace.limits);
+        if let Some(reason) = decision.transition.as_ref().and_then(exceeded_limit) {
             let refused = ServiceError::invalid_argument(reason);
-            return self.force_end(target, reason, refused, &namespace, reply, ctx);
+            return self.terminate_for_limit(target, reason, refused, &namespace, reply, ctx);
         }
         let RunContext { key, executions, index, .. } = target;
         match decision.transition {
@@ -147,7 +147,7 @@ impl Shard {
             Some(transition) => {
                 let given = decision.answer;
                 let after: AfterCommit = Box::new(move |shard, result, _| {
-                    shard.conclude_commit(saved_request, reply, permit, result.map(|()| answer(given)));
+                    shard.respond_after_commit(saved_request, reply, permit, result.map(|()| answer(given)));
                 });
                 self.commit(key, executions, index, transition, after, ctx);
             }
@@ -155,7 +155,7 @@ impl Shard {
     }
 
     /// Terminates a run that would exceed its limits. The caller gets the error `refused`.
-    pub(super) fn force_end<R: Send + 'static>(
+    pub(super) fn terminate_for_limit<R: Send + 'static>(
         &mut self,
         target: RunContext<'_>,
         reason: &'static str,

@@ -30,7 +30,7 @@ impl Shard {
         let decision = Ok(calls::delete::decide(&target.executions.runs[target.index].state, &mut env));
         let namespace = Arc::clone(&caller.namespace);
         let decided: Decided<RemoveRun, _> = Decided { namespace, saved_request: None, reply, permit };
-        self.conclude(target, decision, decided, |()| true, ctx);
+        self.apply_decision(target, decision, decided, |()| true, ctx);
     }
 
     /// Rewrites a run's visibility record, its timer and its undelivered tasks. Of two copies of a task only one can start.

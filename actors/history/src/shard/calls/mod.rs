@@ -39,12 +39,12 @@ impl Shard {
             C::DescribeShard(ask) => ask.reply.send(Ok(self.describe(ctx.now()))),
             C::TakeOver(ask) => ask.reply.send(Ok(())),
             C::AwaitHandOver(ask) => ask.reply.send(Ok(())),
-            C::AwaitsWorker(ask) => self.tell_whether_awaited(at, &ask.request, ask.reply),
+            C::AwaitsWorker(ask) => self.report_whether_awaited(at, &ask.request, ask.reply),
             C::ReturnTask(ask) => self.task_returned(at, ask),
 
             // To a non-workflow execution.
             C::Act(ask) => self.act(at, ask, None, ctx),
-            call if at.key.archetype == Archetype::ACTIVITY => self.ask_activity(at, call, ctx),
+            call if at.key.archetype == Archetype::ACTIVITY => self.call_activity(at, call, ctx),
 
             // These find or create a run.
             C::StartWorkflow(ask) => self.start_workflow(at, ask, ctx),
@@ -54,23 +54,48 @@ impl Shard {
 
             // These address an existing run: from clients,
             C::Signal(ask) => self.signal(at, ask, ctx),
-            C::RequestCancel(ask) => self.order(at, ask, |run, request, env| cancel::decide(run, *request, env), ctx),
-            C::Terminate(ask) => self.order(at, ask, |run, request, env| terminate::decide(run, *request, env), ctx),
-            C::Delete(ask) => self.order(at, ask, |run, _, env| Ok(delete::decide(run, env)), ctx),
-            C::Pause(ask) => self.order(at, ask, |run, request, env| pause::decide(run, *request, env), ctx),
-            C::Unpause(ask) => self.order(at, ask, |run, request, env| pause::undo(run, *request, env), ctx),
+            C::RequestCancel(ask) => {
+                self.change_without_result(at, ask, |run, request, env| cancel::decide(run, *request, env), ctx)
+            }
+            C::Terminate(ask) => {
+                self.change_without_result(at, ask, |run, request, env| terminate::decide(run, *request, env), ctx)
+            }
+            C::Delete(ask) => self.change_without_result(at, ask, |run, _, env| Ok(delete::decide(run, env)), ctx),
+            C::Pause(ask) => {
+                self.change_without_result(at, ask, |run, request, env| pause::decide(run, *request, env), ctx)
+            }
+            C::Unpause(ask) => {
+                self.change_without_result(at, ask, |run, request, env| pause::undo(run, *request, env), ctx)
+            }
             C::UpdateOptions(ask) => {
                 self.change(at, ask, |run, request, env| update_options::decide(run, *request, env), ctx);
             }
-            C::ResetSticky(ask) => self.order(at, ask, |run, _, env| reset_sticky::decide(run, env), ctx),
+            C::ResetSticky(ask) => {
+                self.change_without_result(at, ask, |run, _, env| reset_sticky::decide(run, env), ctx)
+            }
             C::PauseActivity(ask) => {
-                self.order(at, ask, |run, request, env| pause_activity::decide(run, *request, env), ctx);
+                self.change_without_result(
+                    at,
+                    ask,
+                    |run, request, env| pause_activity::decide(run, *request, env),
+                    ctx,
+                );
             }
             C::UnpauseActivity(ask) => {
-                self.order(at, ask, |run, request, env| unpause_activity::decide(run, &request, env), ctx);
+                self.change_without_result(
+                    at,
+                    ask,
+                    |run, request, env| unpause_activity::decide(run, &request, env),
+                    ctx,
+                );
             }
             C::ResetActivity(ask) => {
-                self.order(at, ask, |run, request, env| reset_activity::decide(run, &request, env), ctx);
+                self.change_without_result(
+                    at,
+                    ask,
+                    |run, request, env| reset_activity::decide(run, &request, env),
+                    ctx,
+                );
             }
             C::UpdateActivityOptions(ask) => {
                 self.change(at, ask, |run, request, env| update_activity_options::decide(run, &request, env), ctx);
@@ -91,7 +116,7 @@ impl Shard {
             }
             C::WorkflowTaskCompleted(ask) => self.complete_task(at, ask, ctx),
             C::WorkflowTaskFailed(ask) => {
-                self.order(
+                self.change_without_result(
                     at,
                     ask,
                     |run, failed, env| task_failed::decide(run, &failed.token, failed.request, env),
@@ -103,7 +128,7 @@ impl Shard {
                 self.parts.metrics.count_start(&ask.caller.namespace, TaskType::Activity);
                 self.start_activity(at, ask, ctx);
             }
-            C::ActivityOutcome(ask) => self.order(at, ask, activity_tasks::decide_outcome, ctx),
+            C::ActivityOutcome(ask) => self.change_without_result(at, ask, activity_tasks::decide_outcome, ctx),
             C::ActivityHeartbeat(ask) => {
                 self.change(
                     at,
@@ -116,11 +141,11 @@ impl Shard {
             }
 
             // and from other workflows.
-            C::FirstTask(ask) => self.order(at, ask, |run, _, env| first_task::decide(run, env), ctx),
-            C::SignalExternal(ask) => self.order(at, ask, other_workflows::decide_signal, ctx),
-            C::CancelExternal(ask) => self.order(at, ask, other_workflows::decide_cancel, ctx),
+            C::FirstTask(ask) => self.change_without_result(at, ask, |run, _, env| first_task::decide(run, env), ctx),
+            C::SignalExternal(ask) => self.change_without_result(at, ask, other_workflows::decide_signal, ctx),
+            C::CancelExternal(ask) => self.change_without_result(at, ask, other_workflows::decide_cancel, ctx),
             C::ChildClosed(ask) => self.child_closed(at, ask, ctx),
-            C::ParentClosed(ask) => self.order(at, ask, other_workflows::decide_parent_closed, ctx),
+            C::ParentClosed(ask) => self.change_without_result(at, ask, other_workflows::decide_parent_closed, ctx),
         }
     }
 }

@@ -92,7 +92,7 @@ impl Shard {
                 let job = Job::Call(HistoryCall::ChildClosed(ask));
                 at.executions.waiting.push_front((Selector::Run(run_id), job));
             }
-            None => self.order(at, ask, decide_child_closed, ctx),
+            None => self.change_without_result(at, ask, decide_child_closed, ctx),
         }
     }
 }

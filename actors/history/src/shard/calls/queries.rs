@@ -47,7 +47,7 @@ impl Shard {
             }
             Ok(QueryPath::WithTask) => {
                 // The workflow task's completion could not be written, so the query would wait forever.
-                if let Some(refusal) = self.refusal_of_changes() {
+                if let Some(refusal) = self.read_only_error() {
                     return ask.refuse(refusal);
                 }
                 let id = self.random.uuid();

@@ -57,7 +57,7 @@ impl Shard {
         let base = &executions.runs[index];
         let looked = match stage {
             Some(ResetStage::Read(fork)) => return self.finish_reset(key, executions, index, ask, *fork, ctx),
-            Some(ResetStage::CurrentLookedFor) => true,
+            Some(ResetStage::CurrentLoaded) => true,
             None => false,
         };
         if let Err(error) = reset::check(&base.state, &ask.request) {
@@ -65,7 +65,7 @@ impl Shard {
         }
         if executions.current != CurrentRun::Absent && executions.current_position().is_none() && !looked {
             let selector = Selector::Run(Arc::clone(&base.run_id));
-            executions.waiting.push_front((selector, Job::Reset { ask, stage: ResetStage::CurrentLookedFor }));
+            executions.waiting.push_front((selector, Job::Reset { ask, stage: ResetStage::CurrentLoaded }));
             return self.load(key, executions, Selector::Current, ctx);
         }
         let current = executions.current_position().map(|index| &executions.runs[index].state);

@@ -99,7 +99,7 @@ impl Shard {
                 let decision = attach::decide(&executions.runs[index].state, attachment, &mut env);
                 let target = RunContext { key, executions, index, asked };
                 let decided = Decided { namespace: Arc::clone(&namespace), saved_request, reply, permit };
-                return self.conclude(target, decision, decided, move |()| answer, ctx);
+                return self.apply_decision(target, decision, decided, move |()| answer, ctx);
             }
             Ok(Resolution::Start) => None,
             Ok(Resolution::TerminateAndStart) => found,
@@ -120,7 +120,7 @@ impl Shard {
         let task = run.and_then(|index| eager_task(&executions.runs[index], &namespace, self.random.next_u64()));
         self.batcher.after_last(Box::new(move |shard, result: ServiceResult<()>, ctx| {
             if let Err(error) = result {
-                return shard.conclude_commit(saved_request, reply, permit, Err(error));
+                return shard.respond_after_commit(saved_request, reply, permit, Err(error));
             }
             let _permit = permit;
             let Some(task) = task else { return reply.send(Ok(response)) };
@@ -193,7 +193,7 @@ impl Shard {
                 let decision = signal::decide(state, signal, true, &mut env);
                 let target = RunContext { key, executions, index, asked };
                 let decided = Decided { namespace: Arc::clone(&namespace), saved_request, reply, permit };
-                return self.conclude(target, decision, decided, move |()| answer, ctx);
+                return self.apply_decision(target, decision, decided, move |()| answer, ctx);
             }
             (Ok(Resolution::TerminateAndStart), Some(index)) => Some(index),
             (
@@ -213,7 +213,7 @@ impl Shard {
         self.begin(key, executions, replaces, new_run, &namespace, ctx);
         let answer = response(&run_key.run_id, &run_key.run_id, true);
         self.batcher.after_last(Box::new(move |shard, result: ServiceResult<()>, _| {
-            shard.conclude_commit(saved_request, reply, permit, result.map(|()| answer));
+            shard.respond_after_commit(saved_request, reply, permit, result.map(|()| answer));
         }));
     }
 }

@@ -126,8 +126,8 @@ impl UpdateCaller {
     }
 
     /// Responds to the caller.
-    pub(in crate::shard) fn answer(self, run: &ExecutionKey, told: UpdateResponse) {
-        let status = match told {
+    pub(in crate::shard) fn answer(self, run: &ExecutionKey, update_response: UpdateResponse) {
+        let status = match update_response {
             Ok(status) => status,
             Err(error) => return self.refuse(error),
         };

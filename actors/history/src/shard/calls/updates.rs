@@ -161,7 +161,8 @@ impl Shard {
         let until = caller.deadline.map_or(until, |deadline| deadline.min(until));
         let run = &mut executions.runs[index];
         // Uncommitted state is not reported until it is durable.
-        let verdict = if executions.uncommitted { WaiterAction::Wait } else { judge(&run.state, &[], &asked, None) };
+        let verdict =
+            if executions.uncommitted { WaiterAction::Wait } else { waiter_action(&run.state, &[], &asked, None) };
         match verdict {
             WaiterAction::Wait => self.update_waiters.add(run, until, asked),
             verdict => {
@@ -175,7 +176,7 @@ impl Shard {
     /// Responds to callers whose wait is over, after a change to this business id became final.
     pub(in crate::shard) fn settle_updates(&mut self, executions: &mut Executions, ctx: &mut Ctx<Self>) {
         let mut again = Vec::new();
-        for run in executions.runs.iter_mut().filter(|run| run.has_news_of_updates()) {
+        for run in executions.runs.iter_mut().filter(|run| run.has_update_changes()) {
             let ended = std::mem::take(&mut run.ended_updates);
             for id in std::mem::take(&mut run.update_waiters) {
                 let Some(waiter) = self.update_waiters.take(id) else { continue };
@@ -183,7 +184,7 @@ impl Shard {
                     continue;
                 }
                 let expired = Some(ctx.now()).filter(|now| waiter.until <= *now);
-                match judge(&run.state, &ended, &waiter.asked, expired) {
+                match waiter_action(&run.state, &ended, &waiter.asked, expired) {
                     WaiterAction::Wait => self.update_waiters.put(id, run, waiter),
                     verdict => again.extend(self.tell(run, waiter.asked, verdict, ctx)),
                 }
@@ -198,7 +199,7 @@ impl Shard {
         match verdict {
             WaiterAction::Wait => {}
             WaiterAction::Reached(status) => asked.answer(&run.state.key, Ok(status)),
-            WaiterAction::Answered(event_id) => self.tell_outcome(run, asked, event_id, ctx),
+            WaiterAction::Answered(event_id) => self.respond_with_outcome(run, asked, event_id, ctx),
             WaiterAction::Failed(error) => return asked.fail(error),
             WaiterAction::Again => return asked.again(),
         }
@@ -206,7 +207,7 @@ impl Shard {
     }
 
     /// Responds with the outcome in an event, which is taken from memory or read from the store.
-    fn tell_outcome(&self, run: &Run, asked: UpdateCaller, event_id: i64, ctx: &mut Ctx<Self>) {
+    fn respond_with_outcome(&self, run: &Run, asked: UpdateCaller, event_id: i64, ctx: &mut Ctx<Self>) {
         let key = run.state.key.clone();
         let outcome = |event: &HistoryEvent| match &event.attributes {
             Some(Attributes::WorkflowExecutionUpdateCompletedEventAttributes(completed)) => completed.outcome.clone(),
@@ -269,13 +270,13 @@ impl Shard {
 
 impl Run {
     /// Whether the run has update waiters, or ended updates that are not reported yet.
-    pub(in crate::shard) fn has_news_of_updates(&self) -> bool {
+    pub(in crate::shard) fn has_update_changes(&self) -> bool {
         !self.update_waiters.is_empty() || !self.ended_updates.is_empty()
     }
 }
 
 /// Decides what to do with a waiting caller. `expired` is the current time if the wait has expired.
-fn judge(
+fn waiter_action(
     state: &WorkflowState,
     ended: &[UpdateNotice],
     asked: &UpdateCaller,

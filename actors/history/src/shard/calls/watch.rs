@@ -22,7 +22,7 @@ pub(in crate::shard) enum PollCondition {
 
 impl PollCondition {
     /// Whether the poll moves on to this run's successor.
-    fn moves_on(&self, run: &Run) -> bool {
+    fn follows_successor(&self, run: &Run) -> bool {
         match self {
             Self::History(_) => false,
             Self::FastForward(_) => run.state.is_continued(),
@@ -99,10 +99,10 @@ impl Watchers {
         for run in &mut executions.runs {
             for id in std::mem::take(&mut run.watchers) {
                 let Some(watcher) = self.take(id) else { continue };
-                if watcher.ask.moves_on(run) {
+                if watcher.ask.follows_successor(run) {
                     moved.push((id, watcher));
                 } else {
-                    self.look(run, id, watcher);
+                    self.evaluate(run, id, watcher);
                 }
             }
         }
@@ -112,12 +112,12 @@ impl Watchers {
         // The successor run was put into memory when its predecessor closed.
         let Some(next) = executions.current_position().and_then(|index| executions.runs.get_mut(index)) else { return };
         for (id, watcher) in moved {
-            self.look(next, id, watcher);
+            self.evaluate(next, id, watcher);
         }
     }
 
     /// Responds to a poll if its wait is over, and otherwise parks it again.
-    fn look(&mut self, run: &mut Run, id: u64, Watcher { key, until, ask }: Watcher) {
+    fn evaluate(&mut self, run: &mut Run, id: u64, Watcher { key, until, ask }: Watcher) {
         if let Some(ask) = ask.answer(run, false) {
             run.watchers.push(id);
             self.due.insert((until, id));

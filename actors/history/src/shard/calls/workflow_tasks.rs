@@ -49,9 +49,10 @@ impl Shard {
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let namespaces = Arc::clone(&self.parts.namespaces);
         let find = |name: &str| namespaces.by_name(name);
-        let neighbours = TargetNamespaces::of(&completed.commands, &namespace.name, find);
+        let target_namespaces = TargetNamespaces::of(&completed.commands, &namespace.name, find);
         let commands: Vec<CommandType> = completed.commands.iter().map(Command::command_type).collect();
-        let decision = task_completed::decide(&executions.runs[index].state, &token, completed, &neighbours, &mut env);
+        let decision =
+            task_completed::decide(&executions.runs[index].state, &token, completed, &target_namespaces, &mut env);
         let Decision { transition, mut answer } = match decision {
             Ok(decision) => decision,
             Err(error) => return reply.send(Err(error)),
@@ -60,7 +61,7 @@ impl Shard {
         if let Some(reason) = transition.as_ref().and_then(|to| limits::exceeded(state, to, &namespace.limits)) {
             let target = RunContext { key, executions, index, asked };
             let refused = ServiceError::invalid_argument(reason);
-            return self.force_end(target, reason, refused, &namespace, reply, ctx);
+            return self.terminate_for_limit(target, reason, refused, &namespace, reply, ctx);
         }
         let in_memory = transition.as_ref().is_none_or(|transition| transition.durability == Durability::InMemory);
         match transition {
@@ -96,7 +97,7 @@ impl Shard {
             let run_key = run_key.clone();
             move |shard: &mut Self, result: ServiceResult<()>, ctx: &mut Ctx<Self>| {
                 if let Err(error) = result {
-                    return shard.conclude_commit(saved_request, reply, permit, Err(error));
+                    return shard.respond_after_commit(saved_request, reply, permit, Err(error));
                 }
                 let _permit = permit;
                 if let Some(refused) = refused {
@@ -154,10 +155,11 @@ impl Shard {
             Ok(decision) => decision,
             Err(error) => return reply.send(Err(error)),
         };
-        let outgrown = |transition| limits::exceeded(&executions.runs[index].state, transition, &namespace.limits);
-        if let Some(reason) = decision.transition.as_ref().and_then(outgrown) {
+        let exceeded_limit =
+            |transition| limits::exceeded(&executions.runs[index].state, transition, &namespace.limits);
+        if let Some(reason) = decision.transition.as_ref().and_then(exceeded_limit) {
             let target = RunContext { key, executions, index, asked };
-            return self.force_end(target, reason, task_has_ended(), &namespace, reply, ctx);
+            return self.terminate_for_limit(target, reason, task_has_ended(), &namespace, reply, ctx);
         }
         // Another shard owner may have offered the task, and that owner forgets it as soon as it starts.
         let offered_elsewhere = self.claim.is_shared() && request.task.offered_before;

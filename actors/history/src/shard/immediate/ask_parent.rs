@@ -41,19 +41,21 @@ impl Shard {
             None => parent.run_id,
             // The parent was reset. The new run inherits its children.
             Some(TaskResult::Started(Ok(run_id))) => run_id,
-            Some(TaskResult::Told(Err(error)) | TaskResult::Started(Err(error)))
+            Some(TaskResult::Notified(Err(error)) | TaskResult::Started(Err(error)))
                 if error.kind.retry() == Retry::Yes =>
             {
                 return self.retry_task(at.id, ctx);
             }
-            Some(TaskResult::Told(Err(_)) | TaskResult::Started(Err(_))) => return self.end_unwanted(at, ctx),
+            Some(TaskResult::Notified(Err(_)) | TaskResult::Started(Err(_))) => {
+                return self.end_orphaned_child(at, ctx);
+            }
             // The parent will soon release the child or give up on it.
-            Some(TaskResult::Told(Ok(())) | TaskResult::Delivered(_)) => {
+            Some(TaskResult::Notified(Ok(())) | TaskResult::Delivered(_)) => {
                 return self.batcher.immediate.retry_at(at.id, ctx.now() + ASK_AGAIN_AFTER);
             }
         };
         let namespace = NamespaceId::from(state.start.parent_workflow_namespace_id.as_str());
-        let Some(caller) = self.internal_caller(&namespace) else { return self.end_unwanted(at, ctx) };
+        let Some(caller) = self.internal_caller(&namespace) else { return self.end_orphaned_child(at, ctx) };
         let asked = CheckedChild {
             workflow_id: state.key.business.business_id.to_string(),
             run_id: state.key.run_id.to_string(),
@@ -65,7 +67,7 @@ impl Shard {
         self.call(at.id, caller, to, request, move |answer| asked.answered(answer), ctx);
     }
 
-    fn end_unwanted(&mut self, at: TaskContext<'_>, ctx: &Ctx<Self>) {
+    fn end_orphaned_child(&mut self, at: TaskContext<'_>, ctx: &Ctx<Self>) {
         let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.batcher.immediate.finish(id);
         self.record_task_result(at, |state, env| terminate::by_parent(state, SERVER_IDENTITY, env), done, ctx);
     }
@@ -85,12 +87,12 @@ impl CheckedChild {
     fn answered(self, answer: ServiceResult<DescribeWorkflowExecutionResponse>) -> TaskResult {
         let parent = match answer {
             Ok(parent) => parent,
-            Err(error) => return TaskResult::Told(Err(error)),
+            Err(error) => return TaskResult::Notified(Err(error)),
         };
         let info = parent.workflow_execution_info.unwrap_or_default();
         if !self.takes_place && info.history_length < self.initiated_event_id {
             // A node that unknowingly lost the parent's shard returns stale state.
-            return TaskResult::Told(Err(ServiceError::unavailable("the parent's latest state is not known")));
+            return TaskResult::Notified(Err(ServiceError::unavailable("the parent's latest state is not known")));
         }
         let is_open = matches!(info.status(), Status::Running | Status::Paused);
         // If the child's start was recorded, the task that recorded it releases or terminates the child.
@@ -103,9 +105,9 @@ impl CheckedChild {
         });
         let successor = parent.workflow_extended_info.map(|info| info.reset_run_id).unwrap_or_default();
         if waits {
-            TaskResult::Told(Ok(()))
+            TaskResult::Notified(Ok(()))
         } else if is_open || successor.is_empty() {
-            TaskResult::Told(Err(ServiceError::not_found(UNWANTED)))
+            TaskResult::Notified(Err(ServiceError::not_found(UNWANTED)))
         } else {
             TaskResult::Started(Ok(successor))
         }

@@ -159,7 +159,7 @@ impl Shard {
                 self.record_task_result(at, decide, |shard, task, _| shard.batcher.immediate.finish(task), ctx);
             }
             // Results of other kinds of tasks.
-            Some(TaskResult::Told(_) | TaskResult::Started(_)) => {}
+            Some(TaskResult::Notified(_) | TaskResult::Started(_)) => {}
         }
     }
 
@@ -169,7 +169,7 @@ impl Shard {
         let wanted = at.callback_to_deliver(&id, attempt).and_then(|callback| callback.variant.clone());
         let nexus = match wanted {
             Some(callback::Variant::Nexus(nexus)) => nexus,
-            Some(callback::Variant::Internal(watch)) => return self.tell_schedule(at, watch.data, ctx),
+            Some(callback::Variant::Internal(watch)) => return self.notify_schedule(at, watch.data, ctx),
             Some(callback::Variant::NexusHandler(_)) | None => return self.batcher.immediate.finish(task),
         };
         let Some(caller) = self.task_caller(task, &key.namespace_id, ctx) else { return };

@@ -25,6 +25,6 @@ impl Shard {
             initiated_event_id: close.initiated_event_id,
             identity: close.identity,
         };
-        self.call(id, caller, child, call, |result: ServiceResult<()>| TaskResult::Told(result), ctx);
+        self.call(id, caller, child, call, |result: ServiceResult<()>| TaskResult::Notified(result), ctx);
     }
 }

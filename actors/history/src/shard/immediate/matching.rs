@@ -36,8 +36,9 @@ impl Shard {
         };
         let queue = add.queue.clone();
         let report_result = self.result_callback(id, ctx);
-        let ask =
-            Ask::with_callback(caller, add, move |result: ServiceResult<()>| report_result(TaskResult::Told(result)));
+        let ask = Ask::with_callback(caller, add, move |result: ServiceResult<()>| {
+            report_result(TaskResult::Notified(result))
+        });
         self.parts.matching.send(&queue, MatchingCall::AddTask(ask));
     }
 
@@ -51,14 +52,14 @@ impl Shard {
             self.batcher.immediate.finish(at.id);
         } else if self.task_caller(at.id, &at.key.namespace_id, ctx).is_some() {
             if let Some(start) = start {
-                self.batcher.immediate.go_on_with(at.id, start);
+                self.batcher.immediate.reuse_start(at.id, start);
             }
             self.offer(at.id, ctx);
         }
     }
 
     /// Responds whether a task in matching's backlog still has to be delivered to a worker.
-    pub(in crate::shard) fn tell_whether_awaited(
+    pub(in crate::shard) fn report_whether_awaited(
         &self,
         at: CallContext<'_>,
         request: &AwaitsWorker,
@@ -137,8 +138,8 @@ impl Shard {
         asked: &'a str,
     ) -> &'a str {
         let may_repeat = task_type == TaskType::Workflow && !self.claim.is_shared();
-        begun(state, task_type, scheduled_event_id)
-            .filter(|begun| queue_of(begun) != queue_of(asked))
+        start_request_id(state, task_type, scheduled_event_id)
+            .filter(|start_request_id| queue_of(start_request_id) != queue_of(asked))
             .filter(|_| may_repeat || self.is_on_offer(state, task_type, scheduled_event_id))
             .unwrap_or(asked)
     }
@@ -157,9 +158,9 @@ impl Shard {
         };
         let Some((task_type, scheduled_event_id)) = for_worker(task) else { return };
         let key = execution_key(execution);
-        let start = self.run_mut(&key).and_then(|run| begun(&run.state, task_type, scheduled_event_id));
+        let start = self.run_mut(&key).and_then(|run| start_request_id(&run.state, task_type, scheduled_event_id));
         if let Some(start) = start.map(str::to_owned) {
-            self.batcher.immediate.go_on_with(id, start);
+            self.batcher.immediate.reuse_start(id, start);
         }
     }
 
@@ -184,7 +185,7 @@ impl Shard {
             return reply.send(Ok(false));
         }
         reply.send(Ok(true));
-        if begun(state, task_type, task.scheduled_event_id) != Some(&*task.start_request_id) {
+        if start_request_id(state, task_type, task.scheduled_event_id) != Some(&*task.start_request_id) {
             // The task has ended in the meantime.
             return;
         }
@@ -215,7 +216,7 @@ fn for_worker(task: &Task) -> Option<(TaskType, i64)> {
 }
 
 /// A task's start request id, if it is started.
-fn begun(state: &WorkflowState, task_type: TaskType, scheduled_event_id: i64) -> Option<&str> {
+fn start_request_id(state: &WorkflowState, task_type: TaskType, scheduled_event_id: i64) -> Option<&str> {
     match task_type {
         TaskType::Workflow => state.started_task().map(|task| &*task.request_id),
         TaskType::Activity => {

@@ -5,7 +5,7 @@
 //! any time (after a crash, or when it got no response), so its calls must be idempotent.
 //!
 //! A new kind of task needs a message in `records.proto`, a variant of `NewTask`, a file here, and its lines in
-//! `begin_task`, `on_task_result` and, when it is about a run, `work_task`.
+//! `begin_task`, `on_task_result` and, when it is about a run, `process_task`.
 
 mod ask_parent;
 mod batch;
@@ -124,20 +124,20 @@ impl Shard {
         // A task without an entry belongs to an earlier lease, or another response has finished it.
         let Some(Some(task)) = self.batcher.immediate.get(id).map(|task| task.task.as_ref()) else { return };
         match (task, task_result) {
-            (Task::WorkflowTask(_) | Task::ActivityTask(_), TaskResult::Told(result)) => self.offered(id, result, ctx),
-            (Task::ReportClose(_) | Task::CloseChild(_) | Task::Batch(_), TaskResult::Told(result)) => {
-                self.told(id, result, ctx);
+            (Task::WorkflowTask(_) | Task::ActivityTask(_), TaskResult::Notified(result)) => self.offered(id, result, ctx),
+            (Task::ReportClose(_) | Task::CloseChild(_) | Task::Batch(_), TaskResult::Notified(result)) => {
+                self.on_response(id, result, ctx);
             }
             (Task::StartChild(_) | Task::SignalExternal(_) | Task::CancelExternal(_) | Task::Schedule(_) | Task::AskParent(_), task_result)
             // A schedule was notified that a run closed.
             | (Task::Callback(_), task_result @ TaskResult::Delivered(_)) => self.submit_task(id, Some(task_result), ctx),
             (_, TaskResult::Started(_) | TaskResult::Delivered(_))
-            | (Task::Callback(_) | Task::Visibility(_), TaskResult::Told(_)) => {}
+            | (Task::Callback(_) | Task::Visibility(_), TaskResult::Notified(_)) => {}
         }
     }
 
     /// Processes a task that belongs to a run.
-    pub(in crate::shard) fn work_task(
+    pub(in crate::shard) fn process_task(
         &mut self,
         id: i64,
         run: RunContext<'_>,
@@ -177,7 +177,7 @@ impl Shard {
     }
 
     /// Handles the response to a notification task. A recipient that no longer exists needs no notification.
-    fn told(&mut self, id: i64, result: ServiceResult<()>, ctx: &Ctx<Self>) {
+    fn on_response(&mut self, id: i64, result: ServiceResult<()>, ctx: &Ctx<Self>) {
         match result {
             Err(error) if error.kind.retry() == Retry::Yes => self.retry_task(id, ctx),
             Err(error) => {

@@ -28,6 +28,13 @@ impl Shard {
             first_run_id: report.first_run_id,
             close_event,
         };
-        self.call(id, caller, parent.into(), Box::new(call), |result: ServiceResult<()>| TaskResult::Told(result), ctx);
+        self.call(
+            id,
+            caller,
+            parent.into(),
+            Box::new(call),
+            |result: ServiceResult<()>| TaskResult::Notified(result),
+            ctx,
+        );
     }
 }

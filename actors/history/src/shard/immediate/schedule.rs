@@ -25,7 +25,7 @@ use super::TaskContext;
 use crate::shard::{Shard, batcher::immediate::execution_key, memory::job::TaskResult, message::ShardMsg};
 
 /// How long after a run closes its notification may still be in flight to the schedule.
-const NEWS_TIME: Duration = Duration::from_secs(60);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Shard {
     /// Starts a schedule's action, or records its result.
@@ -51,12 +51,14 @@ impl Shard {
                 Some(outcome) => Some(outcome),
                 None => return self.retry_task(id, ctx),
             },
-            Some(TaskResult::Told(Err(error))) if error.kind.retry() == Retry::Yes => return self.retry_task(id, ctx),
-            Some(TaskResult::Told(Err(_))) if task.kind() == records::ScheduleTaskKind::Check => {
+            Some(TaskResult::Notified(Err(error))) if error.kind.retry() == Retry::Yes => {
+                return self.retry_task(id, ctx);
+            }
+            Some(TaskResult::Notified(Err(_))) if task.kind() == records::ScheduleTaskKind::Check => {
                 Some(RequestOutcome::Gone)
             }
             // A workflow that has already closed sends its own notification.
-            Some(TaskResult::Told(_) | TaskResult::Delivered(_)) => None,
+            Some(TaskResult::Notified(_) | TaskResult::Delivered(_)) => None,
         };
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let transition = outcome.and_then(|outcome| schedule.on_outcome(task.action_id, outcome, &mut env));
@@ -79,13 +81,13 @@ impl Shard {
             }
             ScheduleRequest::Cancel(request) => {
                 let task_result = |result: ServiceResult<ws::RequestCancelWorkflowExecutionResponse>| {
-                    TaskResult::Told(result.map(|_| ()))
+                    TaskResult::Notified(result.map(|_| ()))
                 };
                 self.call(id, caller, named(&request.workflow_execution), request, task_result, ctx);
             }
             ScheduleRequest::Terminate(request) => {
                 let task_result = |result: ServiceResult<ws::TerminateWorkflowExecutionResponse>| {
-                    TaskResult::Told(result.map(|_| ()))
+                    TaskResult::Notified(result.map(|_| ()))
                 };
                 self.call(id, caller, named(&request.workflow_execution), request, task_result, ctx);
             }
@@ -95,7 +97,7 @@ impl Shard {
                     execution: Some(WorkflowExecution { run_id: String::new(), ..first.clone() }),
                 };
                 let (target, now) = (to(&first.workflow_id), ctx.time_of_day());
-                let task_result = move |result| TaskResult::Told(still_runs(result, &first.run_id, now));
+                let task_result = move |result| TaskResult::Notified(require_running(result, &first.run_id, now));
                 self.call(id, caller, target, request, task_result, ctx);
             }
             ScheduleRequest::Late => {}
@@ -103,7 +105,7 @@ impl Shard {
     }
 
     /// Notifies a schedule that one of its workflows has closed. The response is handled like that of any callback.
-    pub(in crate::shard) fn tell_schedule(&mut self, at: &TaskContext<'_>, watch: Bytes, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn notify_schedule(&mut self, at: &TaskContext<'_>, watch: Bytes, ctx: &mut Ctx<Self>) {
         let id = at.id;
         let (Ok(watch), Some(run)) = (records::ScheduleWatch::decode(watch), at.executions.runs.get(at.index)) else {
             return self.batcher.immediate.finish(id);
@@ -117,18 +119,18 @@ impl Shard {
         let first_run_id = run.state.first_run_id().to_owned();
         let (store, shard, history) = (self.parts.store.clone(), self.parts.id, self.parts.history.clone());
         let report_result = self.result_callback(id, ctx);
-        let told = move |delivery| report_result(TaskResult::Delivered(delivery));
+        let on_response = move |delivery| report_result(TaskResult::Delivered(delivery));
         let work = async move {
             let events = match close.read(&store, shard, &key).await {
                 Ok(events) => events,
-                Err(error) => return told(CallbackResult::Retry(error.to_string())),
+                Err(error) => return on_response(CallbackResult::Retry(error.to_string())),
             };
             let Some(closed) = events.first().and_then(|close| closing(&watch, &first_run_id, close)) else {
-                return told(CallbackResult::Failed("the run has no end".to_owned()));
+                return on_response(CallbackResult::Failed("the run has no end".to_owned()));
             };
             let act = Act { input: Box::new(Input::Closed(Box::new(closed))) };
             let ask = Ask::with_callback(caller, Box::new(act), move |result: ServiceResult<Acted>| {
-                told(delivery(result.map(|_| ())));
+                on_response(delivery(result.map(|_| ())));
             });
             history.send(schedule.into(), ask.into());
         };
@@ -146,7 +148,7 @@ fn delivery(result: ServiceResult<()>) -> CallbackResult {
 
 /// Succeeds if the chain of runs that began with `first_run_id` is still running, and returns `NotFound` otherwise. A
 /// chain that has just closed also succeeds, because its close notification may still be in flight.
-fn still_runs(
+fn require_running(
     result: ServiceResult<ws::DescribeWorkflowExecutionResponse>,
     first_run_id: &str,
     now: Timestamp,
@@ -158,5 +160,5 @@ fn still_runs(
     }
     let runs = matches!(info.status(), WorkflowExecutionStatus::Running | WorkflowExecutionStatus::Paused);
     let ended = info.close_time.as_ref().map(Timestamp::from_proto).unwrap_or_default();
-    if runs || ended + NEWS_TIME > now { Ok(()) } else { gone() }
+    if runs || ended + REPORT_TIMEOUT > now { Ok(()) } else { gone() }
 }

@@ -51,14 +51,14 @@ impl Shard {
                     from: state.execution(),
                     child_only: initiated.child_workflow_only,
                 };
-                let told = |result: ServiceResult<()>| TaskResult::Told(result);
-                return self.call(at.id, caller, target, Box::new(call), told, ctx);
+                let on_response = |result: ServiceResult<()>| TaskResult::Notified(result);
+                return self.call(at.id, caller, target, Box::new(call), on_response, ctx);
             }
-            Some(TaskResult::Told(Err(error))) => match failure(&error.kind) {
+            Some(TaskResult::Notified(Err(error))) => match failure(&error.kind) {
                 Some(cause) => Err(cause),
                 None => return self.retry_task(at.id, ctx),
             },
-            Some(TaskResult::Told(Ok(())) | TaskResult::Started(_) | TaskResult::Delivered(_)) => Ok(()),
+            Some(TaskResult::Notified(Ok(())) | TaskResult::Started(_) | TaskResult::Delivered(_)) => Ok(()),
         };
         self.record_signal(at, event_id, namespace.name.clone(), outcome, ctx);
     }

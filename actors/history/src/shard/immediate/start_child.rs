@@ -49,10 +49,10 @@ impl Shard {
                     None => self.retry_task(at.id, ctx),
                 };
             }
-            Some(TaskResult::Told(Err(error))) if error.kind.retry() == Retry::Yes => {
+            Some(TaskResult::Notified(Err(error))) if error.kind.retry() == Retry::Yes => {
                 return self.retry_task(at.id, ctx);
             }
-            Some(TaskResult::Told(_) | TaskResult::Delivered(_)) => return self.batcher.immediate.finish(at.id),
+            Some(TaskResult::Notified(_) | TaskResult::Delivered(_)) => return self.batcher.immediate.finish(at.id),
             Some(TaskResult::Started(Ok(_))) | None => {}
         }
         let namespace = NamespaceId::from(child.namespace_id.as_str());
@@ -61,13 +61,13 @@ impl Shard {
         let Some(caller) = self.internal_caller(&namespace) else {
             return self.record_failure(at, event_id, Cause::NamespaceNotFound, ctx);
         };
-        let told = |result: ServiceResult<()>| TaskResult::Told(result);
+        let on_response = |result: ServiceResult<()>| TaskResult::Notified(result);
         // A reset does not close the children, and the new run may never learn of this one.
         let lives_on = child.parent_close_policy() == ParentClosePolicy::Abandon || state.leaves_children_to_reset();
         match (open, started, lives_on) {
             (true, false, _) => self.ask_start(&at, &child, caller, target, ctx),
             (true, true, _) | (false, true, true) => {
-                self.call(at.id, caller, target, FirstTask, told, ctx);
+                self.call(at.id, caller, target, FirstTask, on_response, ctx);
             }
             // A separate task applies the parent close policy.
             (false, true, false) => self.batcher.immediate.finish(at.id),
@@ -80,7 +80,7 @@ impl Shard {
                     policy: ParentClosePolicy::Terminate,
                     identity: SERVER_IDENTITY.to_owned(),
                 };
-                self.call(at.id, caller, target, call, told, ctx);
+                self.call(at.id, caller, target, call, on_response, ctx);
             }
         }
     }

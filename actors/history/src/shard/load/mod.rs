@@ -147,7 +147,7 @@ pub(super) fn unreadable(error: &StoreError) -> ServiceError {
         | StoreErrorKind::Unavailable
         | StoreErrorKind::ReadOnly
         | StoreErrorKind::OutcomeUnknown => {
-            ServiceError::unavailable(format!("the database does not answer: {}", error.message))
+            ServiceError::unavailable(format!("the database is not responding: {}", error.message))
         }
     }
 }

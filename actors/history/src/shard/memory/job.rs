@@ -57,7 +57,7 @@ pub(in crate::shard) enum Job {
 /// A reset's progress.
 pub(in crate::shard) enum ResetStage {
     /// The current run was looked up.
-    CurrentLookedFor,
+    CurrentLoaded,
     /// The histories were read.
     Read(Box<Fork>),
 }
@@ -66,7 +66,7 @@ pub(in crate::shard) enum ResetStage {
 #[derive(Debug)]
 pub(crate) enum TaskResult {
     /// The result of a call that returns no value.
-    Told(ServiceResult<()>),
+    Notified(ServiceResult<()>),
     /// The result of a child's start, with its run id.
     Started(ServiceResult<String>),
     /// The outcome of an attempt to deliver a completion callback.

@@ -111,9 +111,9 @@ impl Run {
     /// Whether the run is fully stored and no request waits for it. Updates without a waiting caller may be lost; a
     /// client that still wants one retries.
     pub(in crate::shard) fn is_quiet(&self) -> bool {
-        let nobody_asks = self.queries.iter().all(|query| query.ask.reply.is_closed());
+        let has_no_callers = self.queries.iter().all(|query| query.ask.reply.is_closed());
         let stored = self.unsaved.since.is_none() && !self.state.task_is_speculative();
-        self.watchers.is_empty() && self.update_waiters.is_empty() && nobody_asks && stored
+        self.watchers.is_empty() && self.update_waiters.is_empty() && has_no_callers && stored
     }
 
     /// Approximate size in bytes.

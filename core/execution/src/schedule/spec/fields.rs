@@ -73,7 +73,7 @@ pub(super) fn read(spec: &CalendarSpec) -> Result<StructuredCalendarSpec, String
         day_of_month,
         month,
         year,
-        day_of_week: sundays(day_of_week),
+        day_of_week: normalize_sunday(day_of_week),
         comment,
     })
 }
@@ -131,7 +131,7 @@ fn value(text: &str, bounds: &Bounds) -> Option<i32> {
 }
 
 /// Normalizes Sunday from 7 to 0.
-fn sundays(ranges: Vec<Range>) -> Vec<Range> {
+fn normalize_sunday(ranges: Vec<Range>) -> Vec<Range> {
     let mut split = Vec::with_capacity(ranges.len() + 1);
     for range in ranges {
         if range.end < 7 {

@@ -28,22 +28,22 @@ fn fingerprint(bytes: &[u8]) -> u32 {
         |at: usize| bytes.get(at..at + 4).map_or(0, |four| u32::from_le_bytes([four[0], four[1], four[2], four[3]]));
     let from_end = |back: usize| mixed(word(bytes.len().saturating_sub(back)));
     let scaled = C1.wrapping_mul(length);
-    let mut h = stirred(stirred(length ^ from_end(4)) ^ from_end(16));
-    let mut g = stirred(stirred(scaled ^ from_end(8)) ^ from_end(12));
+    let mut h = rotate_mix(rotate_mix(length ^ from_end(4)) ^ from_end(16));
+    let mut g = rotate_mix(rotate_mix(scaled ^ from_end(8)) ^ from_end(12));
     let mut f = scaled.wrapping_add(from_end(20)).rotate_right(19).wrapping_add(113);
     for block in 0..bytes.len().saturating_sub(1) / 20 {
         let [a, b, c, d, e] = [0, 4, 8, 12, 16].map(|at| word(block * 20 + at));
         h = h.wrapping_add(a);
         g = g.wrapping_add(b);
         f = f.wrapping_add(c);
-        h = murmured(d, h).wrapping_add(e);
-        g = murmured(c, g).wrapping_add(a);
-        f = murmured(b.wrapping_add(e.wrapping_mul(C1)), f).wrapping_add(d);
+        h = murmur_step(d, h).wrapping_add(e);
+        g = murmur_step(c, g).wrapping_add(a);
+        f = murmur_step(b.wrapping_add(e.wrapping_mul(C1)), f).wrapping_add(d);
         f = f.wrapping_add(g);
         g = g.wrapping_add(f);
     }
     let ended = |x: u32| x.rotate_right(11).wrapping_mul(C1).rotate_right(17).wrapping_mul(C1);
-    let joined = |h: u32, x: u32| stirred(h.wrapping_add(x)).rotate_right(17).wrapping_mul(C1);
+    let joined = |h: u32, x: u32| rotate_mix(h.wrapping_add(x)).rotate_right(17).wrapping_mul(C1);
     joined(joined(h, ended(g)), ended(f))
 }
 
@@ -51,12 +51,12 @@ fn mixed(x: u32) -> u32 {
     x.wrapping_mul(C1).rotate_right(17).wrapping_mul(C2)
 }
 
-fn stirred(x: u32) -> u32 {
+fn rotate_mix(x: u32) -> u32 {
     x.rotate_right(19).wrapping_mul(5).wrapping_add(C3)
 }
 
-fn murmured(a: u32, h: u32) -> u32 {
-    stirred(h ^ mixed(a))
+fn murmur_step(a: u32, h: u32) -> u32 {
+    rotate_mix(h ^ mixed(a))
 }
 
 #[cfg(test)]

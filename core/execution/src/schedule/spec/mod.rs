@@ -134,8 +134,8 @@ impl Spec {
         if self.jitter.is_zero() {
             return Duration::ZERO;
         }
-        let room = self.raw_after(second).and_then(|next| u64::try_from(next - second).ok()).map(Duration::from_secs);
-        jitter::of(second, room.map_or(self.jitter, |room| room.min(self.jitter)), &self.seed)
+        let gap = self.raw_after(second).and_then(|next| u64::try_from(next - second).ok()).map(Duration::from_secs);
+        jitter::of(second, gap.map_or(self.jitter, |gap| gap.min(self.jitter)), &self.seed)
     }
 }
 

@@ -50,7 +50,7 @@ pub fn decide(
         draft.record_child_start(initiated_event_id, first_run_id.to_owned());
     }
     let pending = draft.state.children.get(&initiated_event_id).cloned().ok_or_else(unknown)?;
-    let attributes = close_event.attributes.as_ref().and_then(|close| told(close, &pending, child));
+    let attributes = close_event.attributes.as_ref().and_then(|close| parent_event(close, &pending, child));
     let attributes = attributes.ok_or_else(|| ServiceError::internal("a child closed by an unknown event"))?;
     draft.emit_or_buffer(attributes, EventExtras::default());
     draft.schedule_task(TaskScheduling::Dispatch);
@@ -59,7 +59,7 @@ pub fn decide(
 }
 
 /// Converts a child's close event to the event in its parent's history.
-fn told(close: &Attributes, pending: &records::PendingChild, child: &WorkflowExecution) -> Option<Attributes> {
+fn parent_event(close: &Attributes, pending: &records::PendingChild, child: &WorkflowExecution) -> Option<Attributes> {
     let (namespace, namespace_id) = (pending.namespace.clone(), pending.namespace_id.clone());
     let (initiated_event_id, started_event_id) = (pending.initiated_event_id, pending.started_event_id);
     let workflow_execution = Some(child.clone());

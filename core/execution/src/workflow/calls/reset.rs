@@ -102,12 +102,12 @@ pub fn decide(
         let mut draft = Draft::new(base, env);
         draft.state.volatile.run.reset_run_id.clone_from(&run_id);
         if base_is_current && base.is_open() {
-            draft.give_way(&request.reason, orphaned);
+            draft.terminate_for_reset(&request.reason, orphaned);
         }
         let of_base = draft.finish(Durability::BeforeReply);
         let of_other = other.map(|other| {
             let mut draft = Draft::new(other, env);
-            draft.give_way(&request.reason, orphaned);
+            draft.terminate_for_reset(&request.reason, orphaned);
             draft.finish(Durability::BeforeReply)
         });
         (of_base, of_other)
@@ -166,7 +166,7 @@ fn make(
 
 impl Draft<'_, '_> {
     /// Terminates the run because a reset replaces it. Only its `orphaned` callbacks fire.
-    fn give_way(&mut self, reason: &str, orphaned: &dyn Fn(&CompletionCallback) -> bool) {
+    fn terminate_for_reset(&mut self, reason: &str, orphaned: &dyn Fn(&CompletionCallback) -> bool) {
         self.state.volatile.run.was_reset = true;
         self.terminate(reason, None, RESETTER_IDENTITY, Vec::new());
         self.schedule_callbacks(orphaned);

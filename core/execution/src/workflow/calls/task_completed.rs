@@ -64,7 +64,7 @@ fn retried_response(state: &WorkflowState, token: &tokens::WorkflowTask) -> Opti
     if !state.is_open() || !same_task || token.given != state.volatile.run.told {
         return None;
     }
-    let eager_activities: Vec<i64> = state.unheard_eager_activities(completed).collect();
+    let eager_activities: Vec<i64> = state.unconfirmed_eager_activities(completed).collect();
     let new_task = state.started_task().is_some_and(|task| task.request_id == INLINE_REQUEST_ID);
     if eager_activities.is_empty() && !new_task {
         return None;
@@ -74,12 +74,12 @@ fn retried_response(state: &WorkflowState, token: &tokens::WorkflowTask) -> Opti
 }
 
 /// Executes the commands atomically. An invalid command fails the workflow task on its first attempt. On later attempts
-/// nothing is recorded and the task is left to time out. `neighbours` are the other namespaces that the commands name.
+/// nothing is recorded and the task is left to time out. `target_namespaces` are the other namespaces that the commands name.
 pub fn decide(
     state: &WorkflowState,
     token: &tokens::WorkflowTask,
     mut request: RespondWorkflowTaskCompletedRequest,
-    neighbours: &TargetNamespaces,
+    target_namespaces: &TargetNamespaces,
     env: &mut Env<'_>,
 ) -> ServiceResult<Decision<CompletionResponse>> {
     if let Err(error) = require_task(state, token) {
@@ -109,7 +109,7 @@ pub fn decide(
     let had_buffered = !state.volatile.buffered.is_empty();
     let mut draft = Draft::new(state, env);
     let completed_event_id = draft.complete_task(task.clone(), &request, leaves_no_trace);
-    let mut run = Commands::new(&mut draft, &request, neighbours, completed_event_id, had_buffered);
+    let mut run = Commands::new(&mut draft, &request, target_namespaces, completed_event_id, had_buffered);
     if let Err(failure) = run.handle_all(commands, messages) {
         drop(draft);
         return refuse(state, &task, &request, failure, env);

@@ -13,7 +13,7 @@ use crate::{
         Decision, WorkflowState,
         change::Durability,
         draft::Draft,
-        options::{check_override, pins_in_place},
+        options::{check_override, pins_current_version},
     },
 };
 
@@ -27,7 +27,7 @@ pub fn decide(
     require_open(state)?;
     let options = request.workflow_execution_options.unwrap_or_default();
     let given = options.versioning_override.as_ref();
-    if pins_in_place(given) {
+    if pins_current_version(given) {
         require_pinned(state)?;
     }
     check_override(state, given)?;

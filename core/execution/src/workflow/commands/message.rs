@@ -46,7 +46,7 @@ impl PendingMessages {
         self.waiting.get_mut(place)?.take()
     }
 
-    fn take_rest(&mut self) -> impl Iterator<Item = Message> + use<> {
+    fn take_remaining(&mut self) -> impl Iterator<Item = Message> + use<> {
         std::mem::take(&mut self.waiting).into_iter().flatten()
     }
 }
@@ -107,7 +107,7 @@ impl Commands<'_, '_, '_, '_> {
 
     /// Processes the messages that no command referenced.
     pub(super) fn other_messages(&mut self) -> CommandResult {
-        self.messages.take_rest().try_for_each(|message| self.message(message))
+        self.messages.take_remaining().try_for_each(|message| self.message(message))
     }
 
     fn message(&mut self, message: Message) -> CommandResult {
@@ -130,17 +130,17 @@ impl Commands<'_, '_, '_, '_> {
             return Err(CommandFailure::fail(CAUSE, format!("unsupported protocol type {protocol}")));
         }
         let id = message.protocol_instance_id;
-        let word = word(kind, &body.value);
+        let decode_body = decode_body(kind, &body.value);
         let state = match self.state_of(&id) {
             Some(state) => state,
-            None => self.resurrect(&id, word.as_ref().ok())?,
+            None => self.resurrect(&id, decode_body.as_ref().ok())?,
         };
-        let word = word.map_err(|text| CommandFailure::fail(CAUSE, text))?;
-        if !self.draft.state.is_open() && !matches!(word, MessageBody::Rejects(_)) {
+        let decode_body = decode_body.map_err(|text| CommandFailure::fail(CAUSE, text))?;
+        if !self.draft.state.is_open() && !matches!(decode_body, MessageBody::Rejects(_)) {
             // A command has closed the run: the update is aborted with it.
             return Ok(());
         }
-        let fits = match word {
+        let fits = match decode_body {
             MessageBody::Accepts(_) | MessageBody::Rejects(_) => {
                 matches!(state, UpdateProgress::Admitted | UpdateProgress::Sent)
             }
@@ -149,7 +149,7 @@ impl Commands<'_, '_, '_, '_> {
             }
         };
         if !fits {
-            let name = word.name();
+            let name = decode_body.name();
             return Err(CommandFailure::fail(
                 CAUSE,
                 format!(
@@ -157,7 +157,7 @@ impl Commands<'_, '_, '_, '_> {
                 ),
             ));
         }
-        match word {
+        match decode_body {
             MessageBody::Accepts(acceptance) => self.accept(&id, acceptance),
             MessageBody::Rejects(rejection) => {
                 self.draft.reject_update(&id, rejection.failure.unwrap_or_default());
@@ -194,9 +194,9 @@ impl Commands<'_, '_, '_, '_> {
     }
 
     /// Recovers an update that the server lost, from the worker's copy of the request.
-    fn resurrect(&mut self, id: &str, word: Option<&MessageBody>) -> Result<UpdateProgress, CommandFailure> {
+    fn resurrect(&mut self, id: &str, decode_body: Option<&MessageBody>) -> Result<UpdateProgress, CommandFailure> {
         require_total(&self.draft.state, self.draft.env.limits().updates_total_max).map_err(CommandFailure::Reject)?;
-        match word.and_then(MessageBody::request) {
+        match decode_body.and_then(MessageBody::request) {
             Some(request) => {
                 self.draft.push_update(admitted(id, request.clone()));
                 Ok(UpdateProgress::Admitted)
@@ -265,7 +265,7 @@ impl Draft<'_, '_> {
 }
 
 /// Decodes a message body by its type name.
-fn word(kind: &str, body: &[u8]) -> Result<MessageBody, String> {
+fn decode_body(kind: &str, body: &[u8]) -> Result<MessageBody, String> {
     let unreadable = |error: prost::DecodeError| format!("unable to unmarshal request: {error}");
     match kind {
         "Acceptance" => Acceptance::decode(body).map(MessageBody::Accepts).map_err(unreadable),

@@ -13,9 +13,9 @@ mod external_cancel;
 mod external_signal;
 mod marker;
 mod message;
-mod neighbours;
 mod properties;
 mod search_attributes;
+mod target_namespaces;
 mod timer;
 
 use std::time::Duration;
@@ -33,7 +33,7 @@ use perdure_proto::{
 };
 
 use self::message::PendingMessages;
-pub use self::neighbours::TargetNamespaces;
+pub use self::target_namespaces::TargetNamespaces;
 use super::draft::{Draft, EventExtras};
 
 /// Why commands were not executed.
@@ -72,7 +72,7 @@ pub(crate) struct Commands<'r, 'd, 'a, 'e> {
     draft: &'r mut Draft<'a, 'e>,
     request: &'d RespondWorkflowTaskCompletedRequest,
     /// Other namespaces that commands name.
-    neighbours: &'d TargetNamespaces,
+    target_namespaces: &'d TargetNamespaces,
     /// Id of the workflow task's completed event, which every event made here refers to.
     completed_event_id: i64,
     /// Whether there are buffered events that the worker has not seen. If so, it may not close the workflow.
@@ -89,14 +89,14 @@ impl<'r, 'd, 'a, 'e> Commands<'r, 'd, 'a, 'e> {
     pub(crate) fn new(
         draft: &'r mut Draft<'a, 'e>,
         request: &'d RespondWorkflowTaskCompletedRequest,
-        neighbours: &'d TargetNamespaces,
+        target_namespaces: &'d TargetNamespaces,
         completed_event_id: i64,
         had_buffered: bool,
     ) -> Self {
         Self {
             draft,
             request,
-            neighbours,
+            target_namespaces,
             completed_event_id,
             had_buffered,
             eager_activities: Vec::new(),

@@ -20,8 +20,8 @@ use super::{
     pool::Pool,
 };
 use crate::visibility::{
-    self as lists,
-    passing::{ReadRange, passing},
+    self as scans,
+    selection::{ReadRange, selection},
     typed::typed,
 };
 
@@ -41,12 +41,12 @@ pub(super) async fn list(
     after: Option<&Position>,
     limit: usize,
 ) -> StoreResult<Page> {
-    lists::list(pool, namespace, &typed(query), after, limit).await
+    scans::list(pool, namespace, &typed(query), after, limit).await
 }
 
 pub(super) async fn count(pool: &Pool, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {
-    let sql = lists::direct::counting(pool, namespace, &typed(query)).await?;
-    lists::groups::only(pool, Operation::CountVisibility, sql).await
+    let sql = scans::direct::counting(pool, namespace, &typed(query)).await?;
+    scans::groups::only(pool, Operation::CountVisibility, sql).await
 }
 
 pub(super) async fn groups(
@@ -55,8 +55,9 @@ pub(super) async fn groups(
     query: &Query,
     by: &GroupBy,
 ) -> StoreResult<Vec<(String, u64)>> {
-    let passing = passing(pool, Operation::CountVisibilityGroups, namespace, &typed(query), ReadRange::Counted).await?;
-    lists::groups::groups(pool, by, passing.unsorted()).await
+    let selection =
+        selection(pool, Operation::CountVisibilityGroups, namespace, &typed(query), ReadRange::Counted).await?;
+    scans::groups::groups(pool, by, selection.unsorted()).await
 }
 
 pub(super) async fn scan(
@@ -64,11 +65,11 @@ pub(super) async fn scan(
     after: Option<&ExecutionKey>,
     limit: usize,
 ) -> StoreResult<Vec<VisibilityRecord>> {
-    lists::scan(pool, after, i64::try_from(limit).unwrap_or(i64::MAX)).await
+    scans::scan(pool, after, i64::try_from(limit).unwrap_or(i64::MAX)).await
 }
 
 pub(super) async fn load(pool: &Pool, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<VisibilityRecord>>> {
-    lists::load(pool, runs).await
+    scans::load(pool, runs).await
 }
 
 pub(super) async fn remove(pool: &Pool, runs: &[ExecutionKey]) -> StoreResult<()> {

@@ -10,7 +10,7 @@ use crate::visibility::{
     Dialect, DivisionScope,
     access::{AccessPath, access, by_value, demands, imply_list_time},
     condition::condition,
-    passing::{ReadRange, RowSelection},
+    selection::{ReadRange, RowSelection},
     sql::Sql,
 };
 
@@ -69,13 +69,13 @@ pub(super) fn rows(namespace: &NamespaceId, query: &Query) -> Sql {
 }
 
 /// The access path to the runs with a matching value, if that fully answers the predicate.
-fn of_value<'q>(demand: &'q Filter, scope: &DivisionScope) -> Option<AccessPath<'q>> {
-    match demand {
+fn of_value<'q>(assertion: &'q Filter, scope: &DivisionScope) -> Option<AccessPath<'q>> {
+    match assertion {
         // A negated comparison also requires a value.
         Filter::Compare { field: field @ Field::Attribute(_), .. }
         | Filter::OneOf { field: field @ Field::Attribute(_), .. }
         | Filter::Between { field: field @ Field::Attribute(_), .. }
-        | Filter::StartsWith { field: field @ Field::Attribute(_), .. } => by_value(demand, field, scope),
-        _ => access(demand, scope).filter(|access| access.is_exact && access.index.is_none()),
+        | Filter::StartsWith { field: field @ Field::Attribute(_), .. } => by_value(assertion, field, scope),
+        _ => access(assertion, scope).filter(|access| access.is_exact && access.index.is_none()),
     }
 }

@@ -21,7 +21,7 @@ use super::{
     maintain::{OrphanKind, Repair},
     pool::Pool,
 };
-use crate::visibility as lists;
+use crate::visibility as scans;
 
 /// Runs at node startup, without a timeout. See the function's comment in the schema.
 pub(super) const AT_START: &str = "SELECT perdure_lists_restored()";
@@ -41,12 +41,12 @@ pub(super) async fn list(
     after: Option<&Position>,
     limit: usize,
 ) -> StoreResult<Page> {
-    lists::list(pool, namespace, &lists::typed::typed(query), after, limit).await
+    scans::list(pool, namespace, &scans::typed::typed(query), after, limit).await
 }
 
 pub(super) async fn count(pool: &Pool, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {
-    let sql = count::all(namespace, &lists::typed::typed(query));
-    lists::groups::only(pool, Operation::CountVisibility, sql).await
+    let sql = count::all(namespace, &scans::typed::typed(query));
+    scans::groups::only(pool, Operation::CountVisibility, sql).await
 }
 
 pub(super) async fn groups(
@@ -55,7 +55,7 @@ pub(super) async fn groups(
     query: &Query,
     by: &GroupBy,
 ) -> StoreResult<Vec<(String, u64)>> {
-    lists::groups::groups(pool, by, count::rows(namespace, &lists::typed::typed(query))).await
+    scans::groups::groups(pool, by, count::rows(namespace, &scans::typed::typed(query))).await
 }
 
 pub(super) async fn scan(
@@ -63,11 +63,11 @@ pub(super) async fn scan(
     after: Option<&ExecutionKey>,
     limit: usize,
 ) -> StoreResult<Vec<VisibilityRecord>> {
-    lists::scan(pool, after, i64::try_from(limit).unwrap_or(i64::MAX)).await
+    scans::scan(pool, after, i64::try_from(limit).unwrap_or(i64::MAX)).await
 }
 
 pub(super) async fn load(pool: &Pool, runs: &[ExecutionKey]) -> StoreResult<Vec<Option<VisibilityRecord>>> {
-    lists::load(pool, runs).await
+    scans::load(pool, runs).await
 }
 
 pub(super) async fn remove(pool: &Pool, runs: &[ExecutionKey]) -> StoreResult<()> {

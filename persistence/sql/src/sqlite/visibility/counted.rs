@@ -74,10 +74,10 @@ impl CountChanges {
 pub(super) fn rows(namespace: &NamespaceId, query: &Query) -> Option<Sql> {
     let division = query.division()?;
     let demands = access::demands(query, division);
-    let told: Vec<Filter> = demands.into_iter().map(told).collect::<Option<_>>()?;
+    let for_counters: Vec<Filter> = demands.into_iter().map(for_counters).collect::<Option<_>>()?;
     let mut sql = Sql::default();
     sql.push(" FROM visibility_count AS v WHERE v.scope = ").blob(&scope(namespace, division));
-    for filter in &told {
+    for filter in &for_counters {
         sql.push(" AND (");
         condition(Dialect::Sqlite, filter, &mut sql);
         sql.push(")");
@@ -86,12 +86,12 @@ pub(super) fn rows(namespace: &NamespaceId, query: &Query) -> Option<Sql> {
 }
 
 /// Rewrites the filter for the counters. `None` if it uses a field that they lack.
-fn told(filter: &Filter) -> Option<Filter> {
-    let all = |filters: &[Filter]| filters.iter().map(told).collect::<Option<Vec<_>>>();
+fn for_counters(filter: &Filter) -> Option<Filter> {
+    let all = |filters: &[Filter]| filters.iter().map(for_counters).collect::<Option<Vec<_>>>();
     match filter {
         Filter::All(filters) => Some(Filter::All(all(filters)?)),
         Filter::Any(filters) => Some(Filter::Any(all(filters)?)),
-        Filter::Not(filter) => Some(Filter::Not(Box::new(told(filter)?))),
+        Filter::Not(filter) => Some(Filter::Not(Box::new(for_counters(filter)?))),
         Filter::IsNull { field: Field::CloseTime, negated } => {
             let values = OPEN.map(|status| Scalar::Int(i32::from(status).into())).to_vec();
             Some(Filter::OneOf { field: Field::ExecutionStatus, negated: *negated, values })

@@ -11,14 +11,14 @@ use sqlx::{
 };
 
 use super::{
-    super::{error::read_failed, lists::ScanPool},
+    super::{error::read_failed, scans::ScanPool},
     counted,
 };
 use crate::visibility::{
     CloseSnapshot, Columns, Dialect, VisibilityDatabase,
     direct::counting,
     groups,
-    passing::{ReadRange, passing},
+    selection::{ReadRange, selection},
     sql::{Bind, Sql},
 };
 
@@ -76,34 +76,34 @@ impl Columns for SqliteRow {
     }
 }
 
-pub(in crate::sqlite) async fn count(lists: &ScanPool, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {
+pub(in crate::sqlite) async fn count(scans: &ScanPool, namespace: &NamespaceId, query: &Query) -> StoreResult<u64> {
     let sql = match counted::rows(namespace, query) {
         Some(counted) => {
             let mut sql = Sql::default();
             sql.push("SELECT coalesce(sum(v.number), 0)").append(counted);
             sql
         }
-        None => counting(lists, namespace, query).await?,
+        None => counting(scans, namespace, query).await?,
     };
-    groups::only(lists, Operation::CountVisibility, sql).await
+    groups::only(scans, Operation::CountVisibility, sql).await
 }
 
 pub(in crate::sqlite) async fn groups(
-    lists: &ScanPool,
+    scans: &ScanPool,
     namespace: &NamespaceId,
     query: &Query,
     by: &GroupBy,
 ) -> StoreResult<Vec<(String, u64)>> {
     let operation = Operation::CountVisibilityGroups;
     if let (GroupBy::ExecutionStatus, Some(counted)) = (by, counted::rows(namespace, query)) {
-        return by_counted_status(lists, counted).await;
+        return by_counted_status(scans, counted).await;
     }
-    let passing = passing(lists, operation, namespace, query, ReadRange::Counted).await?;
-    groups::groups(lists, by, passing.unsorted()).await
+    let selection = selection(scans, operation, namespace, query, ReadRange::Counted).await?;
+    groups::groups(scans, by, selection.unsorted()).await
 }
 
 /// Groups by status using the materialized counts.
-async fn by_counted_status(lists: &ScanPool, counted: Sql) -> StoreResult<Vec<(String, u64)>> {
+async fn by_counted_status(scans: &ScanPool, counted: Sql) -> StoreResult<Vec<(String, u64)>> {
     let operation = Operation::CountVisibilityGroups;
     let mut sql = Sql::default();
     sql.push("SELECT v.status, sum(v.number) AS held").append(counted);
@@ -112,6 +112,6 @@ async fn by_counted_status(lists: &ScanPool, counted: Sql) -> StoreResult<Vec<(S
         let status = WorkflowExecutionStatus::try_from(row.try_get::<i32, _>(0)?).unwrap_or_default();
         Ok((status_name(status).to_owned(), u64::try_from(row.try_get::<i64, _>(1)?).unwrap_or(0)))
     };
-    let rows = VisibilityDatabase::read(lists, operation, sql).await?;
+    let rows = VisibilityDatabase::read(scans, operation, sql).await?;
     rows.iter().map(group).collect::<sqlx::Result<_>>().map_err(read_failed(operation))
 }

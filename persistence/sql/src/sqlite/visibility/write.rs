@@ -133,7 +133,7 @@ impl<'a> VisibilityRows<'a> {
                 closed_number = Some(last_close);
             }
             if let Some(before) = before {
-                if !before.stays(&now, record) {
+                if !before.is_updatable(&now, record) {
                     changes.removed_rows.push(*run);
                 }
                 if write.attributes_changed {
@@ -157,7 +157,7 @@ impl<'a> VisibilityRows<'a> {
 
 impl PreviousRow {
     /// True if the row can be updated in place. Otherwise it is rewritten.
-    fn stays(&self, now: &Counted, record: &VisibilityRecord) -> bool {
+    fn is_updatable(&self, now: &Counted, record: &VisibilityRecord) -> bool {
         self.counted.status_aside() == now.status_aside() && self.execution_time == record.execution_time.as_nanos()
     }
 

@@ -91,7 +91,7 @@ impl RunningStep {
     }
 
     async fn page(&self, query: &Query, after: Option<&Position>) -> Result<Page, String> {
-        let page = self.lists.list_visibility(&self.caller.namespace.id, query, after, PAGE_SIZE);
+        let page = self.visibility_store.list_visibility(&self.caller.namespace.id, query, after, PAGE_SIZE);
         match timeout(LIST_TIME, page).await {
             Ok(page) => page.map_err(|error| error.to_string()),
             Err(_elapsed) => Err("the visibility query timed out".to_owned()),
@@ -100,7 +100,7 @@ impl RunningStep {
 
     /// Counts the targets. Returns 0 if the count is not available in time.
     async fn count(&self, query: &Query) -> i64 {
-        let count = timeout(COUNT_TIME, self.lists.count_visibility(&self.caller.namespace.id, query)).await;
+        let count = timeout(COUNT_TIME, self.visibility_store.count_visibility(&self.caller.namespace.id, query)).await;
         count.ok().and_then(Result::ok).and_then(|count| i64::try_from(count).ok()).unwrap_or_default()
     }
 

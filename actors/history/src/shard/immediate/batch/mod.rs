@@ -33,7 +33,7 @@ struct RunningStep {
     batch: BatchState,
     caller: Caller,
     history: HistoryClient,
-    lists: Arc<dyn VisibilityStore>,
+    visibility_store: Arc<dyn VisibilityStore>,
     pace: BatchPacer,
 }
 
@@ -56,7 +56,7 @@ impl Shard {
             batch,
             caller: caller.clone(),
             history: history.clone(),
-            lists: Arc::clone(&self.parts.lists),
+            visibility_store: Arc::clone(&self.parts.visibility_store),
         });
         let number = task.errand;
         let errand = async move {
@@ -69,8 +69,8 @@ impl Shard {
                 outcome = work.run(errand) => outcome,
             };
             let report = Input::Report(BatchReport { errand: number, outcome: Some(outcome) });
-            let told: ServiceResult<Reply> = history.act(batch_itself, caller, report, None).await;
-            report_result(TaskResult::Told(told.map(|_| ())));
+            let on_response: ServiceResult<Reply> = history.act(batch_itself, caller, report, None).await;
+            report_result(TaskResult::Notified(on_response.map(|_| ())));
         };
         ctx.spawn_io(Box::pin(errand), |()| ShardMsg::Answered);
     }
@@ -107,7 +107,7 @@ impl RunningStep {
     async fn run(self: Rc<Self>, errand: BatchStep) -> perdure_proto::peer::batch_report::Outcome {
         match errand {
             BatchStep::List { after } => self.list(after).await,
-            BatchStep::Work => self.deal_with_targets().await,
+            BatchStep::Work => self.process_targets().await,
         }
     }
 }

@@ -29,14 +29,16 @@ const TRY_TIME: Duration = Duration::from_secs(30);
 
 impl RunningStep {
     /// Processes targets concurrently until the step ends. The reported progress has no gaps.
-    pub(super) async fn deal_with_targets(self: Rc<Self>) -> Outcome {
+    pub(super) async fn process_targets(self: Rc<Self>) -> Outcome {
         let concurrency = self.caller.namespace.limits.batch_concurrency;
-        let begun = stream::unfold((Rc::clone(&self), 0), |(work, index)| async move {
-            let target = work.batch.left_of_page().get(index)?.clone();
+        let start_request_id = stream::unfold((Rc::clone(&self), 0), |(work, index)| async move {
+            let target = work.batch.remaining_in_page().get(index)?.clone();
             let has_turn = work.pace.turn(index == 0).await;
             has_turn.then(|| ((Rc::clone(&work), target), (work, index + 1)))
         });
-        let done = begun.map(|(work, target)| async move { work.deal_with(&target).await }).buffered(concurrency);
+        let done = start_request_id
+            .map(|(work, target)| async move { work.process_target(&target).await })
+            .buffered(concurrency);
         let worked = done.fold(BatchWorked::default(), |mut worked, is_done| async move {
             *(if is_done { &mut worked.succeeded } else { &mut worked.failed }) += 1;
             worked
@@ -46,7 +48,7 @@ impl RunningStep {
     }
 
     /// Retries a target until its outcome is final or its attempts are exhausted. Returns true on success.
-    async fn deal_with(&self, target: &BatchTarget) -> bool {
+    async fn process_target(&self, target: &BatchTarget) -> bool {
         for attempt in 1..=TRIES_MAX {
             let result = timeout(TRY_TIME, Box::pin(self.ask(target))).await;
             let error = match result {
@@ -54,7 +56,7 @@ impl RunningStep {
                 // There is nothing to do, or it was already done, perhaps by a lost step.
                 Ok(Err(error)) if error.kind == ErrorKind::NotFound => return true,
                 Ok(Err(error)) => error,
-                Err(_elapsed) => ServiceError::new(ErrorKind::DeadlineExceeded, "it did not answer in time"),
+                Err(_elapsed) => ServiceError::new(ErrorKind::DeadlineExceeded, "the call timed out"),
             };
             if attempt == TRIES_MAX || error.kind.retry() == Retry::No {
                 let (job_id, id, run_id) = (self.batch.job_id(), &*target.business_id, &*target.run_id);
@@ -74,7 +76,7 @@ impl RunningStep {
             TargetRequest::Terminate(mut request) => {
                 match self.tell::<_, ws::TerminateWorkflowExecutionResponse>(target, request.clone()).await {
                     Err(error) if error.kind == ErrorKind::NotFound => {}
-                    told => return told.map(drop),
+                    on_response => return on_response.map(drop),
                 }
                 let Some((current, first_run_id)) = self.successor(target).await? else { return Ok(()) };
                 (request.workflow_execution, request.first_execution_run_id) = (execution(&current), first_run_id);

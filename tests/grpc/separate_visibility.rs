@@ -13,7 +13,7 @@ use perdure_visibility::Query;
 use perdure_worker::rebuild::{Rebuild, Rebuilt};
 use tokio::sync::watch;
 
-use super::lists::{list, some_workflows};
+use super::visibility::{list, some_workflows};
 use crate::kit::*;
 
 /// Notifies when rows are written.
@@ -109,7 +109,7 @@ async fn lists_are_made_anew_from_the_store() {
         store: Arc::clone(&store) as _,
         shard_map: Arc::new(ShardMap::uniform(4)),
         archetypes: Arc::default(),
-        lists: Arc::clone(&lists) as _,
+        visibility_store: Arc::clone(&lists) as _,
         rate: 0,
     };
     for removed in [1, 0] {

@@ -17,7 +17,7 @@ use tokio::{
 const READ_WITHIN: Duration = Duration::from_millis(300);
 
 /// Confirmations are batched at this interval.
-const TOLD_EVERY: Duration = Duration::from_millis(50);
+const BATCH_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Maximum delayed confirmations. Further tasks are confirmed immediately.
 const UNREAD_MAX: usize = 50_000;
@@ -33,23 +33,23 @@ impl DelayedConfirmations {
     /// Runs until `system` stops, then confirms all remaining tasks: in a graceful shutdown clients read what they
     /// received.
     pub fn start(system: &ActorSystem) -> Self {
-        let (unread, mut sent) = mpsc::channel::<DelayedDelivery>(UNREAD_MAX);
+        let (confirmations, mut sent) = mpsc::channel::<DelayedDelivery>(UNREAD_MAX);
         let stopping = system.stopping();
         system.spawn_task(Placement::Thread(0), "unread workflow tasks", move || async move {
             // Declared outside the wait, which shutdown cancels.
             let mut next = None;
-            let telling = async {
+            let with_callback = async {
                 while let Some((at, delivery)) = sent.recv().await {
                     next = Some(delivery);
                     if at > Instant::now() {
-                        sleep_until(at + TOLD_EVERY).await;
+                        sleep_until(at + BATCH_INTERVAL).await;
                     }
                     next.take().into_iter().for_each(Delivery::arrived);
                 }
             };
             tokio::select! {
                 biased;
-                () = telling => {}
+                () = with_callback => {}
                 () = stopping => {}
             }
             next.into_iter().for_each(Delivery::arrived);
@@ -58,15 +58,15 @@ impl DelayedConfirmations {
                 delivery.arrived();
             }
         });
-        Self(unread)
+        Self(confirmations)
     }
 
     /// Wraps `delivery` so that success is reported after the delay, and loss immediately.
     pub(crate) fn delay(&self, delivery: Delivery) -> Delivery {
-        let unread = self.0.clone();
-        Delivery::telling(move |delivery_outcome| {
+        let confirmations = self.0.clone();
+        Delivery::with_callback(move |delivery_outcome| {
             if delivery_outcome == DeliveryOutcome::Arrived
-                && let Err(full_or_ended) = unread.try_send((Instant::now() + READ_WITHIN, delivery))
+                && let Err(full_or_ended) = confirmations.try_send((Instant::now() + READ_WITHIN, delivery))
             {
                 full_or_ended.into_inner().1.arrived();
             }
@@ -88,9 +88,10 @@ mod tests {
 
     type DeliveryOutcomes = Arc<Mutex<Vec<DeliveryOutcome>>>;
 
-    fn sent(unread: &DelayedConfirmations, delivery_outcomes: &DeliveryOutcomes) -> Delivery {
+    fn sent(confirmations: &DelayedConfirmations, delivery_outcomes: &DeliveryOutcomes) -> Delivery {
         let delivery_outcomes = Arc::clone(delivery_outcomes);
-        unread.delay(Delivery::telling(move |delivery_outcome| lock(&delivery_outcomes).push(delivery_outcome)))
+        confirmations
+            .delay(Delivery::with_callback(move |delivery_outcome| lock(&delivery_outcomes).push(delivery_outcome)))
     }
 
     #[test]
@@ -98,19 +99,20 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         tokio::task::LocalSet::new().block_on(&runtime, async {
             let system = ActorSystem::local(Arc::new(TokioClock::new(Timestamp::EPOCH)));
-            let (unread, delivery_outcomes) = (DelayedConfirmations::start(&system), DeliveryOutcomes::default());
-            drop(sent(&unread, &delivery_outcomes));
+            let (confirmations, delivery_outcomes) =
+                (DelayedConfirmations::start(&system), DeliveryOutcomes::default());
+            drop(sent(&confirmations, &delivery_outcomes));
             assert_eq!(std::mem::take(&mut *lock(&delivery_outcomes)), [DeliveryOutcome::Lost]);
-            sent(&unread, &delivery_outcomes).arrived();
+            sent(&confirmations, &delivery_outcomes).arrived();
             sleep(READ_WITHIN).await;
             assert_eq!(*lock(&delivery_outcomes), []);
-            sleep(TOLD_EVERY * 2).await;
+            sleep(BATCH_INTERVAL * 2).await;
             assert_eq!(std::mem::take(&mut *lock(&delivery_outcomes)), [DeliveryOutcome::Arrived]);
 
             // A graceful shutdown confirms immediately and loses nothing.
-            sent(&unread, &delivery_outcomes).arrived();
+            sent(&confirmations, &delivery_outcomes).arrived();
             assert!(system.shutdown(Duration::from_secs(1)).await.complete);
-            sent(&unread, &delivery_outcomes).arrived();
+            sent(&confirmations, &delivery_outcomes).arrived();
             assert_eq!(*lock(&delivery_outcomes), [DeliveryOutcome::Arrived, DeliveryOutcome::Arrived]);
         });
     }

@@ -62,7 +62,7 @@ impl Commands<'_, '_, '_, '_> {
         if name.is_empty() || name == own.name {
             return Ok(None);
         }
-        let Some(namespace) = self.neighbours.0.get(name) else {
+        let Some(namespace) = self.target_namespaces.0.get(name) else {
             let kind = ErrorKind::NamespaceNotFound { namespace: name.to_owned() };
             let text = format!("Namespace {name} is not found.");
             return Err(CommandFailure::Reject(ServiceError::new(kind, text)));

@@ -80,7 +80,9 @@ fn is_shared(config: &StaticConfig, port: u16) -> bool {
         Some(StoreKind::Sql) => !is_file(main),
         Some(StoreKind::Custom) => port != 0,
         // Cassandra needs a separate visibility store, which must be shared too.
-        Some(StoreKind::Cassandra) => store(&config.persistence.visibility_store).is_some_and(|lists| !is_file(lists)),
+        Some(StoreKind::Cassandra) => {
+            store(&config.persistence.visibility_store).is_some_and(|visibility_store| !is_file(visibility_store))
+        }
         Some(StoreKind::Elasticsearch) | None => false,
     }
 }

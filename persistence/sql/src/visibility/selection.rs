@@ -27,16 +27,16 @@ pub(crate) enum ReadRange<'a> {
 }
 
 impl ReadRange<'_> {
-    fn condition(self, passing: &mut RowSelection) {
+    fn condition(self, selection: &mut RowSelection) {
         match self {
             Self::All | Self::Counted => {}
             Self::Open => {
-                passing.served.push(" AND v.list_time = ").int(i64::MAX);
+                selection.served.push(" AND v.list_time = ").int(i64::MAX);
             }
-            Self::ClosedSince(closes) => closes.since(&mut passing.served),
+            Self::ClosedSince(closes) => closes.since(&mut selection.served),
             Self::ClosedBefore(closes, newest) => {
-                passing.served.push(" AND v.list_time <= ").int(newest);
-                closes.before(&mut passing.others);
+                selection.served.push(" AND v.list_time <= ").int(newest);
+                closes.before(&mut selection.others);
             }
         }
     }
@@ -51,8 +51,8 @@ impl ReadRange<'_> {
 }
 
 /// A covering index for these predicates, so that a count needs no row lookups.
-fn telling(demands: &[&Filter]) -> Option<&'static str> {
-    let fields: Vec<&Field> = demands.iter().flat_map(|demand| demand.fields()).collect();
+fn covering_index(demands: &[&Filter]) -> Option<&'static str> {
+    let fields: Vec<&Field> = demands.iter().flat_map(|assertion| assertion.fields()).collect();
     let known = fields.iter().all(|field| matches!(field, Field::WorkflowType | Field::ExecutionStatus));
     let of_type = fields.contains(&&Field::WorkflowType);
     (known && !fields.is_empty()).then_some(if of_type { "visibility_by_type" } else { "visibility_by_outcome" })
@@ -89,12 +89,12 @@ impl RowSelection {
             Some(access) => access.is_sorted,
             None => !matches!(part, ReadRange::ClosedSince(_)),
         };
-        let settled = access.as_ref().filter(|access| access.is_exact).map(|access| access.demand);
+        let settled = access.as_ref().filter(|access| access.is_exact).map(|access| access.assertion);
         match access {
             None => {
                 let counted = dialect == Dialect::Mysql && part == ReadRange::Counted;
-                let telling = if counted { telling(&access::demands(query, division)) } else { None };
-                dialect.indexed_by(telling.unwrap_or(part.index()), from.push("visibility AS v"));
+                let covering_index = if counted { covering_index(&access::demands(query, division)) } else { None };
+                dialect.indexed_by(covering_index.unwrap_or(part.index()), from.push("visibility AS v"));
             }
             // PostgreSQL takes no index hints. It picks the index in list order itself, and reaches the others through
             // their entries.
@@ -104,18 +104,18 @@ impl RowSelection {
             }
             Some(access) => dialect.found(access.runs(), &mut from, &mut served),
         }
-        let mut passing = Self { dialect, from, served, others: Sql::default(), is_in_order };
+        let mut selection = Self { dialect, from, served, others: Sql::default(), is_in_order };
         for filter in access::demands(query, division) {
             // With any other index, the list time would only be one more column to fetch.
             if is_in_order {
-                access::imply_list_time(filter, &mut passing.served);
+                access::imply_list_time(filter, &mut selection.served);
             }
             if settled.is_none_or(|settled| !std::ptr::eq(settled, filter)) {
-                dialect.also(filter, &mut passing.others);
+                dialect.also(filter, &mut selection.others);
             }
         }
-        part.condition(&mut passing);
-        passing
+        part.condition(&mut selection);
+        selection
     }
 
     /// Selects the rows of all divisions of a namespace.
@@ -128,9 +128,9 @@ impl RowSelection {
         if let Some(filter) = &query.filter {
             dialect.also(filter, &mut others);
         }
-        let mut passing = Self { dialect, from, served, others, is_in_order: false };
-        part.condition(&mut passing);
-        passing
+        let mut selection = Self { dialect, from, served, others, is_in_order: false };
+        part.condition(&mut selection);
+        selection
     }
 
     /// ` FROM .. WHERE ..`, in any order.
@@ -168,7 +168,7 @@ impl RowSelection {
 }
 
 /// Selects the matching rows of a part through the best access path.
-pub(crate) async fn passing<D: VisibilityDatabase>(
+pub(crate) async fn selection<D: VisibilityDatabase>(
     database: &D,
     operation: Operation,
     namespace: &NamespaceId,

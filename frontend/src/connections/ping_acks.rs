@@ -57,7 +57,7 @@ impl<I> PingAckFilter<I> {
     }
 
     /// Scans the frames in `bytes` and removes ping acks. Returns the remaining length.
-    fn sift(&mut self, bytes: &mut [u8]) -> usize {
+    fn strip_ping_acks(&mut self, bytes: &mut [u8]) -> usize {
         let (mut at, mut end) = (0, bytes.len());
         while at < end {
             if self.rest > 0 {
@@ -111,7 +111,7 @@ impl<I: AsyncRead + Unpin> AsyncRead for PingAckFilter<I> {
             if buffer.filled().len() == before {
                 return Poll::Ready(Ok(()));
             }
-            let left = this.sift(&mut buffer.filled_mut()[before..]);
+            let left = this.strip_ping_acks(&mut buffer.filled_mut()[before..]);
             buffer.set_filled(before + left);
             // An empty read would be taken for EOF.
             if left > 0 {

@@ -12,29 +12,29 @@ use perdure_runtime::Ctx;
 use super::{Shard, memory::job::Job};
 
 /// Delay between attempts to acquire the lease.
-const TRY_AGAIN: Duration = Duration::from_secs(1);
+const ACQUIRE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl Shard {
     /// Enters read-only mode after the store rejected the acquisition for `reason`.
-    pub(super) fn go_without_writes(&mut self, reason: String, ctx: &mut Ctx<Self>) {
-        self.no_writes = Some(reason);
-        self.claim.wait_until(ctx.now() + TRY_AGAIN);
+    pub(super) fn enter_read_only(&mut self, reason: String, ctx: &mut Ctx<Self>) {
+        self.read_only_reason = Some(reason);
+        self.claim.wait_until(ctx.now() + ACQUIRE_RETRY_DELAY);
         for (to, job) in std::mem::take(&mut self.waiting) {
             self.accept(to, job, ctx);
         }
     }
 
     /// The error for changes while the store is read-only.
-    pub(super) fn refusal_of_changes(&self) -> Option<ServiceError> {
-        self.no_writes.as_deref().map(ServiceError::not_stored)
+    pub(super) fn read_only_error(&self) -> Option<ServiceError> {
+        self.read_only_reason.as_deref().map(ServiceError::not_stored)
     }
 
     /// Leaves read-only mode once the lease is acquired. State read without the lease may be stale, so waiting requests
     /// are retried.
-    pub(super) fn write_again(&mut self) {
-        if self.no_writes.take().is_some() {
+    pub(super) fn leave_read_only(&mut self) {
+        if self.read_only_reason.take().is_some() {
             self.epoch += 1;
-            let asked = self.take_back();
+            let asked = self.take_waiting_jobs();
             self.waiting.extend(asked);
             self.cache = self.cache.emptied();
         }

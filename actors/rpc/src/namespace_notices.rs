@@ -15,11 +15,11 @@ const PAUSE: Duration = Duration::from_millis(50);
 impl PeerClient {
     /// Makes every other node refresh a namespace that was changed to `version` or removed. Resolves when all current
     /// members have done so, or after `limit`.
-    pub async fn tell_of_namespace(&self, id: &NamespaceId, version: i64, limit: Duration) {
+    pub async fn notify_namespace_change(&self, id: &NamespaceId, version: i64, limit: Duration) {
         let view = self.views().current();
         let others = view.members().iter().filter(|member| !view.is_me(member));
-        let telling = join_all(others.map(|member| self.tell(&member.address, id, version)));
-        if timeout(limit, telling).await.is_err() {
+        let notifications = join_all(others.map(|member| self.tell(&member.address, id, version)));
+        if timeout(limit, notifications).await.is_err() {
             tracing::debug!(%id, version, "not all nodes acknowledged the namespace change in time");
         }
     }
@@ -32,7 +32,7 @@ impl PeerClient {
                 namespace_version: version,
                 ..Call::default()
             };
-            if has_heard(&self.ask_node(address, call).await) {
+            if is_acknowledged(&self.ask_node(address, call).await) {
                 return;
             }
             sleep(PAUSE).await;
@@ -40,7 +40,7 @@ impl PeerClient {
     }
 }
 
-fn has_heard(end: &CallEnd) -> bool {
+fn is_acknowledged(end: &CallEnd) -> bool {
     match end {
         CallEnd::Answered(Ok(_), _) => true,
         // The namespace is gone, or the node's release lacks this call. Either way it refreshed the namespace first.

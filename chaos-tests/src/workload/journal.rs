@@ -10,7 +10,7 @@ use perdure_proto::api::enums::EventType;
 use perdure_proto::api::workflowservice::PollWorkflowTaskQueueResponse;
 
 /// The most violations that are recorded. More would add no information.
-const BROKEN_MAX: usize = 100;
+const VIOLATIONS_MAX: usize = 100;
 
 /// Everything that was acknowledged.
 #[derive(Debug, Default)]
@@ -168,7 +168,7 @@ impl Journal {
     pub fn record_violation(&mut self, invariant: Invariant, about: &str, found: impl Into<String>) {
         let broken = InvariantViolation { invariant, about: about.to_owned(), found: found.into() };
         tracing::info!(%broken, "an invariant was violated");
-        if self.broken.len() < BROKEN_MAX {
+        if self.broken.len() < VIOLATIONS_MAX {
             self.broken.push(broken);
         }
     }

@@ -18,7 +18,7 @@ use sqlx::{
 use super::error::read_failed;
 
 /// SQLite VM steps between cancellation checks: less than a millisecond.
-const STEPS_PER_LOOK: i32 = 10_000;
+const STEPS_PER_CHECK: i32 = 10_000;
 
 #[derive(Clone, Debug)]
 pub(super) struct ScanPool {
@@ -59,8 +59,8 @@ impl ScanPool {
         let mut connection = self.connections.acquire().await.map_err(failed)?;
         let caller = ReadGuard::default();
         let (gone, closing) = (Arc::clone(&caller.gone), Arc::clone(&self.closing));
-        let goes_on = move || !gone.load(Ordering::Relaxed) && !closing.load(Ordering::Relaxed);
-        connection.lock_handle().await.map_err(failed)?.set_progress_handler(STEPS_PER_LOOK, goes_on);
+        let is_wanted = move || !gone.load(Ordering::Relaxed) && !closing.load(Ordering::Relaxed);
+        connection.lock_handle().await.map_err(failed)?.set_progress_handler(STEPS_PER_CHECK, is_wanted);
         statement.fetch_all(&mut *connection).await.map_err(failed)
     }
 
@@ -90,7 +90,7 @@ mod tests {
     const BEGINNING: Duration = Duration::from_millis(100);
 
     /// The timeout after which the test assumes a hang.
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const WAIT_MAX: Duration = Duration::from_secs(60);
 
     const OPERATION: Operation = Operation::CountVisibility;
 
@@ -98,20 +98,20 @@ mod tests {
     async fn a_read_ends_with_its_caller_and_with_the_store() {
         let connector = Connector::new(SqliteOptions { readers: 1, ..SqliteOptions::memory() }).unwrap();
         let _database = connector.writer().await.unwrap();
-        let lists = ScanPool::new(connector.readers());
+        let scans = ScanPool::new(connector.readers());
         for _ in 0..3 {
-            timeout(BEGINNING, lists.read(OPERATION, sqlx::query(ENDLESS))).await.unwrap_err();
+            timeout(BEGINNING, scans.read(OPERATION, sqlx::query(ENDLESS))).await.unwrap_err();
         }
-        let next = timeout(PATIENCE, lists.read(OPERATION, sqlx::query("SELECT 7"))).await.expect("one is still read");
+        let next = timeout(WAIT_MAX, scans.read(OPERATION, sqlx::query("SELECT 7"))).await.expect("one is still read");
         assert_eq!(next.unwrap()[0].get::<i64, _>(0), 7);
 
-        let mut read = Box::pin(lists.read(OPERATION, sqlx::query(ENDLESS)));
+        let mut read = Box::pin(scans.read(OPERATION, sqlx::query(ENDLESS)));
         timeout(BEGINNING, read.as_mut()).await.unwrap_err();
         let closed = async {
-            let (read, ()) = tokio::join!(read, lists.close());
+            let (read, ()) = tokio::join!(read, scans.close());
             read
         };
-        let ended = timeout(PATIENCE, closed).await.expect("the store waits for a list");
+        let ended = timeout(WAIT_MAX, closed).await.expect("the store waits for a list");
         assert_eq!(ended.unwrap_err().kind, StoreErrorKind::Unavailable);
     }
 }

@@ -36,10 +36,10 @@ pub(super) async fn list(
     for _ in 0..LISTS_MAX {
         let names = bucket.list(&prefix, after.as_deref(), NAMES).await?;
         let more = names.len() == NAMES;
-        let room = asked.size - page.records.len();
+        let capacity = asked.size - page.records.len();
         let fits: Vec<&String> =
-            names.iter().filter(|name| is_wanted(address.backend, name, wanted)).take(room).collect();
-        let full = fits.len() == room;
+            names.iter().filter(|name| is_wanted(address.backend, name, wanted)).take(capacity).collect();
+        let full = fits.len() == capacity;
         // Non-matching names after the last match are skipped by the next page.
         let last = if full { fits.last().copied() } else { names.last() }.cloned();
         let reads: Vec<_> = fits.into_iter().map(|name| read(objects, name)).collect();
