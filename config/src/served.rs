@@ -94,7 +94,7 @@ pub(crate) fn read(served: &Served, value: &Value) -> Result<Setting, &'static s
 }
 
 /// Formats a value in file syntax.
-pub(crate) fn written(setting: &Setting) -> String {
+pub fn written(setting: &Setting) -> String {
     match setting {
         Setting::Count(value) => value.to_string(),
         // Debug keeps the point, so that the value stays a float when read again.

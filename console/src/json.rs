@@ -1,15 +1,11 @@
 //! API messages as JSON, for SDK replay, codec servers and history files.
 
-use std::sync::LazyLock;
-
 use perdure_json::{Leniency, Schema, schema::MessageId};
 use perdure_proto::api::{
     common::{Payload, Payloads},
     history::HistoryEvent,
 };
 use prost::Message;
-
-static SCHEMA: LazyLock<Option<Schema>> = LazyLock::new(|| Schema::new().ok());
 
 const EVENT: &str = "temporal.api.history.v1.HistoryEvent";
 
@@ -57,7 +53,7 @@ pub(crate) fn event_from_json(json: &str) -> Result<HistoryEvent, String> {
 }
 
 fn message_type(name: &str) -> Option<(&'static Schema, MessageId)> {
-    let schema = SCHEMA.as_ref()?;
+    let schema = Schema::shared()?;
     Some((schema, schema.find(name)?))
 }
 

@@ -1,6 +1,9 @@
 //! `perdure config keys`: lists the dynamic settings that this server acts on.
 
-use perdure_config::{Scope, Settings, served::SERVED};
+use perdure_config::{
+    Scope,
+    served::{SERVED, written},
+};
 use serde_json::{Value, json};
 
 /// One dynamic setting.
@@ -29,15 +32,11 @@ pub(crate) fn render(json: bool) -> String {
 }
 
 fn keys() -> Vec<Key> {
-    // Empty settings display as a file with one default for each key, in the order of `SERVED`.
-    let file = Settings::default().to_string();
-    let defaults = file.lines().filter_map(|line| line.strip_prefix("  - value: ")?.strip_suffix(" # default"));
     let mut keys: Vec<Key> = SERVED
         .iter()
-        .zip(defaults)
-        .map(|(served, default)| Key {
+        .map(|served| Key {
             name: served.name,
-            default: default.to_owned(),
+            default: written(&served.default),
             scope: scope(served.scope),
             meaning: &served.feeds,
         })

@@ -3,6 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use perdure_kernel::NamespaceId;
+use perdure_kernel::ids::PARTITION_PREFIX;
 
 /// What kind of tasks a queue holds. Numbers are those of `temporal.api.enums.v1.TaskQueueType`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -40,9 +41,6 @@ pub struct QueueName {
 /// Maximum children of one partition: the degree of a queue's partition tree.
 const CHILDREN_MAX: u32 = 20;
 
-/// Prefix of partition names, which users may not give to queues of their own.
-const SYSTEM_PREFIX: &str = "/_sys/";
-
 impl QueueName {
     /// The root partition of a normal queue.
     pub fn normal(namespace_id: &NamespaceId, name: &str, task_type: TaskType) -> Self {
@@ -74,13 +72,13 @@ impl QueueName {
     pub fn rpc_name(&self) -> String {
         match self.partition {
             0 => self.name.to_string(),
-            partition => format!("{SYSTEM_PREFIX}{}/{partition}", self.name),
+            partition => format!("{PARTITION_PREFIX}{}/{partition}", self.name),
         }
     }
 
     /// Parses a name in Temporal's format into base name and partition; `None` if it has the prefix but is malformed.
     pub fn parse_rpc_name(text: &str) -> Option<(&str, u32)> {
-        let Some(rest) = text.strip_prefix(SYSTEM_PREFIX) else { return Some((text, 0)) };
+        let Some(rest) = text.strip_prefix(PARTITION_PREFIX) else { return Some((text, 0)) };
         let (base, partition) = rest.rsplit_once('/')?;
         let partition = partition.parse().ok().filter(|number| *number > 0)?;
         (!base.is_empty()).then_some((base, partition))

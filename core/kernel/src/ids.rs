@@ -2,6 +2,9 @@
 
 use std::{fmt, sync::Arc};
 
+/// The prefix of task queue partition names, as in `/_sys/orders/3`. Users' queues may not start with it.
+pub const PARTITION_PREFIX: &str = "/_sys/";
+
 /// The number of a history shard, starting at 1. It never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardId(pub u32);

@@ -1,11 +1,10 @@
 //! `DescribeQueue`: describes each partition of a task queue. Temporal's API shows only their sum.
 
-use perdure_kernel::{ServiceError, ServiceResult};
+use perdure_kernel::{ServiceError, ServiceResult, ids::PARTITION_PREFIX};
 use perdure_proto::{admin, api::workflowservice as ws};
 use perdure_rpc::{QueueName, TaskType, matching::DescribeQueue};
 
 use super::Admin;
-use crate::validate::task_queues::PARTITION_PREFIX;
 
 impl Admin {
     pub(super) async fn queue(

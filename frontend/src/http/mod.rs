@@ -53,7 +53,7 @@ struct Parts {
 
 #[derive(Debug)]
 struct Tables {
-    schema: Schema,
+    schema: &'static Schema,
     routes: Routes,
     status: MessageId,
     /// The OpenAPI documents by [`SpecVersion`], built on first use.
@@ -101,15 +101,13 @@ impl HttpApi {
 
 impl Tables {
     fn build() -> Option<Self> {
-        let schema = Schema::new();
-        let schema =
-            schema.inspect_err(|error| tracing::error!(%error, "the descriptors for HTTP are unusable")).ok()?;
-        Some(Self { routes: Routes::new(&schema), status: schema.find(STATUS)?, schema, documents: Default::default() })
+        let schema = Schema::shared()?;
+        Some(Self { routes: Routes::new(schema), status: schema.find(STATUS)?, schema, documents: Default::default() })
     }
 
     fn describe(&self, version: SpecVersion) -> Response<Body> {
         let document = self.documents[version as usize]
-            .get_or_init(|| openapi::document(&self.schema, self.status, version).into());
+            .get_or_init(|| openapi::document(self.schema, self.status, version).into());
         let mut response = Response::new(Body::new(body::BufferedBody::new(document.clone())));
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(version.content_type()));
         response
@@ -173,19 +171,19 @@ impl Tables {
     ) -> Result<Vec<u8>, String> {
         let mut message = if route.body {
             let takes = Leniency { shorthand: JsonStyle::given(headers).shorthand, ..Leniency::default() };
-            perdure_json::read(&self.schema, route.input, takes, json).map_err(|error| error.to_string())?
+            perdure_json::read(self.schema, route.input, takes, json).map_err(|error| error.to_string())?
         } else {
             Vec::new()
         };
-        route.put(&self.schema, fields, &mut message)?;
+        route.put(self.schema, fields, &mut message)?;
         if !route.body {
-            parameters::put_query(&self.schema, route, query, &mut message)?;
+            parameters::put_query(self.schema, route, query, &mut message)?;
         }
         Ok(message)
     }
 
     fn json(&self, message: MessageId, form: JsonStyle, bytes: &[u8]) -> Result<Vec<u8>, Status> {
-        let json = perdure_json::write(&self.schema, message, form.shorthand, bytes);
+        let json = perdure_json::write(self.schema, message, form.shorthand, bytes);
         let json = json.map_err(|_| Status::internal("the response cannot be encoded as JSON"))?;
         Ok(if form.pretty { perdure_json::indent(&json) } else { json })
     }

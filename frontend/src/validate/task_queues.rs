@@ -1,12 +1,10 @@
 //! Task queues.
 
-use perdure_kernel::{Limits, ServiceResult};
+use perdure_kernel::{Limits, ServiceResult, ids::PARTITION_PREFIX};
 use perdure_proto::api::{enums::TaskQueueKind, taskqueue::TaskQueue};
 
 use super::invalid;
 
-/// Prefix of partition names.
-pub(crate) const PARTITION_PREFIX: &str = "/_sys/";
 /// Prefix of the queues that Temporal's per-namespace system workers poll.
 const PER_NAMESPACE_PREFIX: &str = "temporal-sys-per-ns-";
 /// Another system queue.

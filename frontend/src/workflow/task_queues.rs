@@ -1,6 +1,6 @@
 //! RPCs about task queues.
 
-use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
+use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, ids::PARTITION_PREFIX};
 use perdure_proto::api::{
     enums::{DescribeTaskQueueMode, TaskQueueType},
     taskqueue::{TaskQueueConfig, TaskQueuePartitionMetadata, TaskQueueStats},
@@ -81,12 +81,8 @@ pub(super) async fn update_task_queue_config(
     let limits = of_queue.as_ref().unwrap_or(call.limits());
     let overrides_max = limits.fairness_weight_overrides_max;
     queue_config::check(&request, limits)?;
-    if request.task_queue.starts_with(task_queues::PARTITION_PREFIX) {
-        let text = format!(
-            "task queue family name cannot have prefix {} {}",
-            task_queues::PARTITION_PREFIX,
-            request.task_queue
-        );
+    if request.task_queue.starts_with(PARTITION_PREFIX) {
+        let text = format!("task queue family name cannot have prefix {} {}", PARTITION_PREFIX, request.task_queue);
         return Err(invalid(text));
     }
     let task_type = match TaskQueueType::try_from(request.task_queue_type) {

@@ -20,7 +20,7 @@ pub(crate) enum ArchivedMessage {
 }
 
 struct Tables {
-    schema: Schema,
+    schema: &'static Schema,
     batch: MessageId,
     part: MessageId,
     record: MessageId,
@@ -28,7 +28,7 @@ struct Tables {
 
 /// Built on the first read or write.
 static TABLES: LazyLock<Option<Tables>> = LazyLock::new(|| {
-    let schema = Schema::new().ok()?;
+    let schema = Schema::shared()?;
     Some(Tables {
         batch: schema.find("temporal.api.history.v1.History")?,
         part: schema.find("perdure.archive.v1.HistoryBlob")?,
@@ -45,7 +45,7 @@ fn tables(kind: ArchivedMessage) -> Result<(&'static Schema, MessageId), Archive
         ArchivedMessage::Part => tables.part,
         ArchivedMessage::Record => tables.record,
     };
-    Ok((&tables.schema, message))
+    Ok((tables.schema, message))
 }
 
 /// Encodes a message as JSON.

@@ -129,6 +129,12 @@ pub struct EnumType {
 }
 
 impl Schema {
+    /// The process's schema, built on first use. `None` if the descriptors cannot be decoded.
+    pub fn shared() -> Option<&'static Self> {
+        static SHARED: std::sync::LazyLock<Option<Schema>> = std::sync::LazyLock::new(|| Schema::new().ok());
+        SHARED.as_ref()
+    }
+
     /// Reads the built-in descriptors in two passes: first the names of all types, since types refer to each other,
     /// then their contents.
     ///

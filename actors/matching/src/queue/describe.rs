@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use perdure_kernel::{ServiceResult, time};
+use perdure_kernel::{ServiceResult, ids::PARTITION_PREFIX, time};
 use perdure_proto::api::{
     enums::{BuildIdTaskReachability, DescribeTaskQueueMode},
     taskqueue::{
@@ -51,7 +51,7 @@ impl TaskQueue {
         }
         let own = self.own_description(&request, ctx);
         let partitions = self.partitions.all();
-        let is_alone = request.task_queue.as_ref().is_some_and(|asked| asked.name.starts_with("/_sys/"));
+        let is_alone = request.task_queue.as_ref().is_some_and(|asked| asked.name.starts_with(PARTITION_PREFIX));
         if is_alone || name.partition != 0 || name.kind == QueueKind::Sticky || partitions == 1 {
             return reply.send(Ok(Box::new(own)));
         }

@@ -2,8 +2,8 @@
 
 use perdure_kernel::Limits;
 
-/// The prefix of partition names.
-const PARTITION_PREFIX: &str = "/_sys/";
+use perdure_kernel::ids::PARTITION_PREFIX;
+
 /// The prefix of the queues that internal per-namespace workers poll.
 const PER_NAMESPACE_PREFIX: &str = "temporal-sys-per-ns-";
 /// Another internal per-namespace queue.
