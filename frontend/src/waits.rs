@@ -35,7 +35,7 @@ pub(crate) struct PolledTask<R> {
 
 impl<R> PolledTask<R> {
     /// Delays the delivery confirmation until the worker has had time to read the task.
-    pub(crate) fn confirmations(self, confirmations: &DelayedConfirmations) -> Self {
+    pub(crate) fn confirmed_later(self, confirmations: &DelayedConfirmations) -> Self {
         let delivery = if self.delivery.matters() { confirmations.delay(self.delivery) } else { self.delivery };
         Self { delivery, ..self }
     }

@@ -39,7 +39,7 @@ pub struct Report {
     pub calls: BTreeMap<String, u64>,
     /// The combined coverage.
     pub reached: Coverage,
-    /// Equal if every seed produced the same run.
+    /// A hash of all seeds' events. It shows whether two invocations behaved identically.
     pub fingerprint: u64,
 }
 

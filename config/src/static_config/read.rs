@@ -258,9 +258,9 @@ impl Item<String> {
     }
 
     /// Reports a required string that is missing.
-    pub(crate) fn require(&self, section: &Origin, key: &str, write: &str, problems: &mut Problems) {
+    pub(crate) fn require(&self, section: &Origin, key: &str, example: &str, problems: &mut Problems) {
         if self.value.is_empty() && !self.refused {
-            problems.missing(self.place(section), section.key(key), write);
+            problems.missing(self.place(section), section.key(key), example);
         }
     }
 }

@@ -43,7 +43,7 @@ pub(super) async fn poll_workflow_task_queue(
     let poll = Poll { queue: queue.clone(), request: Arc::new(request) };
     let task = shared.wait_for_task(&queue, call, poll).await?;
     Ok(match &shared.confirmations {
-        Some(confirmations) => task.confirmations(confirmations),
+        Some(confirmations) => task.confirmed_later(confirmations),
         None => task,
     })
 }

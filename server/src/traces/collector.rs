@@ -93,13 +93,10 @@ impl SpanReceiver {
     pub(super) fn new(settings: TraceSettings) -> Result<(SpanSender, Self), StartError> {
         let (spans, notes) = mpsc::channel(SPANS_WAITING_MAX);
         let lost = Arc::new(AtomicU64::new(0));
-        let gossip_events = SpanSender { spans, lost: Arc::clone(&lost) };
+        let sender = SpanSender { spans, lost: Arc::clone(&lost) };
         let counters = (metrics::counter!("trace_spans_sent_total"), metrics::counter!("trace_spans_dropped_total"));
         let (exporter, process) = (Exporter::new(&settings)?, ProcessResource::of(&settings));
-        Ok((
-            gossip_events,
-            Self { notes, lost, exporter, settings, process, counters, last_logged: None, is_failing: false },
-        ))
+        Ok((sender, Self { notes, lost, exporter, settings, process, counters, last_logged: None, is_failing: false }))
     }
 
     pub(super) async fn run(mut self) {

@@ -37,21 +37,21 @@ pub struct Traces(Option<SpanSender>);
 pub fn start(otel: &Otel, variable: &dyn Fn(&str) -> Option<String>) -> Result<Traces, StartError> {
     let Some(settings) = TraceSettings::read(otel, variable)? else { return Ok(Traces(None)) };
     let (collector, sampling) = (settings.endpoint.clone(), settings.sampling);
-    let (gossip_events, outlet) = SpanReceiver::new(settings)?;
-    if !trace::record(sampling, Arc::new(SystemClock::new()), rand::random(), gossip_events.clone()) {
+    let (sender, receiver) = SpanReceiver::new(settings)?;
+    if !trace::record(sampling, Arc::new(SystemClock::new()), rand::random(), sender.clone()) {
         return Err(StartError::Failed("tracing is already enabled".to_owned()));
     }
-    tokio::spawn(outlet.run());
+    tokio::spawn(receiver.run());
     info!(collector, "tracing is enabled");
-    Ok(Traces(Some(gossip_events)))
+    Ok(Traces(Some(sender)))
 }
 
 impl Traces {
     /// Flushes the remaining spans, waiting briefly.
     pub async fn finish(self) {
-        let Some(gossip_events) = self.0 else { return };
+        let Some(sender) = self.0 else { return };
         let (done, sent) = oneshot::channel();
-        gossip_events.finish(done);
+        sender.finish(done);
         // An unavailable collector must not delay shutdown.
         let _ = timeout(LAST_SPANS_WAIT, sent).await;
     }

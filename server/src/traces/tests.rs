@@ -104,13 +104,13 @@ async fn an_unavailable_collector_loses_spans_and_nothing_else() {
     drop(listener);
     let endpoint = format!("http://{nobody}");
     let variables = [("OTEL_TRACES_EXPORTER", "otlp"), ("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.as_str())];
-    let (gossip_events, outlet) = SpanReceiver::new(read("{}", &variables).unwrap().unwrap()).unwrap();
+    let (sender, receiver) = SpanReceiver::new(read("{}", &variables).unwrap().unwrap()).unwrap();
     for id in 1..=collector::SPANS_WAITING_MAX as u64 + 7 {
-        gossip_events.take(Box::new(span(id)));
+        sender.take(Box::new(span(id)));
     }
-    assert_eq!(gossip_events.lost(), 7);
-    let sending = tokio::spawn(outlet.run());
-    let stopping = Traces(Some(gossip_events)).finish();
+    assert_eq!(sender.lost(), 7);
+    let sending = tokio::spawn(receiver.run());
+    let stopping = Traces(Some(sender)).finish();
     timeout(LAST_SPANS_WAIT * 2, stopping).await.expect("a stop waits for a collector that is away");
     sending.abort();
 }

@@ -116,7 +116,7 @@ impl Certificates {
 }
 
 /// An exporter that is configured by environment variables.
-fn outlet(collector: SocketAddr, variables: &[(&str, String)]) -> (super::collector::SpanSender, SpanReceiver) {
+fn receiver(collector: SocketAddr, variables: &[(&str, String)]) -> (super::collector::SpanSender, SpanReceiver) {
     let variable = |name: &str| match name {
         "OTEL_TRACES_EXPORTER" => Some("otlp".to_owned()),
         "OTEL_EXPORTER_OTLP_ENDPOINT" => Some(format!("https://{collector}")),
@@ -141,9 +141,9 @@ async fn spans_go_to_a_collector_with_certificates() {
     for strict in [false, true] {
         let (address, mut taken) = collector(certificates.of_collector("ours", strict)).await;
         let [certificate, key] = shows("ours");
-        let (gossip_events, outlet) = outlet(address, &[trusts("ours"), certificate, key]);
-        gossip_events.take(Box::new(span(1)));
-        let sending = tokio::spawn(outlet.run());
+        let (sender, receiver) = receiver(address, &[trusts("ours"), certificate, key]);
+        sender.take(Box::new(span(1)));
+        let sending = tokio::spawn(receiver.run());
         assert_eq!(timeout(PATIENCE, taken.recv()).await.unwrap(), Some(1), "strict: {strict}");
         sending.abort();
     }
@@ -155,8 +155,8 @@ async fn spans_go_to_a_collector_with_certificates() {
         (vec![trusts("ours")], "CertificateRequired"),
         (vec![trusts("ours"), certificate, key], "UnknownCA"),
     ] {
-        let (_inlet, mut outlet) = outlet(address, &variables);
-        let (reason, again) = outlet.try_once(vec![span(1)]).await.unwrap_err();
+        let (_inlet, mut receiver) = receiver(address, &variables);
+        let (reason, again) = receiver.try_once(vec![span(1)]).await.unwrap_err();
         assert!(reason.contains(expected), "{reason}");
         assert!(again, "certificates are renewed while servers run");
     }

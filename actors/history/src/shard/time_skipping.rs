@@ -1,4 +1,5 @@
-//! Reports the state of the shard's runs to a time-skipping clock. Does nothing on an ordinary server.
+//! Reports to a time-skipping clock whether each run is busy ([`Pending::Work`]) or when it next has work. The clock
+//! jumps once nothing is busy. Does nothing on an ordinary server.
 
 use perdure_kernel::{
     ExecutionKey, ShardId,
@@ -23,7 +24,7 @@ impl ClockReport {
         Self { time, changed: Vec::new(), has_internal_tasks: true }
     }
 
-    fn tell(&mut self, shard: ShardId, has_internal_tasks: bool) {
+    fn send(&mut self, shard: ShardId, has_internal_tasks: bool) {
         if has_internal_tasks != self.has_internal_tasks {
             self.has_internal_tasks = has_internal_tasks;
             let pending = if has_internal_tasks { Pending::Work } else { Pending::Nothing };
@@ -36,12 +37,13 @@ impl ClockReport {
 }
 
 impl Shard {
-    /// Records what the runs of an id wait for. The record outlives their eviction.
+    /// Records what the runs of one business id wait for. The record outlives their eviction.
     pub(super) fn note_pending(&mut self, executions: &Executions) {
         let Some(clock_report) = &mut self.clock_report else { return };
         let pending = |own: Pending| if executions.is_busy() { Pending::Work } else { own };
         for run in &executions.runs {
-            // The clock ends in 2262, so workflows that a test left open must not advance it by ten years each.
+            // Workflows on a test server time out after ten years, and timestamps overflow in 2262. So the clock must not
+            // jump to the timeout of each workflow that a test has left open.
             let is_abandoned = run.watchers.is_empty() && run.state.waits_for_test_timeout();
             let own = if is_abandoned { Pending::Nothing } else { run.state.pending() };
             clock_report.changed.push((Party::Run(run.state.key.clone()), pending(own)));
@@ -63,7 +65,7 @@ impl Shard {
     /// Reports the changes to the clock, which may jump immediately.
     pub(super) fn report_to_clock(&mut self) {
         if let Some(clock_report) = &mut self.clock_report {
-            clock_report.tell(self.parts.id, self.batcher.immediate.has_internal_tasks());
+            clock_report.send(self.parts.id, self.batcher.immediate.has_internal_tasks());
         }
     }
 }

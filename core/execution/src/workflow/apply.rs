@@ -281,6 +281,6 @@ impl WorkflowState {
 }
 
 /// A duration for an event, where it is present even if zero.
-pub(crate) fn event_span(value: std::time::Duration) -> Option<perdure_proto::Duration> {
+pub(crate) fn event_duration(value: std::time::Duration) -> Option<perdure_proto::Duration> {
     Some(span_to_proto_opt(value).unwrap_or_default())
 }

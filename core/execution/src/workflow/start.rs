@@ -20,7 +20,7 @@ use perdure_proto::api::{
 };
 
 use super::{
-    apply::event_span,
+    apply::event_duration,
     calls::update::admitted,
     change::{Change, Durability, Transition},
     draft::{Draft, EventExtras},
@@ -104,7 +104,7 @@ impl NewRun {
             // An explicit zero from the client is preserved in the event.
             workflow_execution_timeout: request.workflow_execution_timeout.map(|_| span_to_proto(execution_timeout)),
             workflow_run_timeout: span_to_proto_opt(run_timeout).or(request.workflow_run_timeout),
-            workflow_task_timeout: event_span(task_timeout),
+            workflow_task_timeout: event_duration(task_timeout),
             initiator: initiator.into(),
             continued_failure: request.continued_failure,
             last_completion_result: request.last_completion_result,
@@ -115,7 +115,7 @@ impl NewRun {
             attempt: 1,
             workflow_execution_expiration_time: expires,
             cron_schedule: request.cron_schedule,
-            first_workflow_task_backoff: event_span(backoff),
+            first_workflow_task_backoff: event_duration(backoff),
             memo: given_memo(request.memo),
             search_attributes: given_attributes(request.search_attributes, env.namespace),
             header: request.header,

@@ -40,7 +40,7 @@ impl Objects {
         }
     }
 
-    /// Checks that objects can be written and read.
+    /// Checks that the folder is usable, or that the bucket can be listed.
     pub(crate) async fn check(&self) -> Result<(), ArchiveError> {
         match self {
             Self::Files(files) => files.check().await,

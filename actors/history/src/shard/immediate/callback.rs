@@ -44,7 +44,7 @@ use crate::{
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Delay before a retry if the destination was at its concurrency limit or the history was unreadable.
-const AGAIN_DELAY: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// This shard's deliveries in flight.
 #[derive(Default)]
@@ -145,7 +145,7 @@ impl Shard {
         match task_result {
             None => self.deliver(&at, id, wanted.attempt, ctx),
             Some(TaskResult::Delivered(delivery)) if at.activity().is_some() => {
-                let Some(caller) = self.task_caller(at.id, &at.key.namespace_id, ctx) else { return };
+                let Some(caller) = self.caller_or_retry(at.id, &at.key.namespace_id, ctx) else { return };
                 let mut env = Env { now: ctx.time_of_day(), namespace: &caller.namespace, random: &mut self.random };
                 let transition =
                     at.activity().and_then(|activity| activity.callback_tried(&id, wanted.attempt, delivery, &mut env));
@@ -172,21 +172,21 @@ impl Shard {
             Some(callback::Variant::Internal(watch)) => return self.notify_schedule(at, watch.data, ctx),
             Some(callback::Variant::NexusHandler(_)) | None => return self.batcher.immediate.finish(task),
         };
-        let Some(caller) = self.task_caller(task, &key.namespace_id, ctx) else { return };
+        let Some(caller) = self.caller_or_retry(task, &key.namespace_id, ctx) else { return };
         let namespace = caller.namespace;
         let Some(report) = at.report(&namespace.name) else { return self.batcher.immediate.finish(task) };
         let destination = destination_of(key, &nexus.url);
         let ticket = match self.parts.destinations.enter(&destination, ctx.now()) {
             CallAdmission::Go(ticket) => ticket,
             CallAdmission::Blocked(until) => {
-                let later = ctx.now() + AGAIN_DELAY;
+                let later = ctx.now() + RETRY_DELAY;
                 return self.batcher.immediate.retry_at(task, until.unwrap_or(later));
             }
             CallAdmission::Full => {
                 match self.deliveries.destination_queues.get_mut(&destination) {
                     Some(destination_queue) => destination_queue.waiting.push_back(task),
                     // Other shards use all of the destination's slots.
-                    None => self.batcher.immediate.retry_at(task, ctx.now() + AGAIN_DELAY),
+                    None => self.batcher.immediate.retry_at(task, ctx.now() + RETRY_DELAY),
                 }
                 return;
             }
@@ -229,7 +229,7 @@ impl Shard {
             self.begin_task(next, ctx);
         }
         let delivery = match outcome {
-            None => return self.batcher.immediate.retry_at(task, ctx.now() + AGAIN_DELAY),
+            None => return self.batcher.immediate.retry_at(task, ctx.now() + RETRY_DELAY),
             Some(Ok(())) => CallbackResult::Succeeded,
             Some(Err(Undelivered { text, retryable: true })) => CallbackResult::Retry(text),
             Some(Err(Undelivered { text, retryable: false })) => CallbackResult::Failed(text),

@@ -50,7 +50,7 @@ impl Shard {
         let is_with_worker = start.is_some() && self.claim.was_handed_over();
         if is_with_worker || !self.awaits_worker(at.key, at.executions, at.index, task) {
             self.batcher.immediate.finish(at.id);
-        } else if self.task_caller(at.id, &at.key.namespace_id, ctx).is_some() {
+        } else if self.caller_or_retry(at.id, &at.key.namespace_id, ctx).is_some() {
             if let Some(start) = start {
                 self.batcher.immediate.reuse_start(at.id, start);
             }

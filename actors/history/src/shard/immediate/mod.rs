@@ -223,7 +223,7 @@ impl Shard {
         ctx: &Ctx<Self>,
     ) {
         let TaskContext { id, key, executions, index } = at;
-        let Some(caller) = self.task_caller(id, &key.namespace_id, ctx) else { return };
+        let Some(caller) = self.caller_or_retry(id, &key.namespace_id, ctx) else { return };
         let namespace: Arc<Namespace> = caller.namespace;
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let state = &executions.runs[index].state;
@@ -252,7 +252,7 @@ impl Shard {
 
     /// Returns an internal caller for a namespace. If the namespace is unknown on this node, schedules a retry of the
     /// task.
-    fn task_caller(&mut self, id: i64, namespace: &NamespaceId, ctx: &Ctx<Self>) -> Option<Caller> {
+    fn caller_or_retry(&mut self, id: i64, namespace: &NamespaceId, ctx: &Ctx<Self>) -> Option<Caller> {
         let caller = self.internal_caller(namespace);
         if caller.is_none() {
             self.batcher.immediate.retry_at(id, ctx.now() + UNKNOWN_NAMESPACE_DELAY);

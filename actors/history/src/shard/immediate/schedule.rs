@@ -37,7 +37,7 @@ impl Shard {
         ctx: &Ctx<Self>,
     ) {
         let TaskContext { id, key, executions, index } = at;
-        let Some(caller) = self.task_caller(id, &key.namespace_id, ctx) else { return };
+        let Some(caller) = self.caller_or_retry(id, &key.namespace_id, ctx) else { return };
         let namespace = Arc::clone(&caller.namespace);
         let run = executions.archetype_runs.get(index).and_then(|run| run.state.downcast_ref::<ScheduleState>());
         let Some(schedule) = run else { return self.batcher.immediate.finish(id) };
@@ -113,7 +113,7 @@ impl Shard {
         let Some(schedule) = watch.schedule.as_ref().map(execution_key) else {
             return self.batcher.immediate.finish(id);
         };
-        let Some(caller) = self.task_caller(id, &schedule.business.namespace_id, ctx) else { return };
+        let Some(caller) = self.caller_or_retry(id, &schedule.business.namespace_id, ctx) else { return };
         let close_event = run.state.record.close_event_id;
         let (close, key) = (run.events(close_event, close_event + 1), run.state.key.clone());
         let first_run_id = run.state.first_run_id().to_owned();

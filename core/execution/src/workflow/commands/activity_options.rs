@@ -12,7 +12,7 @@ use perdure_proto::{
 };
 
 use super::duration;
-use crate::workflow::{apply::event_span, priority, queue_name};
+use crate::workflow::{apply::event_duration, priority, queue_name};
 
 /// Builds the scheduled event for a command, or returns the validation error.
 ///
@@ -66,10 +66,10 @@ pub(super) fn scheduled_event(
         task_queue: Some(queue),
         header: command.header,
         input: command.input,
-        schedule_to_close_timeout: event_span(timeouts.to_close),
-        schedule_to_start_timeout: event_span(timeouts.to_start),
-        start_to_close_timeout: event_span(timeouts.start_to_close),
-        heartbeat_timeout: event_span(timeouts.heartbeat),
+        schedule_to_close_timeout: event_duration(timeouts.to_close),
+        schedule_to_start_timeout: event_duration(timeouts.to_start),
+        start_to_close_timeout: event_duration(timeouts.start_to_close),
+        heartbeat_timeout: event_duration(timeouts.heartbeat),
         retry_policy: Some(policy),
         use_workflow_build_id: command.use_workflow_build_id,
         priority: command.priority,
@@ -106,10 +106,10 @@ impl Timeouts {
 
     /// Writes all four timeouts into `options`.
     pub(crate) fn write(self, options: &mut ActivityOptions) {
-        options.schedule_to_close_timeout = event_span(self.to_close);
-        options.schedule_to_start_timeout = event_span(self.to_start);
-        options.start_to_close_timeout = event_span(self.start_to_close);
-        options.heartbeat_timeout = event_span(self.heartbeat);
+        options.schedule_to_close_timeout = event_duration(self.to_close);
+        options.schedule_to_start_timeout = event_duration(self.to_start);
+        options.start_to_close_timeout = event_duration(self.start_to_close);
+        options.heartbeat_timeout = event_duration(self.heartbeat);
     }
 
     /// Derives the missing timeouts; `None` if neither schedule-to-close nor start-to-close is set. `run` is the run

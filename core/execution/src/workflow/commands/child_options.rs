@@ -11,7 +11,7 @@ use perdure_proto::{
 };
 
 use super::{CommandFailure, CommandResult, child::CAUSE, duration};
-use crate::workflow::{apply::event_span, priority, queue_name, start::run_timeout};
+use crate::workflow::{apply::event_duration, priority, queue_name, start::run_timeout};
 
 /// Validates the command in the same order as Temporal and fills in defaults. `target` is the child's namespace,
 /// `limits` are the parent's.
@@ -89,10 +89,10 @@ pub(super) fn fill_and_validate(
         task = task.min(run);
     }
     if command.workflow_execution_timeout.is_some() {
-        command.workflow_execution_timeout = event_span(execution);
+        command.workflow_execution_timeout = event_duration(execution);
     }
-    command.workflow_run_timeout = event_span(run);
-    command.workflow_task_timeout = event_span(task);
+    command.workflow_run_timeout = event_duration(run);
+    command.workflow_task_timeout = event_duration(task);
     Ok(())
 }
 

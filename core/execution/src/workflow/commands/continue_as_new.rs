@@ -21,7 +21,7 @@ use prost::Message;
 
 use super::{CommandFailure, CommandResult, Commands, duration};
 use crate::workflow::{
-    apply::event_span,
+    apply::event_duration,
     draft::EventExtras,
     fields::{given_attributes, given_memo},
     queue_name,
@@ -124,8 +124,8 @@ impl Commands<'_, '_, '_, '_> {
         if !run.is_zero() {
             task = task.min(run);
         }
-        command.workflow_run_timeout = event_span(run);
-        command.workflow_task_timeout = event_span(task);
+        command.workflow_run_timeout = event_duration(run);
+        command.workflow_task_timeout = event_duration(task);
         command.backoff_start_interval = span_to_proto_opt(backoff);
 
         let refused = |error: perdure_kernel::ServiceError| CommandFailure::fail(CAUSE, error.message.into_owned());

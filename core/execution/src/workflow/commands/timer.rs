@@ -7,7 +7,7 @@ use perdure_proto::api::{
 };
 
 use super::{CommandFailure, CommandResult, Commands, duration};
-use crate::workflow::{apply::event_span, change::Change, draft::EventExtras};
+use crate::workflow::{apply::event_duration, change::Change, draft::EventExtras};
 
 impl Commands<'_, '_, '_, '_> {
     pub(super) fn start_timer(&mut self, command: StartTimerCommandAttributes, extras: EventExtras) -> CommandResult {
@@ -29,7 +29,7 @@ impl Commands<'_, '_, '_, '_> {
         }
         let attributes = TimerStartedEventAttributes {
             timer_id,
-            start_to_fire_timeout: event_span(timeout),
+            start_to_fire_timeout: event_duration(timeout),
             workflow_task_completed_event_id: self.completed_event_id,
         };
         self.draft.emit_with(Attributes::TimerStartedEventAttributes(attributes), extras);

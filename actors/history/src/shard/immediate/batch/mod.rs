@@ -42,10 +42,10 @@ impl Shard {
     pub(in crate::shard) fn run_batch(&mut self, at: TaskContext<'_>, task: &records::BatchTask, ctx: &mut Ctx<Self>) {
         let TaskContext { id, key, executions, index } = at;
         let run = executions.archetype_runs.get(index).and_then(|run| run.state.downcast_ref::<BatchState>());
-        let Some((batch, errand)) = run.and_then(|run| Some((run.clone(), run.next_step(task)?))) else {
+        let Some((batch, step)) = run.and_then(|run| Some((run.clone(), run.next_step(task)?))) else {
             return self.batcher.immediate.finish(id);
         };
-        let Some(caller) = self.task_caller(id, &key.namespace_id, ctx) else { return };
+        let Some(caller) = self.caller_or_retry(id, &key.namespace_id, ctx) else { return };
         let (halt, halted) = oneshot::channel();
         self.batch_tasks.insert(Arc::clone(&batch.key.run_id), (id, halt));
         let stopping = self.deliveries.stopping();
@@ -59,20 +59,20 @@ impl Shard {
             visibility_store: Arc::clone(&self.parts.visibility_store),
         });
         let number = task.errand;
-        let errand = async move {
+        let running = async move {
             let outcome = tokio::select! {
                 biased;
                 // The step was cancelled.
                 _ = halted => return,
                 // The next owner of the shard finds the task in the store.
                 () = stopping => return,
-                outcome = work.run(errand) => outcome,
+                outcome = work.run(step) => outcome,
             };
             let report = Input::Report(BatchReport { errand: number, outcome: Some(outcome) });
-            let on_response: ServiceResult<Reply> = history.act(batch_itself, caller, report, None).await;
-            report_result(TaskResult::Notified(on_response.map(|_| ())));
+            let acknowledged: ServiceResult<Reply> = history.act(batch_itself, caller, report, None).await;
+            report_result(TaskResult::Notified(acknowledged.map(|_| ())));
         };
-        ctx.spawn_io(Box::pin(errand), |()| ShardMsg::Answered);
+        ctx.spawn_io(Box::pin(running), |()| ShardMsg::Answered);
     }
 
     /// Records a batch's progress in metrics, and cancels its step if the batch has ended.
@@ -104,8 +104,8 @@ impl Shard {
 }
 
 impl RunningStep {
-    async fn run(self: Rc<Self>, errand: BatchStep) -> perdure_proto::peer::batch_report::Outcome {
-        match errand {
+    async fn run(self: Rc<Self>, step: BatchStep) -> perdure_proto::peer::batch_report::Outcome {
+        match step {
             BatchStep::List { after } => self.list(after).await,
             BatchStep::Work => self.process_targets().await,
         }
