@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use perdure_execution::workflow::{NewTask, Transition, WorkflowState};
 use perdure_kernel::{
-    BusinessKey, ServiceError, ServiceResult, ShardId, Timestamp,
+    Archetype, BusinessKey, ServiceError, ServiceResult, ShardId, Timestamp,
     invariants::{Invariant, InvariantViolation},
 };
 use perdure_persistence::{
@@ -22,6 +22,7 @@ use super::{
     memory::{
         executions::{CurrentRun, Executions},
         run::Run,
+        stored_timer::StoredTimer,
     },
     message::ShardMsg,
 };
@@ -83,12 +84,12 @@ impl Shard {
     ) {
         let run = &mut executions.runs[index];
         let mut staged = Staged::new(key, after).releasing(run.kept_row.take());
-        if let Some(fire_at) = run.next_wake() {
-            let before = (Timestamp::from_nanos(run.state.volatile.run.wake_at), run.state.volatile.run.wake_id);
-            let Some(id) = self.batcher.add_wake(&run.state.key, fire_at, before, &mut staged) else { return };
-            run.state.volatile.run.wake_at = fire_at.as_nanos();
-            run.state.volatile.run.wake_id = id;
+        // A closed run gets a new timer for its deletion, which supersedes the earlier ones.
+        let (deadline, exact) = (run.state.next_deadline().map(|(at, _)| at), !run.state.is_open());
+        if self.stage_timer(executions, index, deadline, exact, &mut staged).is_none() {
+            return;
         }
+        let run = &mut executions.runs[index];
         for task in tasks {
             let is_workflow_task = matches!(task, NewTask::Workflow(_));
             let id = self.batcher.add_task(&run.state.key, task, &mut staged);
@@ -110,7 +111,25 @@ impl Shard {
         executions.uncommitted = true;
     }
 
-    /// Adds a run's deletion to the open batch.
+    /// Adds a timer row for a run's next deadline to the open batch, unless its stored timer suffices. Returns `None`
+    /// if the shard has no lease.
+    pub(super) fn stage_timer(
+        &mut self,
+        executions: &mut Executions,
+        index: usize,
+        deadline: Option<Timestamp>,
+        exact: bool,
+        staged: &mut Staged<AfterCommit>,
+    ) -> Option<()> {
+        let before = executions.timer(index);
+        if let Some(at) = deadline.and_then(|deadline| before.replacement(deadline, exact)) {
+            let id = self.batcher.add_wake(executions.key(index), at, before.entry(), staged)?;
+            executions.set_timer(index, StoredTimer { at, id });
+        }
+        Some(())
+    }
+
+    /// Adds the deletion of a run of any archetype to the open batch. Waiting requests are retried and find no run.
     pub(super) fn stage_delete(
         &mut self,
         key: &BusinessKey,
@@ -118,12 +137,23 @@ impl Shard {
         index: usize,
         after: AfterCommit,
     ) {
-        let run = executions.runs.remove(index);
-        self.note_removal(&run.state.key);
-        let current = executions.forget_current(&run.run_id);
-        let mut staged = Staged::new(key, after).releasing(run.kept_row);
-        self.batcher.add_visibility(&run.state.key, &mut staged);
-        self.batcher.push(ExecutionWrite { key: run.state.key, op: ExecutionOp::Delete, current }, staged);
+        self.waits.notify(executions);
+        let run_key = executions.key(index).clone();
+        let (kept_row, is_listed) = if key.archetype == Archetype::WORKFLOW {
+            (executions.runs.remove(index).kept_row, true)
+        } else {
+            let (run, machine) =
+                (executions.archetype_runs.remove(index), self.parts.archetypes.machine(key.archetype));
+            self.batch_tasks.remove(&run.run_id);
+            (None, machine.is_some_and(|machine| machine.visibility(&run.state).is_some()))
+        };
+        self.note_removal(&run_key);
+        let current = executions.forget_current(&run_key.run_id);
+        let mut staged = Staged::new(key, after).releasing(kept_row);
+        if is_listed {
+            self.batcher.add_visibility(&run_key, &mut staged);
+        }
+        self.batcher.push(ExecutionWrite { key: run_key, op: ExecutionOp::Delete, current }, staged);
         executions.uncommitted = true;
     }
 

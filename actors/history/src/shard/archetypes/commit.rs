@@ -3,10 +3,10 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use perdure_execution::{
-    archetype::{AnyState, ItemName, NewRun, Transition},
+    archetype::{AnyState, ItemName, NewRun, Transition, Verdict},
     workflow::NewTask,
 };
-use perdure_kernel::{Archetype, BusinessKey, ExecutionKey, Timestamp};
+use perdure_kernel::{Archetype, BusinessKey, ExecutionKey};
 use perdure_persistence::shard::{CurrentRunWrite, ExecutionOp, ExecutionWrite, ItemKey, VisibilityWrite};
 use perdure_proto::records;
 use prost::Message;
@@ -70,6 +70,24 @@ impl Shard {
         self.stage_archetype_run(executions, index, Writes { items, tasks, shown, current: Some(pointer) }, staged);
     }
 
+    /// Applies a verdict that has no caller. Returns `after` if the verdict changes nothing.
+    pub(in crate::shard) fn apply_verdict(
+        &mut self,
+        key: &BusinessKey,
+        executions: &mut Executions,
+        index: usize,
+        verdict: Verdict<AnyState, ()>,
+        after: AfterCommit,
+    ) -> Option<AfterCommit> {
+        match verdict {
+            Verdict::Change(transition, ()) => self.change_archetype_run(key, executions, index, transition, after),
+            Verdict::Begin(new, ()) => self.begin_archetype_run(key, executions, new, after),
+            Verdict::Remove(()) => self.stage_delete(key, executions, index, after),
+            Verdict::Reply(()) | Verdict::Wait { .. } => return Some(after),
+        }
+        None
+    }
+
     /// Writes an unchanged run with a timer row for its next wake-up.
     pub(in crate::shard) fn reschedule_archetype_run(
         &mut self,
@@ -89,8 +107,7 @@ impl Shard {
         index: usize,
         after: AfterCommit,
     ) {
-        let run = &mut executions.archetype_runs[index];
-        run.wake = (Timestamp::EPOCH, 0);
+        let run = &executions.archetype_runs[index];
         let tasks = self.machine(key).map(|machine| machine.undelivered_tasks(&run.state)).unwrap_or_default();
         self.stage_archetype_run(
             executions,
@@ -100,28 +117,6 @@ impl Shard {
         );
     }
 
-    /// Deletes a run and all its stored data. Waiting requests are retried and find no run.
-    pub(in crate::shard) fn remove_archetype_run(
-        &mut self,
-        key: &BusinessKey,
-        executions: &mut Executions,
-        index: usize,
-        after: AfterCommit,
-    ) {
-        self.waits.notify(executions);
-        let run = executions.archetype_runs.remove(index);
-        self.note_removal(&run.key);
-        self.batch_tasks.remove(&run.run_id);
-        let current = executions.forget_current(&run.run_id);
-        let mut staged = Staged::new(key, after);
-        if self.machine(key).is_some_and(|machine| machine.visibility(&run.state).is_some()) {
-            self.batcher.add_visibility(&run.key, &mut staged);
-        }
-        let write = ExecutionWrite { key: run.key, op: ExecutionOp::Delete, current };
-        self.batcher.push(write, staged);
-        executions.uncommitted = true;
-    }
-
     fn stage_archetype_run(
         &mut self,
         executions: &mut Executions,
@@ -129,14 +124,12 @@ impl Shard {
         writes: Writes,
         mut staged: Staged<AfterCommit>,
     ) {
-        let run = &mut executions.archetype_runs[index];
-        let Some(machine) = self.machine(&run.key.business) else { return };
-        if let Some(at) = machine.wake_at(&run.state).filter(|at| run.wake.0.is_unset() || *at < run.wake.0) {
-            // Avoid the unset timestamp, however early the requested wake-up is.
-            let at = at.max(Timestamp::from_nanos(1));
-            let Some(id) = self.batcher.add_wake(&run.key, at, run.wake, &mut staged) else { return };
-            run.wake = (at, id);
+        let Some(machine) = self.machine(&executions.key(index).business) else { return };
+        let deadline = machine.wake_at(&executions.archetype_runs[index].state);
+        if self.stage_timer(executions, index, deadline, false, &mut staged).is_none() {
+            return;
         }
+        let run = &mut executions.archetype_runs[index];
         for task in writes.tasks {
             self.batcher.add_task(&run.key, task, &mut staged);
         }
@@ -159,7 +152,7 @@ impl Shard {
             attributes_changed: true,
         });
         let record = machine.record(&run.state);
-        let record = records::Actor { wake_at: run.wake.0.as_nanos(), wake_id: run.wake.1, record };
+        let record = records::Actor { wake_at: run.timer.at.as_nanos(), wake_id: run.timer.id, record };
         let expected_version = (run.version > 0).then_some(run.version);
         run.version += 1;
         run.state_bytes = machine.bytes(&run.state);

@@ -5,7 +5,6 @@ mod commit;
 mod schedules;
 mod standalone;
 mod waits;
-mod wake;
 
 use std::sync::Arc;
 
@@ -58,7 +57,7 @@ impl Shard {
             }
             (Verdict::Begin(run, reply), _) => self.begin_archetype_run(key, executions, run, answer_after(ask, reply)),
             (Verdict::Remove(reply), Some(index)) => {
-                self.remove_archetype_run(key, executions, index, answer_after(ask, reply));
+                self.stage_delete(key, executions, index, answer_after(ask, reply));
             }
             (Verdict::Wait { until: longest, otherwise }, Some(index)) => {
                 let longest = ctx.at_time_of_day(longest);
@@ -104,7 +103,7 @@ impl Shard {
     }
 
     /// The state machine for a business id's archetype.
-    fn machine(&self, key: &BusinessKey) -> Option<Arc<dyn AnyMachine>> {
+    pub(in crate::shard) fn machine(&self, key: &BusinessKey) -> Option<Arc<dyn AnyMachine>> {
         self.parts.archetypes.machine(key.archetype).cloned()
     }
 }

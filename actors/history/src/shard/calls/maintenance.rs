@@ -23,7 +23,7 @@ impl Shard {
         let Some(target) = at.run() else { return ask.reply.send(Ok(false)) };
         if target.key.archetype != Archetype::WORKFLOW {
             let after: AfterCommit = Box::new(move |_, result, _| ask.reply.send(result.map(|()| true)));
-            return self.remove_archetype_run(target.key, target.executions, target.index, after);
+            return self.stage_delete(target.key, target.executions, target.index, after);
         }
         let Ask { caller, reply, permit, .. } = ask;
         let mut env = Env { now: ctx.time_of_day(), namespace: &caller.namespace, random: &mut self.random };
@@ -37,12 +37,12 @@ impl Shard {
     pub(in crate::shard) fn repair_run(&mut self, at: CallContext<'_>, ask: Ask<RepairRun, ()>) {
         let Some((RunContext { key, executions, index, .. }, ask)) = at.run_for(ask) else { return };
         let after: AfterCommit = Box::new(move |_, result: ServiceResult<()>, _| ask.reply.send(result));
+        executions.set_timer(index, executions.timer(index).to_be_replaced());
         if key.archetype != Archetype::WORKFLOW {
             return self.repair_archetype_run(key, executions, index, after);
         }
         let run = &mut executions.runs[index];
         run.unsaved.shown = Some(true);
-        run.state.volatile.run.wake_at = 0;
         let tasks = run.state.undelivered_tasks();
         self.stage(key, executions, index, tasks, None, after);
     }

@@ -6,7 +6,7 @@ use perdure_persistence::shard::StoredExecution;
 use perdure_proto::records;
 use prost::Message;
 
-use crate::shard::memory::{archetype_run::ArchetypeRun, executions::Executions};
+use crate::shard::memory::{archetype_run::ArchetypeRun, executions::Executions, stored_timer::StoredTimer};
 
 /// Puts a stored run into memory.
 pub(super) fn place(
@@ -14,7 +14,6 @@ pub(super) fn place(
     executions: &mut Executions,
     key: ExecutionKey,
     stored: StoredExecution,
-    will_wake: &dyn Fn((Timestamp, i64)) -> bool,
 ) -> Result<(), String> {
     let archetype = key.business.archetype;
     let machine = registry.machine(archetype).ok_or_else(|| format!("archetype {} is unknown here", archetype.0))?;
@@ -24,10 +23,7 @@ pub(super) fn place(
     let mut run = ArchetypeRun::new(key, state);
     run.state_bytes = machine.bytes(&run.state);
     run.version = stored.version;
-    // A timer row that is missing or due may be the one that triggered this load. Keep its id, so that the wake-up is
-    // accepted. Drop its time, so that the next commit writes a new row.
-    let wake = (Timestamp::from_nanos(record.wake_at), record.wake_id);
-    run.wake = if will_wake(wake) { wake } else { (Timestamp::EPOCH, record.wake_id) };
+    run.timer = StoredTimer { at: Timestamp::from_nanos(record.wake_at), id: record.wake_id };
     executions.archetype_runs.push(run);
     Ok(())
 }

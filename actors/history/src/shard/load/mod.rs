@@ -103,17 +103,19 @@ fn place(
         return Ok(());
     }
     let key = ExecutionKey { business: key.clone(), run_id };
-    if key.business.archetype != Archetype::WORKFLOW {
-        return archetype::place(archetypes, executions, key, stored, will_wake);
+    if key.business.archetype == Archetype::WORKFLOW {
+        let items = stored.items.into_iter().map(|(item, bytes)| ((item.kind, item.name), bytes));
+        let state = items::decode(key, &stored.record, items).map_err(|damage| damage.to_string())?;
+        executions.add(Run::new(state, stored.version));
+    } else {
+        archetype::place(archetypes, executions, key, stored)?;
     }
-    let items = stored.items.into_iter().map(|(item, bytes)| ((item.kind, item.name), bytes));
-    let mut state = items::decode(key, &stored.record, items).map_err(|damage| damage.to_string())?;
-    let run = &mut state.volatile.run;
-    if !will_wake((Timestamp::from_nanos(run.wake_at), run.wake_id)) {
-        // The run's next deadline needs a new timer row.
-        run.wake_at = 0;
+    let index = executions.runs.len() + executions.archetype_runs.len() - 1;
+    // A timer row that is missing or due may be the one that triggered this load.
+    let timer = executions.timer(index);
+    if !will_wake(timer.entry()) {
+        executions.set_timer(index, timer.to_be_replaced());
     }
-    executions.add(Run::new(state, stored.version));
     Ok(())
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use perdure_execution::archetype::{AnyState, AnyValue};
 use perdure_kernel::{ExecutionKey, Timestamp};
 
-use super::job::ActAsk;
+use super::{job::ActAsk, stored_timer::StoredTimer};
 
 /// Estimated bytes of a run, excluding its state.
 const RUN_BYTES: usize = 256;
@@ -17,8 +17,7 @@ pub(in crate::shard) struct ArchetypeRun {
     pub(in crate::shard) state: AnyState,
     /// Record version in the store; 0 when the run is not stored yet.
     pub(in crate::shard) version: i64,
-    /// Time and id of the stored timer row; unset if there is none.
-    pub(in crate::shard) wake: (Timestamp, i64),
+    pub(in crate::shard) timer: StoredTimer,
     /// Size of the state in bytes, as last reported by the state machine.
     pub(in crate::shard) state_bytes: usize,
     pub(in crate::shard) waiting: Vec<WaitingRequest>,
@@ -40,7 +39,7 @@ impl ArchetypeRun {
             key,
             state,
             version: 0,
-            wake: (Timestamp::EPOCH, 0),
+            timer: StoredTimer::default(),
             state_bytes: 0,
             waiting: Vec::new(),
         }

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use perdure_kernel::{
-    BusinessKey,
+    BusinessKey, ExecutionKey, Timestamp,
     invariants::{Invariant, InvariantViolation},
 };
 use perdure_persistence::shard::CurrentRunWrite;
@@ -12,6 +12,7 @@ use super::{
     archetype_run::ArchetypeRun,
     job::{Job, Selector},
     run::Run,
+    stored_timer::StoredTimer,
 };
 
 /// Maximum cached runs per id: the current run, its predecessor while both are being written, and runs loaded for
@@ -73,6 +74,25 @@ impl Executions {
     pub(in crate::shard) fn position(&self, run_id: &str) -> Option<usize> {
         let run = self.runs.iter().position(|run| *run.run_id == *run_id);
         run.or_else(|| self.archetype_runs.iter().position(|run| *run.run_id == *run_id))
+    }
+
+    /// The key of the run at a position.
+    pub(in crate::shard) fn key(&self, index: usize) -> &ExecutionKey {
+        self.runs.get(index).map_or_else(|| &self.archetype_runs[index].key, |run| &run.state.key)
+    }
+
+    /// The stored timer of the run at a position.
+    pub(in crate::shard) fn timer(&self, index: usize) -> StoredTimer {
+        let Some(run) = self.runs.get(index) else { return self.archetype_runs[index].timer };
+        StoredTimer { at: Timestamp::from_nanos(run.state.volatile.run.wake_at), id: run.state.volatile.run.wake_id }
+    }
+
+    /// Sets the timer that the run's next write names.
+    pub(in crate::shard) fn set_timer(&mut self, index: usize, timer: StoredTimer) {
+        match self.runs.get_mut(index).map(|run| &mut run.state.volatile.run) {
+            Some(record) => (record.wake_at, record.wake_id) = (timer.at.as_nanos(), timer.id),
+            None => self.archetype_runs[index].timer = timer,
+        }
     }
 
     /// Position of the current run, when it is known and in memory.

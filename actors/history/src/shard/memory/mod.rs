@@ -5,6 +5,7 @@ pub(super) mod cache;
 pub(super) mod executions;
 pub(super) mod job;
 pub(super) mod run;
+pub(super) mod stored_timer;
 mod write;
 
 use std::collections::HashMap;

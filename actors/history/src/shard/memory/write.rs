@@ -7,7 +7,6 @@ use perdure_execution::{
     items::{WorkflowItem, encode_record},
     workflow::visibility_record,
 };
-use perdure_kernel::Timestamp;
 use perdure_persistence::shard::{
     CurrentRunWrite, ExecutionOp, ExecutionWrite, HistoryBatch, ItemKey, VisibilityWrite,
 };
@@ -22,17 +21,6 @@ use crate::shard::listed::listed;
 const BATCH_EVENTS_MAX: usize = 256;
 
 impl Run {
-    /// The run's next wake-up, unless a stored timer fires early enough. A closed run always gets a new timer, which
-    /// supersedes the earlier ones.
-    pub(in crate::shard) fn next_wake(&self) -> Option<Timestamp> {
-        let (at, _) = self.state.next_deadline()?;
-        let stored = Timestamp::from_nanos(self.state.volatile.run.wake_at);
-        if !stored.is_unset() && stored <= at && self.state.is_open() {
-            return None;
-        }
-        (stored != at).then_some(at)
-    }
-
     /// Builds the write that stores the run's unsaved changes and its id's current-run pointer.
     pub(in crate::shard) fn write(
         &mut self,
