@@ -1,6 +1,9 @@
 //! Callbacks over HTTP/1.1 and HTTP/2, with and without TLS.
 
 use async_trait::async_trait;
+use bytes::Bytes;
+use http::{Request, header::CONTENT_TYPE};
+use perdure_execution::archetype::HttpPost;
 use perdure_kernel::callback_url::{INTERNAL_URL, SYSTEM_URL};
 
 use crate::{CallbackRequest, CallbackSender, Undelivered, answer, clients::Clients, proxy::Proxies, request};
@@ -15,7 +18,7 @@ impl HttpSender {
         Self(Clients::new(proxies))
     }
 
-    async fn post(&self, request: &CallbackRequest) -> Result<(), Undelivered> {
+    async fn deliver(&self, request: &CallbackRequest) -> Result<(), Undelivered> {
         let url = &request.callback.url;
         let http = request::build(&request.callback, &request.completion)?;
         let answer = self.0.send(http).await;
@@ -34,6 +37,18 @@ impl CallbackSender for HttpSender {
             _ => {}
         }
         let late = || Undelivered::retryable(format!("Post {:?}: context deadline exceeded", request.callback.url));
-        tokio::time::timeout(request.timeout, self.post(&request)).await.unwrap_or_else(|_| Err(late()))
+        tokio::time::timeout(request.timeout, self.deliver(&request)).await.unwrap_or_else(|_| Err(late()))
+    }
+
+    async fn post(
+        &self,
+        HttpPost { url, idempotency_key, body, timeout }: HttpPost,
+    ) -> Result<(u16, Bytes), Undelivered> {
+        let request = Request::post(url).header(CONTENT_TYPE, "application/json");
+        let request = request.header("idempotency-key", idempotency_key).body(body);
+        let request = request.map_err(|error| Undelivered::for_good(error.to_string()))?;
+        let response = tokio::time::timeout(timeout, self.0.send(request)).await;
+        let response = response.map_err(|_elapsed| Undelivered::retryable("the request timed out"))?;
+        response.map(|response| (response.status().as_u16(), response.into_body())).map_err(Undelivered::retryable)
     }
 }

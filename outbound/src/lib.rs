@@ -16,7 +16,8 @@ mod request;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use perdure_execution::completion::Completion;
+use bytes::Bytes;
+use perdure_execution::{archetype::HttpPost, completion::Completion};
 use perdure_proto::api::common::callback;
 
 pub use clients::Clients;
@@ -61,4 +62,9 @@ impl Undelivered {
 pub trait CallbackSender: Send + Sync + 'static {
     /// Makes one delivery attempt. If the future is dropped, the callback may still have been delivered.
     async fn send(&self, request: CallbackRequest) -> Result<(), Undelivered>;
+
+    /// Makes one attempt at an execution's HTTP request, and returns the response's status code and body.
+    async fn post(&self, _request: HttpPost) -> Result<(u16, Bytes), Undelivered> {
+        Err(Undelivered::for_good("this server makes no HTTP requests"))
+    }
 }

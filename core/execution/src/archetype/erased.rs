@@ -7,8 +7,9 @@ use perdure_kernel::{
     BusinessKey, ErrorKind, ExecutionKey, ServiceError, ServiceResult, Timestamp, VisibilityRecord,
     time_skipping::Pending,
 };
+use perdure_proto::records::MessageOrigin;
 
-use super::{Forms, ItemName, Machine, NewRun, Transition, Verdict, forms::no_forms};
+use super::{Effect, EffectOutcome, Forms, ItemName, Machine, NewRun, Transition, Verdict, forms::no_forms};
 use crate::{Env, items::Damaged, workflow::NewTask};
 
 /// A type-erased state, input or reply.
@@ -61,6 +62,22 @@ pub trait AnyMachine: Send + Sync + 'static {
     /// See [`Machine::undelivered_tasks`].
     fn undelivered_tasks(&self, _run: &AnyState) -> Vec<NewTask> {
         Vec::new()
+    }
+
+    /// See [`Machine::effect`].
+    fn effect(&self, _run: &AnyState, _task: &NewTask, _origin: MessageOrigin, _env: &mut Env<'_>) -> Option<Effect> {
+        None
+    }
+
+    /// See [`Machine::effect_ended`].
+    fn effect_ended(
+        &self,
+        _run: &AnyState,
+        _task: &NewTask,
+        _outcome: EffectOutcome,
+        _env: &mut Env<'_>,
+    ) -> Verdict<AnyState, ()> {
+        Verdict::Reply(())
     }
 
     /// See [`Machine::pending`].
@@ -159,6 +176,23 @@ impl<M: Machine> AnyMachine for Erased<M> {
 
     fn undelivered_tasks(&self, run: &AnyState) -> Vec<NewTask> {
         run.downcast_ref().map(|run| self.0.undelivered_tasks(run)).unwrap_or_default()
+    }
+
+    fn effect(&self, run: &AnyState, task: &NewTask, origin: MessageOrigin, env: &mut Env<'_>) -> Option<Effect> {
+        self.0.effect(run.downcast_ref()?, task, origin, env)
+    }
+
+    fn effect_ended(
+        &self,
+        run: &AnyState,
+        task: &NewTask,
+        outcome: EffectOutcome,
+        env: &mut Env<'_>,
+    ) -> Verdict<AnyState, ()> {
+        match run.downcast_ref() {
+            Some(run) => erase(self.0.effect_ended(run, task, outcome, env), |()| ()),
+            None => Verdict::Reply(()),
+        }
     }
 
     fn pending(&self, run: &AnyState) -> Pending {

@@ -8,6 +8,7 @@
 //! [`Actor`] for a single state with a timer.
 
 mod actor;
+mod effect;
 mod erased;
 mod forms;
 mod registry;
@@ -16,8 +17,10 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use perdure_kernel::{BusinessKey, ExecutionKey, ServiceResult, Timestamp, VisibilityRecord, time_skipping::Pending};
+use perdure_proto::records::MessageOrigin;
 
 pub use actor::{Actor, Decision, actor_input, actor_reply};
+pub use effect::{Effect, EffectOutcome, EffectResponse, HttpPost};
 pub use erased::{AnyMachine, AnyState, AnyValue};
 pub use forms::Forms;
 pub use registry::{Registry, Unregistered};
@@ -83,6 +86,28 @@ pub trait Machine: Send + Sync + 'static {
     /// enqueues missing ones again.
     fn undelivered_tasks(&self, _run: &Self::State) -> Vec<NewTask> {
         Vec::new()
+    }
+
+    /// The call that one of the run's effect tasks makes; `None` if the task is stale. `origin` identifies the task.
+    fn effect(
+        &self,
+        _run: &Self::State,
+        _task: &NewTask,
+        _origin: MessageOrigin,
+        _env: &mut Env<'_>,
+    ) -> Option<Effect> {
+        None
+    }
+
+    /// Handles the outcome of a task's call. The task finishes once the verdict is durable.
+    fn effect_ended(
+        &self,
+        _run: &Self::State,
+        _task: &NewTask,
+        _outcome: EffectOutcome,
+        _env: &mut Env<'_>,
+    ) -> Verdict<Self::State, ()> {
+        Verdict::Reply(())
     }
 
     /// What the run is waiting for. A time-skipping server uses this to skip idle time.

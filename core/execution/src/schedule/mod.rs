@@ -1,13 +1,14 @@
 //! Schedules, which start workflows at the times given by a spec.
 //!
 //! A schedule is an archetype. Each due time becomes a buffered action (`due`), and the overlap policies decide which
-//! actions may start (`overlap`). The shard runs each start as a task and reports the outcome (`requests`). A workflow
+//! actions may start (`overlap`). Each start is an effect (`requests`, `effects`). A workflow
 //! that other actions wait for has a completion callback, which notifies the schedule when it closes (`closed`).
 
 mod change;
 mod closed;
 mod describe;
 mod due;
+mod effects;
 mod forms;
 mod overlap;
 mod requests;
@@ -25,14 +26,15 @@ use perdure_proto::{api::workflowservice as ws, records};
 
 pub use self::{
     closed::closing,
-    requests::{RequestOutcome, ScheduleRequest, refusal},
+    requests::{RequestOutcome, ScheduleRequest},
     state::ScheduleState,
     visibility::{LIST_INFO, PAUSED, renew},
 };
 use crate::{
     Env,
-    archetype::{Forms, ItemName, Machine, Verdict},
+    archetype::{Effect, EffectOutcome, Forms, ItemName, Machine, Verdict},
     items::Damaged,
+    workflow::NewTask,
 };
 
 /// The number of recent actions kept for describe.
@@ -117,6 +119,28 @@ impl Machine for Schedules {
             Some(at) if at <= now => step::ScheduleDraft::new(run, env).finish(()),
             Some(_) | None => Verdict::Reply(()),
         }
+    }
+
+    fn effect(
+        &self,
+        run: &ScheduleState,
+        task: &NewTask,
+        _: records::MessageOrigin,
+        env: &mut Env<'_>,
+    ) -> Option<Effect> {
+        let NewTask::Schedule(task) = task else { return None };
+        effects::effect(run, task, env)
+    }
+
+    fn effect_ended(
+        &self,
+        run: &ScheduleState,
+        task: &NewTask,
+        outcome: EffectOutcome,
+        env: &mut Env<'_>,
+    ) -> Verdict<ScheduleState, ()> {
+        let NewTask::Schedule(task) = task else { return Verdict::Reply(()) };
+        effects::ended(run, task, outcome, env).map_or(Verdict::Reply(()), |transition| Verdict::Change(transition, ()))
     }
 
     fn pending(&self, run: &ScheduleState) -> Pending {

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use perdure_kernel::{
-    Namespace, ServiceError, ServiceResult, Timestamp,
+    Namespace, Timestamp,
     search_attributes::add_types,
     time::{span, span_to_proto},
 };
@@ -290,15 +290,4 @@ pub(super) fn datetime(at: Timestamp) -> Payload {
 pub(super) fn typed(mut payload: Payload, name: &'static str) -> Payload {
     payload.metadata.insert("type".to_owned(), Bytes::from_static(name.as_bytes()));
     payload
-}
-
-/// Maps the result of a start to its outcome; `None` for a retryable error.
-pub fn refusal(result: ServiceResult<String>) -> Option<RequestOutcome> {
-    match result {
-        Ok(run_id) => Some(RequestOutcome::Started(run_id)),
-        Err(ServiceError { kind, message }) => match kind.retry() {
-            perdure_kernel::error::Retry::Yes => None,
-            perdure_kernel::error::Retry::No => Some(RequestOutcome::Refused(message.into_owned())),
-        },
-    }
 }

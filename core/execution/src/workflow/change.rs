@@ -80,10 +80,12 @@ pub enum NewTask {
     AskParent,
     /// A completion callback to deliver.
     Callback(records::DeliverCallback),
-    /// A schedule's request to a workflow.
+    /// An effect of a schedule. It has a kind of its own, which release 41bf351 can read.
     Schedule(records::ScheduleTask),
     /// A step of a batch.
     Batch(records::BatchTask),
+    /// An effect: see [`crate::archetype::Effect`].
+    Effect(Box<records::RunEffect>),
 }
 
 /// When a transition must be on disk.

@@ -47,7 +47,8 @@ impl WorkflowState {
             | NewTask::AskParent
             | NewTask::Callback(_)
             | NewTask::Schedule(_)
-            | NewTask::Batch(_) => false,
+            | NewTask::Batch(_)
+            | NewTask::Effect(_) => false,
         }
     }
 }

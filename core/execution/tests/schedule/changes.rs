@@ -107,7 +107,7 @@ fn a_refused_start_is_counted_and_shown() {
     kit.taken.insert("w-2026-01-01T00:01:00Z".into());
     kit.pass(MINUTE);
     let info = kit.describe().info.unwrap();
-    let text = "the start of w-2026-01-01T00:01:00Z was refused: Workflow execution is already running.";
+    let text = "the start of w-2026-01-01T00:01:00Z was rejected: Workflow execution is already running.";
     assert_eq!((info.action_count, info.invalid_schedule_error.as_str()), (0, text));
     kit.pass(MINUTE);
     assert_eq!(kit.started(), ["00:02:00Z"], "the next one is not held up");

@@ -28,6 +28,8 @@ pub(in crate::shard) struct Immediate {
     /// Boxed, because the map moves its entries on insertion and removal.
     outstanding: BTreeMap<i64, Box<Outstanding>>,
     retries: BTreeSet<(Timestamp, i64)>,
+    /// The pending tasks that send messages.
+    messages: BTreeSet<i64>,
     finished: usize,
     resumed: Vec<i64>,
     /// Finished tasks whose rows must stay, so that they are offered again if this node crashes.
@@ -52,6 +54,9 @@ impl Immediate {
     }
 
     fn insert(&mut self, task: records::ImmediateTask, resumed: bool) {
+        if matches!(&task.task, Some(Task::Effect(effect)) if effect.is_message) {
+            self.messages.insert(task.id);
+        }
         let entry = Outstanding { task, failures: 0, resumed, start: String::new() };
         self.outstanding.insert(entry.task.id, Box::new(entry));
     }
@@ -74,6 +79,11 @@ impl Immediate {
         })
     }
 
+    /// The lowest id of a pending task that sends a message.
+    pub(in crate::shard) fn first_message(&self) -> Option<i64> {
+        self.messages.first().copied()
+    }
+
     /// The number of pending tasks.
     pub(in crate::shard) fn len(&self) -> usize {
         self.outstanding.len()
@@ -90,6 +100,7 @@ impl Immediate {
             | Task::AskParent(_)
             | Task::Callback(_)
             | Task::Schedule(_)
+            | Task::Effect(_)
             | Task::Batch(_) => true,
             Task::WorkflowTask(_) | Task::ActivityTask(_) | Task::Visibility(_) => false,
         })
@@ -196,6 +207,7 @@ impl Immediate {
     pub(in crate::shard) fn finish(&mut self, id: i64) {
         if self.outstanding.remove(&id).is_some() {
             self.finished += 1;
+            self.messages.remove(&id);
         }
     }
 }
@@ -214,6 +226,7 @@ pub(in crate::shard) fn stored_task(id: i64, key: &ExecutionKey, task: NewTask) 
         NewTask::Callback(task) => Task::Callback(task),
         NewTask::Schedule(task) => Task::Schedule(task),
         NewTask::Batch(task) => Task::Batch(task),
+        NewTask::Effect(task) => Task::Effect(*task),
     };
     records::ImmediateTask { id, execution: Some(execution_ref(key)), task: Some(task) }
 }

@@ -50,7 +50,7 @@ impl Shard {
                 return self.end_orphaned_child(at, ctx);
             }
             // The parent will soon release the child or give up on it.
-            Some(TaskResult::Notified(Ok(())) | TaskResult::Delivered(_)) => {
+            Some(TaskResult::Notified(Ok(())) | TaskResult::Delivered(_) | TaskResult::Effect(_)) => {
                 return self.batcher.immediate.retry_at(at.id, ctx.now() + ASK_AGAIN_AFTER);
             }
         };

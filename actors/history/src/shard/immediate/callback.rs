@@ -159,7 +159,7 @@ impl Shard {
                 self.record_task_result(at, decide, |shard, task, _| shard.batcher.immediate.finish(task), ctx);
             }
             // Results of other kinds of tasks.
-            Some(TaskResult::Notified(_) | TaskResult::Started(_)) => {}
+            Some(TaskResult::Notified(_) | TaskResult::Started(_) | TaskResult::Effect(_)) => {}
         }
     }
 
@@ -256,7 +256,7 @@ impl Shard {
     }
 }
 
-fn destination_of(key: &BusinessKey, url: &str) -> CallbackDestination {
+pub(super) fn destination_of(key: &BusinessKey, url: &str) -> CallbackDestination {
     // Invalid URLs are rejected on input. If one gets here anyway, it is its own destination.
     let place = CallbackUrl::parse(url).map_or_else(|_| url.to_owned(), |url| url.destination());
     (key.namespace_id.clone(), place)

@@ -307,6 +307,7 @@ fn add_task(task: &records::ImmediateTask, now: Timestamp) -> Option<AddTask> {
         | Task::Callback(_)
         | Task::Visibility(_)
         | Task::Schedule(_)
+        | Task::Effect(_)
         | Task::Batch(_) => return None,
     })
 }

@@ -4,14 +4,14 @@
 //! their request from the run, make the call, and apply the response to the run as a decision. Any task may restart at
 //! any time (after a crash, or when it got no response), so its calls must be idempotent.
 //!
-//! A new kind of task needs a message in `records.proto`, a variant of `NewTask`, a file here, and its lines in
-//! `begin_task`, `on_task_result` and, when it is about a run, `process_task`.
+//! A new archetype needs no new kind of task: its calls are effects (`effect`).
 
 mod ask_parent;
 mod batch;
 mod callback;
 mod cancel_external;
 mod close_child;
+mod effect;
 mod matching;
 mod report_close;
 mod schedule;
@@ -110,6 +110,7 @@ impl Shard {
                 | Task::CancelExternal(_)
                 | Task::Callback(_)
                 | Task::Schedule(_)
+                | Task::Effect(_)
                 | Task::Batch(_)
                 | Task::AskParent(_),
             )) => self.submit_task(id, None, ctx),
@@ -128,10 +129,10 @@ impl Shard {
             (Task::ReportClose(_) | Task::CloseChild(_) | Task::Batch(_), TaskResult::Notified(result)) => {
                 self.on_response(id, result, ctx);
             }
-            (Task::StartChild(_) | Task::SignalExternal(_) | Task::CancelExternal(_) | Task::Schedule(_) | Task::AskParent(_), task_result)
+            (Task::StartChild(_) | Task::SignalExternal(_) | Task::CancelExternal(_) | Task::Schedule(_) | Task::Effect(_) | Task::AskParent(_), task_result)
             // A schedule was notified that a run closed.
             | (Task::Callback(_), task_result @ TaskResult::Delivered(_)) => self.submit_task(id, Some(task_result), ctx),
-            (_, TaskResult::Started(_) | TaskResult::Delivered(_))
+            (_, TaskResult::Started(_) | TaskResult::Delivered(_) | TaskResult::Effect(_))
             | (Task::Callback(_) | Task::Visibility(_), TaskResult::Notified(_)) => {}
         }
     }
@@ -154,7 +155,8 @@ impl Shard {
             Task::AskParent(_) => self.ask_parent(at, task_result, ctx),
             Task::CancelExternal(task) => self.cancel_external(at, task.initiated_event_id, task_result, ctx),
             Task::Visibility(_) => self.read_visibility(&at, ctx.now()),
-            Task::Schedule(task) => self.run_schedule_task(at, &task, task_result, ctx),
+            Task::Schedule(task) => self.run_effect(at, &NewTask::Schedule(task), task_result, ctx),
+            Task::Effect(task) => self.run_effect(at, &NewTask::Effect(Box::new(task)), task_result, ctx),
             Task::Batch(task) => self.run_batch(at, &task, ctx),
             Task::WorkflowTask(task) => self.offer_if_awaited(at, &NewTask::Workflow(task), ctx),
             Task::ActivityTask(task) => self.offer_if_awaited(at, &NewTask::Activity(task), ctx),

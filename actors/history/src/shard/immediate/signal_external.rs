@@ -58,7 +58,12 @@ impl Shard {
                 Some(cause) => Err(cause),
                 None => return self.retry_task(at.id, ctx),
             },
-            Some(TaskResult::Notified(Ok(())) | TaskResult::Started(_) | TaskResult::Delivered(_)) => Ok(()),
+            Some(
+                TaskResult::Notified(Ok(()))
+                | TaskResult::Started(_)
+                | TaskResult::Delivered(_)
+                | TaskResult::Effect(_),
+            ) => Ok(()),
         };
         self.record_signal(at, event_id, namespace.name.clone(), outcome, ctx);
     }

@@ -52,7 +52,9 @@ impl Shard {
             Some(TaskResult::Notified(Err(error))) if error.kind.retry() == Retry::Yes => {
                 return self.retry_task(at.id, ctx);
             }
-            Some(TaskResult::Notified(_) | TaskResult::Delivered(_)) => return self.batcher.immediate.finish(at.id),
+            Some(TaskResult::Notified(_) | TaskResult::Delivered(_) | TaskResult::Effect(_)) => {
+                return self.batcher.immediate.finish(at.id);
+            }
             Some(TaskResult::Started(Ok(_))) | None => {}
         }
         let namespace = NamespaceId::from(child.namespace_id.as_str());

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use perdure_execution::workflow::{callbacks::CallbackResult, calls::reset::Fork};
+use perdure_execution::{
+    archetype::EffectOutcome,
+    workflow::{callbacks::CallbackResult, calls::reset::Fork},
+};
 use perdure_kernel::{ExecutionKey, ServiceError, ServiceResult, Timestamp};
 use perdure_proto::api::workflowservice as ws;
 use perdure_rpc::{
@@ -71,6 +74,8 @@ pub(crate) enum TaskResult {
     Started(ServiceResult<String>),
     /// The outcome of an attempt to deliver a completion callback.
     Delivered(CallbackResult),
+    /// The outcome of an effect.
+    Effect(EffectOutcome),
 }
 
 /// A job's target run.
