@@ -8,9 +8,11 @@ use prost_types::FileDescriptorSet;
 use protox::file::{ChainFileResolver, DescriptorSetFileResolver, IncludeFileResolver};
 
 const OWN_PROTOS: &[&str] = &[
+    "perdure/actor/v1/actor.proto",
     "perdure/admin/v1/admin.proto",
     "perdure/archive/v1/archive.proto",
     "perdure/peer/v1/activity.proto",
+    "perdure/peer/v1/actor.proto",
     "perdure/peer/v1/batch.proto",
     "perdure/peer/v1/calls.proto",
     "perdure/peer/v1/peer.proto",

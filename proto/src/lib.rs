@@ -17,6 +17,11 @@ pub mod records {
     pub use crate::perdure::persistence::v1::*;
 }
 
+/// The public API of durable actors.
+pub mod actor {
+    pub use crate::perdure::actor::v1::*;
+}
+
 /// The operator API that Perdure adds to Temporal's.
 pub mod admin {
     pub use crate::perdure::admin::v1::*;

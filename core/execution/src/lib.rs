@@ -15,6 +15,7 @@ pub mod audit;
 pub mod batch;
 pub mod completion;
 mod delivery;
+pub mod durable;
 pub mod env;
 pub mod failures;
 pub mod items;

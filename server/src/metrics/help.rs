@@ -14,6 +14,11 @@ pub const COUNTERS: &[MetricHelp] = &[
     ("client_errors", "Calls to other nodes that failed or were redirected, by service and operation."),
     ("client_requests", "Calls to other nodes, by service and operation."),
     ("command", "Worker commands applied, by namespace and type."),
+    ("durable_actor_effects", "Calls that the effects of durable actors made, by namespace, actor type and result."),
+    (
+        "durable_actor_inputs",
+        "Inputs of durable actors, by namespace, actor type and result: read, write, rejected or failed.",
+    ),
     ("forward_task_errors", "Tasks that a task queue partition failed to forward to its parent."),
     ("forwarded_per_tl", "Polls, tasks and queries that a task queue partition forwarded to its parent."),
     ("heartbeat_timeout", "Activity heartbeat timeouts, by namespace."),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
+use perdure_execution::archetype::Registry;
 use perdure_frontend::{ClusterFacts, ClusterSource, NodeFacts, NodeSource};
 use perdure_kernel::Timestamp;
 use perdure_matching::Matching;
@@ -18,8 +19,13 @@ use crate::{VERSION, dynamic::Rejection, metrics::process::resident_bytes};
 const CONFIG_REJECTED: &str = "dynamic_config_is_valid";
 
 /// The state that this node reports to its peers.
-pub(super) fn for_peers(system: &ActorSystem, matching: &Matching, rejection: &Rejection) -> peer::NodeFacts {
-    let mut facts = own_facts(system, matching);
+pub(super) fn for_peers(
+    system: &ActorSystem,
+    matching: &Matching,
+    archetypes: &Registry,
+    rejection: &Rejection,
+) -> peer::NodeFacts {
+    let mut facts = own_facts(system, matching, archetypes);
     facts.breaches.extend(rejection.reason().map(|found| peer::Breach {
         invariant: CONFIG_REJECTED.to_owned(),
         count: 1,
@@ -30,12 +36,13 @@ pub(super) fn for_peers(system: &ActorSystem, matching: &Matching, rejection: &R
     facts
 }
 
-fn own_facts(system: &ActorSystem, matching: &Matching) -> peer::NodeFacts {
+fn own_facts(system: &ActorSystem, matching: &Matching, archetypes: &Registry) -> peer::NodeFacts {
     peer::NodeFacts {
         version: VERSION.to_owned(),
         task_queues: matching.queue_count() as u64,
         resident_bytes: resident_bytes(),
         breaches: system.violations().all().into_iter().map(violation).collect(),
+        actor_types: archetypes.actor_types().iter().map(|name| (*name).to_owned()).collect(),
     }
 }
 
@@ -50,10 +57,10 @@ fn violation(Violation { count, last, at }: Violation) -> peer::Breach {
 }
 
 /// Returns a function that reads this node's current state.
-pub(super) fn source(system: &ActorSystem, matching: Matching) -> NodeSource {
+pub(super) fn source(system: &ActorSystem, matching: Matching, archetypes: Arc<Registry>) -> NodeSource {
     let (system, started) = (system.clone(), system.clock().now());
     Arc::new(move || NodeFacts {
-        own: own_facts(&system, &matching),
+        own: own_facts(&system, &matching, &archetypes),
         started,
         threads: system.thread_count(),
         actors: system.actor_count(),

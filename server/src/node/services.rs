@@ -84,14 +84,15 @@ pub(super) fn owners(
     matching: &Matching,
     rejection: Rejection,
 ) -> LocalHandlers {
-    let (system, queues) = (node_context.system.clone(), matching.clone());
+    let (system, queues, archetypes) =
+        (node_context.system.clone(), matching.clone(), Arc::clone(&node_context.archetypes));
     LocalHandlers {
         history: Some(Arc::clone(history) as _),
         matching: Some(Arc::new(matching.clone())),
         namespaces: node_context.namespaces.clone(),
         changes: Some(node_context.namespaces.owners()),
         archetypes: Arc::clone(&node_context.archetypes),
-        facts: Arc::new(move || facts::for_peers(&system, &queues, &rejection)),
+        facts: Arc::new(move || facts::for_peers(&system, &queues, &archetypes, &rejection)),
     }
 }
 
@@ -143,7 +144,7 @@ pub(super) async fn frontend(
         settings: settings::frontend(&node_context.config, &node_context.census),
         permits: Permits::new("frontend requests", REQUESTS_MAX),
         jobs,
-        node: facts::source(&node_context.system, matching),
+        node: facts::source(&node_context.system, matching, Arc::clone(&node_context.archetypes)),
         others: facts::cluster(node_context.links.clone(), rejection),
         guard,
         test: node_context

@@ -180,7 +180,7 @@ async fn cluster(cluster: admin::DescribeClusterResponse, credentials: &Credenti
 
 fn of_itself(node: admin::DescribeNodeResponse) -> NodeFacts {
     let admin::DescribeNodeResponse { version, task_queues, resident_bytes, breaches, .. } = node;
-    NodeFacts { version, task_queues, resident_bytes, breaches }
+    NodeFacts { version, task_queues, resident_bytes, breaches, ..Default::default() }
 }
 
 /// Formats an invariant violation.

@@ -90,7 +90,8 @@ impl Shard {
             return;
         }
         let run = &mut executions.runs[index];
-        for task in tasks {
+        let notices = self.subscriptions.notices(run, &self.parts.archetypes, &*self.parts.namespaces);
+        for task in tasks.into_iter().chain(notices) {
             let is_workflow_task = matches!(task, NewTask::Workflow(_));
             let id = self.batcher.add_task(&run.state.key, task, &mut staged);
             if is_workflow_task {

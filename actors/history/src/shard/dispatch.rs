@@ -1,6 +1,8 @@
 //! Dispatches jobs to executions: in order, and one at a time per business id.
 
-use perdure_kernel::{BusinessKey, ExecutionKey, ServiceError};
+use std::time::Duration;
+
+use perdure_kernel::{Archetype, BusinessKey, ErrorKind, ExecutionKey, ServiceError};
 use perdure_rpc::{Address, Ask};
 use perdure_runtime::Ctx;
 
@@ -13,6 +15,9 @@ use super::{
         run::Run,
     },
 };
+
+/// Delay before a timer is retried if this node does not have its archetype.
+const UNKNOWN_ARCHETYPE_DELAY: Duration = Duration::from_secs(10);
 
 /// A request's context: the executions of its business id, and the run that it addresses.
 pub(super) struct CallContext<'h> {
@@ -111,6 +116,9 @@ impl Shard {
         job: Job,
         ctx: &mut Ctx<Self>,
     ) {
+        if key.archetype != Archetype::WORKFLOW && self.parts.archetypes.machine(key.archetype).is_none() {
+            return self.put_off(key, job, ctx);
+        }
         let found = match locate(executions, &selector) {
             RunLocation::Here(index) => Some(index),
             RunLocation::Nowhere => None,
@@ -137,6 +145,17 @@ impl Shard {
                 Some(run) => self.process_task(id, run, task_result, ctx),
                 None => self.drop_task(id, key),
             },
+        }
+    }
+
+    /// Handles a job for an archetype that this node does not have. Its runs stay untouched until a later deployment.
+    fn put_off(&mut self, key: &BusinessKey, job: Job, ctx: &Ctx<Self>) {
+        match job {
+            Job::Wake { key, entry, .. } => {
+                self.batcher.timers.postpone(entry, ctx.time_of_day() + UNKNOWN_ARCHETYPE_DELAY, key)
+            }
+            Job::Task { id, .. } => self.retry_task(id, ctx),
+            Job::Call(_) | Job::Again { .. } | Job::Reset { .. } => job.refuse(unregistered(key)),
         }
     }
 }
@@ -170,4 +189,9 @@ fn not_found(key: &BusinessKey, selector: &Selector) -> ServiceError {
 /// The not-found message for a specific run.
 pub(super) fn run_not_found(workflow_id: &str, run_id: &str) -> String {
     format!("workflow execution not found for workflow ID {workflow_id:?} and run ID {run_id:?}")
+}
+
+/// The error for an archetype that is not registered on this node.
+pub(super) fn unregistered(key: &BusinessKey) -> ServiceError {
+    ServiceError::new(ErrorKind::Unimplemented, format!("archetype {} is not registered here", key.archetype.0))
 }

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | cached executions, their queued jobs and their visibility records | `memory`, `listed` |
 //! | the write batcher: pending writes, and the rows that are still needed | `batcher` |
+//! | which durable actors subscribe to a workflow | `subscriptions` |
 //! | the actor's messages | `message` |
 //! | job dispatch; reads and writes; the lease, its handover and read-only mode; time skipping | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `read_only`, `lease_checks`, `time_skipping` |
 //! | trace spans | `spans` |
@@ -30,6 +31,7 @@ mod memory;
 mod message;
 mod read_only;
 mod spans;
+mod subscriptions;
 mod time_skipping;
 mod timers;
 mod visibility;
@@ -57,6 +59,7 @@ use self::{
     lease_checks::HeldResponses,
     memory::{Memory, cache::ExecutionCache, job::Job, seeded},
     read_only::only_reads,
+    subscriptions::Subscriptions,
     time_skipping::ClockReport,
 };
 use crate::{
@@ -119,6 +122,7 @@ pub(crate) struct Shard {
     batcher: WriteBatcher<AfterCommit>,
     deliveries: Deliveries,
     batch_tasks: BatchTasks,
+    subscriptions: Subscriptions,
     watchers: Watchers,
     waits: Waits,
     update_waiters: UpdateWaiters,
@@ -146,6 +150,7 @@ impl Shard {
             batcher: WriteBatcher::new(parts.id, visibility),
             deliveries: Deliveries::default(),
             batch_tasks: BatchTasks::default(),
+            subscriptions: Subscriptions::default(),
             watchers: Watchers::default(),
             waits: Waits::default(),
             update_waiters: UpdateWaiters::default(),

@@ -42,7 +42,7 @@ impl Codec {
             let text = format!("archetype {} is not registered here", self.archetype.0);
             ServiceError::new(ErrorKind::Unimplemented, text)
         };
-        self.archetypes.machine(self.archetype).map(|machine| &**machine).ok_or_else(unregistered)
+        self.archetypes.codec(self.archetype).ok_or_else(unregistered)
     }
 
     /// See [`perdure_execution::archetype::Forms::repeats`].

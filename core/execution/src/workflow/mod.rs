@@ -29,7 +29,7 @@ pub mod pause;
 pub(crate) mod pending;
 mod priority;
 pub mod query;
-mod queue_name;
+pub(crate) mod queue_name;
 mod reset;
 mod reset_points;
 mod rule_query;

@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use perdure_execution::{
     Env,
-    archetype::{AnyMachine, AnyValue, Verdict},
+    archetype::{AnyMachine, AnyState, AnyValue, Verdict},
     workflow::NewTask,
 };
-use perdure_kernel::{BusinessKey, ErrorKind, ServiceError, Timestamp};
+use perdure_kernel::{BusinessKey, ErrorKind, ServiceResult, Timestamp};
 use perdure_persistence::VisibilityChange;
 use perdure_rpc::{Ask, history::Acted};
 use perdure_runtime::Ctx;
@@ -22,7 +22,7 @@ use super::{
     Shard,
     calls::reads::LONG_POLL_TAIL,
     commit::AfterCommit,
-    dispatch::CallContext,
+    dispatch::{CallContext, unregistered},
     listed::listed,
     memory::{executions::Executions, job::ActAsk},
 };
@@ -43,7 +43,11 @@ impl Shard {
         let namespace = Arc::clone(&ask.caller.namespace);
         let mut env = Env { now: ctx.time_of_day(), namespace: &namespace, random: &mut self.random };
         let run = found.map(|index| &executions.archetype_runs[index].state);
-        let verdict = match machine.decide(key, run, &ask.request.input, &mut env) {
+        let verdict = machine.decide(key, run, &ask.request.input, &mut env);
+        if let Some(actor_type) = self.parts.archetypes.custom_name(key.archetype) {
+            count_input(&namespace.name, actor_type, key, &verdict);
+        }
+        let verdict = match verdict {
             Ok(verdict) => verdict,
             Err(error) => return ask.refuse(error),
         };
@@ -117,7 +121,24 @@ fn answer_after(ask: ActAsk, answer: AnyValue) -> AfterCommit {
     })
 }
 
-/// The error for an archetype that is not registered on this node.
-fn unregistered(key: &BusinessKey) -> ServiceError {
-    ServiceError::new(ErrorKind::Unimplemented, format!("archetype {} is not registered here", key.archetype.0))
+/// Counts an input of a user's archetype by its result, and logs a failure of the user's code.
+fn count_input(
+    namespace: &str,
+    actor_type: &str,
+    key: &BusinessKey,
+    verdict: &ServiceResult<Verdict<AnyState, AnyValue>>,
+) {
+    let result = match verdict {
+        Ok(Verdict::Reply(_) | Verdict::Wait { .. }) => "read",
+        Ok(Verdict::Change(..) | Verdict::Begin(..) | Verdict::Remove(_)) => "write",
+        Err(error) if error.kind == ErrorKind::Internal => {
+            let actor_id = &*key.business_id;
+            tracing::error!(namespace, actor_type, actor_id, %error, throttled = true, "an actor's handler failed");
+            "failed"
+        }
+        Err(_) => "rejected",
+    };
+    let (namespace, actor_type) = (namespace.to_owned(), actor_type.to_owned());
+    metrics::counter!("durable_actor_inputs", "namespace" => namespace, "actor_type" => actor_type, "result" => result)
+        .increment(1);
 }

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use perdure_execution::{
     Env,
     activity::ActivityState,
@@ -16,7 +17,7 @@ use perdure_execution::{
     completion::Completion,
     workflow::{CallbackId, WorkflowState, callbacks::CallbackResult, calls::callback_tried},
 };
-use perdure_kernel::{BusinessKey, CallbackUrl, ShardId};
+use perdure_kernel::{Archetype, BusinessKey, CallbackUrl, ShardId};
 use perdure_outbound::{CallbackRequest, Undelivered};
 use perdure_persistence::SharedStore;
 use perdure_proto::{
@@ -28,12 +29,14 @@ use perdure_proto::{
     records,
 };
 use perdure_runtime::{Ctx, StopSignal};
+use prost::Message;
 
 use super::TaskContext;
 use crate::{
     destinations::{CallAdmission, CallbackDestination},
     shard::{
         Shard,
+        batcher::immediate::execution_key,
         events::EventRange,
         memory::job::TaskResult,
         message::{CallbackTried, ShardMsg},
@@ -63,14 +66,20 @@ struct DestinationQueue {
 }
 
 /// The source of a callback's completion.
-enum CompletionSource {
+pub(super) enum CompletionSource {
     /// A workflow's closing event, which may have to be read from the store.
     Workflow(Box<WorkflowState>, EventRange),
     Ready(Box<Completion>),
 }
 
 impl CompletionSource {
-    async fn read(self, id: &CallbackId, namespace: &str, store: &SharedStore, shard: ShardId) -> Option<Completion> {
+    pub(super) async fn read(
+        self,
+        id: &CallbackId,
+        namespace: &str,
+        store: &SharedStore,
+        shard: ShardId,
+    ) -> Option<Completion> {
         let (state, close) = match self {
             Self::Ready(completion) => return Some(*completion),
             Self::Workflow(state, close) => (state, close),
@@ -99,7 +108,7 @@ impl TaskContext<'_> {
         }
     }
 
-    fn report(&self, namespace: &str) -> Option<CompletionSource> {
+    pub(super) fn completion_source(&self, namespace: &str) -> Option<CompletionSource> {
         if let Some(activity) = self.activity() {
             return Some(CompletionSource::Ready(Box::new(activity.completion(namespace)?)));
         }
@@ -169,12 +178,12 @@ impl Shard {
         let wanted = at.callback_to_deliver(&id, attempt).and_then(|callback| callback.variant.clone());
         let nexus = match wanted {
             Some(callback::Variant::Nexus(nexus)) => nexus,
-            Some(callback::Variant::Internal(watch)) => return self.notify_schedule(at, watch.data, ctx),
+            Some(callback::Variant::Internal(watch)) => return self.notify_watcher(at, id, watch.data, ctx),
             Some(callback::Variant::NexusHandler(_)) | None => return self.batcher.immediate.finish(task),
         };
         let Some(caller) = self.caller_or_retry(task, &key.namespace_id, ctx) else { return };
         let namespace = caller.namespace;
-        let Some(report) = at.report(&namespace.name) else { return self.batcher.immediate.finish(task) };
+        let Some(source) = at.completion_source(&namespace.name) else { return self.batcher.immediate.finish(task) };
         let destination = destination_of(key, &nexus.url);
         let ticket = match self.parts.destinations.enter(&destination, ctx.now()) {
             CallAdmission::Go(ticket) => ticket,
@@ -197,7 +206,7 @@ impl Shard {
             (Arc::clone(&self.parts.callbacks), self.parts.store.clone(), self.parts.id, self.epoch);
         let stopping = self.deliveries.stopping();
         let work = async move {
-            let completion = report.read(&id, &namespace.name, &store, shard).await?;
+            let completion = source.read(&id, &namespace.name, &store, shard).await?;
             let request = CallbackRequest { callback: nexus, completion, timeout: REQUEST_TIMEOUT };
             let began = tokio::time::Instant::now();
             let outcome = tokio::select! {
@@ -211,6 +220,16 @@ impl Shard {
         ctx.spawn_io(work, move |outcome| {
             ShardMsg::CallbackTried(Box::new(CallbackTried { epoch, task, destination, ticket, outcome }))
         });
+    }
+
+    /// Delivers a callback to the schedule or durable actor that started the run.
+    fn notify_watcher(&mut self, at: &TaskContext<'_>, id: CallbackId, watch: Bytes, ctx: &mut Ctx<Self>) {
+        let watch = records::ScheduleWatch::decode(watch).unwrap_or_default();
+        match watch.schedule.as_ref().map(execution_key) {
+            Some(key) if key.business.archetype == Archetype::SCHEDULE => self.notify_schedule(at, key, watch, ctx),
+            Some(key) => self.notify_actor(at, id, key, watch.action_id, ctx),
+            None => self.batcher.immediate.finish(at.id),
+        }
     }
 
     /// Records an attempt's outcome and starts the next waiting delivery.

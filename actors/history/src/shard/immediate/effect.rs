@@ -50,6 +50,9 @@ impl Shard {
                 None => self.batcher.immediate.finish(id),
             },
             Some(TaskResult::Effect(outcome)) => {
+                if let Some(actor_type) = self.parts.archetypes.custom_name(key.archetype) {
+                    count_effect(&namespace.name, actor_type, &outcome);
+                }
                 let verdict = machine.effect_ended(&run.state, task, outcome, &mut env);
                 let after: AfterCommit = Box::new(move |shard, result, _| {
                     if result.is_ok() {
@@ -180,4 +183,12 @@ impl Shard {
         };
         ctx.spawn_io(work, |()| ShardMsg::Answered);
     }
+}
+
+/// Counts an effect of a user's archetype by its result.
+fn count_effect(namespace: &str, actor_type: &str, outcome: &EffectOutcome) {
+    let failed = matches!(outcome, Err(_) | Ok(EffectResponse::Skipped | EffectResponse::Http(300.., _)));
+    let (namespace, actor_type, result) =
+        (namespace.to_owned(), actor_type.to_owned(), if failed { "failed" } else { "done" });
+    metrics::counter!("durable_actor_effects", "namespace" => namespace, "actor_type" => actor_type, "result" => result).increment(1);
 }

@@ -6,6 +6,7 @@
 //!
 //! A new archetype needs no new kind of task: its calls are effects (`effect`).
 
+mod actors;
 mod ask_parent;
 mod batch;
 mod callback;
@@ -104,6 +105,7 @@ impl Shard {
             // A newer version wrote this unknown kind of task. Keep its row for that version.
             Some(None) => tracing::error!(shard = %self.parts.id, id, "immediate task of an unknown kind"),
             Some(Some(Task::WorkflowTask(_) | Task::ActivityTask(_))) => self.offer(id, ctx),
+            Some(Some(Task::Effect(task))) if task.notice.is_some() => self.send_notice(id, ctx),
             Some(Some(
                 Task::StartChild(_)
                 | Task::SignalExternal(_)
@@ -126,6 +128,7 @@ impl Shard {
         let Some(Some(task)) = self.batcher.immediate.get(id).map(|task| task.task.as_ref()) else { return };
         match (task, task_result) {
             (Task::WorkflowTask(_) | Task::ActivityTask(_), TaskResult::Notified(result)) => self.offered(id, result, ctx),
+            (Task::Effect(task), task_result) if task.notice.is_some() => self.notice_ended(id, task_result, ctx),
             (Task::ReportClose(_) | Task::CloseChild(_) | Task::Batch(_), TaskResult::Notified(result)) => {
                 self.on_response(id, result, ctx);
             }

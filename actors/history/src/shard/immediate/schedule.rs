@@ -1,32 +1,31 @@
 //! Close notifications from workflows to the schedules that started them.
 
-use bytes::Bytes;
 use perdure_execution::{
     schedule::{Input, closing},
     workflow::callbacks::CallbackResult,
 };
-use perdure_kernel::{ServiceResult, error::Retry};
+use perdure_kernel::{ExecutionKey, ServiceResult, error::Retry};
 use perdure_proto::records;
 use perdure_rpc::{
     Ask,
     history::{Act, Acted},
 };
 use perdure_runtime::Ctx;
-use prost::Message;
 
 use super::TaskContext;
-use crate::shard::{Shard, batcher::immediate::execution_key, memory::job::TaskResult, message::ShardMsg};
+use crate::shard::{Shard, memory::job::TaskResult, message::ShardMsg};
 
 impl Shard {
     /// Notifies a schedule that one of its workflows has closed. The response is handled like that of any callback.
-    pub(in crate::shard) fn notify_schedule(&mut self, at: &TaskContext<'_>, watch: Bytes, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn notify_schedule(
+        &mut self,
+        at: &TaskContext<'_>,
+        schedule: ExecutionKey,
+        watch: records::ScheduleWatch,
+        ctx: &mut Ctx<Self>,
+    ) {
         let id = at.id;
-        let (Ok(watch), Some(run)) = (records::ScheduleWatch::decode(watch), at.executions.runs.get(at.index)) else {
-            return self.batcher.immediate.finish(id);
-        };
-        let Some(schedule) = watch.schedule.as_ref().map(execution_key) else {
-            return self.batcher.immediate.finish(id);
-        };
+        let Some(run) = at.executions.runs.get(at.index) else { return self.batcher.immediate.finish(id) };
         let Some(caller) = self.caller_or_retry(id, &schedule.business.namespace_id, ctx) else { return };
         let close_event = run.state.record.close_event_id;
         let (close, key) = (run.events(close_event, close_event + 1), run.state.key.clone());
