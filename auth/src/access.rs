@@ -66,6 +66,11 @@ mod tests {
         let missing: Vec<_> =
             RPCS.iter().filter(|(service, rpc)| needed(&format!("/a.v1.{service}/{rpc}")).is_none()).collect();
         assert!(missing.is_empty(), "access.tsv has no row for {missing:?}");
+        for rpc in perdure_kernel::actor_api::RPCS {
+            let access =
+                if rpc.starts_with("Describe") || rpc.starts_with("List") { Access::Read } else { Access::Write };
+            assert_eq!(needed(&format!("/a.v1.ActorService/{rpc}")), Some(Needed { access, of_cluster: false }));
+        }
         let own = needed("/perdure.admin.v1.AdminService/DescribeShard");
         assert_eq!(own, Some(Needed { access: Access::Admin, of_cluster: true }));
         assert_eq!(needed("/elsewhere.v1.Service/Call"), None);

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use perdure_kernel::Timestamp;
+use perdure_kernel::actor_api;
 use perdure_proto::RPCS;
 
 use crate::{Access, CallTarget, Claims, Guard, Visitor, needed};
@@ -24,6 +25,9 @@ pub struct Explanation {
 pub fn method(name: &str) -> Result<String, String> {
     if name.starts_with('/') {
         return Ok(name.to_owned());
+    }
+    if let Some(rpc) = actor_api::RPCS.iter().find(|rpc| rpc.eq_ignore_ascii_case(name)) {
+        return Ok(format!("/{}/{rpc}", actor_api::SERVICE));
     }
     let found = RPCS.iter().find(|(_, rpc)| rpc.eq_ignore_ascii_case(name));
     let (service, rpc) = found

@@ -111,10 +111,11 @@ impl AccessRule {
     }
 
     fn check_api(&self, api: &Item<String>, problems: &mut Problems) {
-        if RPCS.iter().any(|(_, name)| *name == api.as_str()) {
+        let names: Vec<&'static str> =
+            RPCS.iter().map(|(_, name)| *name).chain(perdure_kernel::actor_api::RPCS).collect();
+        if names.contains(&api.as_str()) {
             return;
         }
-        let names: Vec<&'static str> = RPCS.iter().map(|(_, name)| *name).collect();
         let meant = nearest(api, &names).map(|name| format!("; did you mean {name}?"));
         problems.contradiction(
             api.place(&self.origin),

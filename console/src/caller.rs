@@ -5,6 +5,7 @@ use std::time::Duration;
 use http::{HeaderMap, header};
 use perdure_frontend::{InProcessChannel, REQUEST_SIZE_MAX};
 use perdure_proto::{
+    actor::actor_service_client::ActorServiceClient,
     perdure::admin::v1::admin_service_client::AdminServiceClient,
     temporal::api::{
         operatorservice::v1::operator_service_client::OperatorServiceClient,
@@ -54,6 +55,11 @@ impl ServiceCaller {
     /// WorkflowService.
     pub(crate) fn workflows(&self) -> WorkflowServiceClient<InProcessChannel> {
         WorkflowServiceClient::new(self.channel.clone()).max_decoding_message_size(ANSWER_SIZE_MAX)
+    }
+
+    /// ActorService.
+    pub(crate) fn actors(&self) -> ActorServiceClient<InProcessChannel> {
+        ActorServiceClient::new(self.channel.clone())
     }
 
     /// OperatorService.

@@ -20,7 +20,7 @@ const LIST_NAMESPACES: &str = "/temporal.api.workflowservice.v1.WorkflowService/
 const DESCRIBE_NAMESPACE: &str = "/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace";
 
 /// Services that are authorized after the request is decoded, because the decision needs its namespace.
-const READ_FIRST: &str = "/temporal.api.";
+const READ_FIRST: [&str; 2] = ["/temporal.api.", "/perdure.actor."];
 
 /// The error text returned when an authorization plugin panics.
 const PLUGIN_FAILED: &str = "Authorization failed with an internal error.";
@@ -96,8 +96,8 @@ impl AccessControl {
 
     /// Authorizes a call to a service without namespaces, before its body is read.
     pub(crate) async fn of_path(&self, path: &str, headers: &HeaderMap, peer: &RemoteClient) -> Result<(), Status> {
-        let Some(guard) = self.guard.as_ref().filter(|_| !path.starts_with(READ_FIRST) && !peer.visitor.is_trusted())
-        else {
+        let has_namespace = || READ_FIRST.iter().any(|prefix| path.starts_with(prefix));
+        let Some(guard) = self.guard.as_ref().filter(|_| !has_namespace() && !peer.visitor.is_trusted()) else {
             return Ok(());
         };
         if needed(path).is_some_and(|needed| needed.access == Kind::Free) {

@@ -33,6 +33,7 @@ use tonic::{Request, Response, Status, metadata::MetadataMap};
 use crate::{
     ClusterInfo, FrontendSettings, NamespaceService, SettingsSource,
     access::{AccessControl, Authorized},
+    actors::ActorTypes,
     admission::{Gates, NamespaceGate, TokenBucket},
     client_version::{self, CheckError, ClientNames},
     confirmations::DelayedConfirmations,
@@ -75,6 +76,7 @@ pub(crate) struct Shared {
     /// The namespaces in which a test server has registered its search attributes.
     pub(crate) prepared_for_tests: Mutex<HashSet<NamespaceId>>,
     pub(crate) access: Arc<AccessControl>,
+    pub(crate) actor_types: ActorTypes,
     /// Stands in for the namespace of calls that have none.
     pub(crate) no_namespace: Arc<Namespace>,
 }

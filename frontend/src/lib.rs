@@ -8,6 +8,7 @@
 //! [`WORKFLOW_SERVED`] and its siblings list the implemented RPCs; `docs/compatibility.md` has the details.
 
 mod access;
+mod actors;
 mod admin;
 mod admission;
 mod call;
@@ -34,6 +35,7 @@ mod visibility;
 mod waits;
 mod workflow;
 
+pub use actors::{SERVED as ACTOR_SERVED, UNSERVED as ACTOR_UNSERVED};
 pub use admin::{ClusterFacts, ClusterSource, NodeFacts, NodeSource};
 pub use client_version::{SERVER_VERSION, SUPPORTED_CLIENTS};
 pub use confirmations::DelayedConfirmations;

@@ -147,6 +147,10 @@ operations! {
     ListSearchAttributes = "OperatorListSearchAttributes",
     DeleteNamespace = "OperatorDeleteNamespace",
     ListClusters = "OperatorListClusters",
+    SendActorMessage = "SendActorMessage",
+    DescribeActor = "DescribeActor",
+    ListActors = "ListActors" (Visibility),
+    DeleteActor = "DeleteActor",
 }
 
 impl Operation {

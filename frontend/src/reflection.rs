@@ -20,11 +20,14 @@ const LISTED: &[&str] = &[
     "grpc.health.v1.Health",
     "temporal.api.workflowservice.v1.WorkflowService",
     "temporal.api.operatorservice.v1.OperatorService",
+    perdure_kernel::actor_api::SERVICE,
     "grpc.reflection.v1.ServerReflection",
     "grpc.reflection.v1alpha.ServerReflection",
 ];
 /// Prefix of internal packages, which are hidden from clients.
 const HIDDEN_PACKAGE: &str = "perdure.";
+/// The one package with that prefix that is public.
+const ACTOR_PACKAGE: &str = "perdure.actor.v1";
 
 type LazyRoutes = Arc<OnceLock<Option<Routes>>>;
 
@@ -71,7 +74,7 @@ impl<const V: u8> Service<Request<Body>> for Reflection<V> {
 
 fn build() -> Result<Routes, Error> {
     let mut api = FileDescriptorSet::decode(perdure_proto::FILE_DESCRIPTOR_SET)?;
-    api.file.retain(|file| !file.package().starts_with(HIDDEN_PACKAGE));
+    api.file.retain(|file| !file.package().starts_with(HIDDEN_PACKAGE) || file.package() == ACTOR_PACKAGE);
     for file in &mut api.file {
         // Comments are most of the size, and reflection clients do not show them.
         file.source_code_info = None;

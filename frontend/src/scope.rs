@@ -2,6 +2,7 @@
 
 use perdure_kernel::{ServiceError, ServiceResult};
 use perdure_proto::{
+    actor,
     api::{enums::HistoryEventFilterType, operatorservice as os, workflowservice as ws},
     tokens,
 };
@@ -99,6 +100,13 @@ scoped! { |_request| NamespaceRef::Cluster =>
     ws::GetClusterInfoRequest,
     ws::GetSystemInfoRequest,
     os::ListClustersRequest,
+}
+
+scoped! { |request| NamespaceRef::Named(&request.namespace) =>
+    actor::SendActorMessageRequest,
+    actor::DescribeActorRequest,
+    actor::ListActorsRequest,
+    actor::DeleteActorRequest,
 }
 
 scoped! { |request| NamespaceRef::Unresolved(&request.namespace) => ws::RegisterNamespaceRequest }

@@ -13,6 +13,7 @@ use perdure_auth::Guard;
 use perdure_kernel::Clock;
 use perdure_persistence::VisibilityStore;
 use perdure_proto::{
+    actor::actor_service_server::ActorServiceServer,
     perdure::admin::v1::admin_service_server::AdminServiceServer,
     temporal::api::{
         operatorservice::v1::operator_service_server::OperatorServiceServer,
@@ -28,6 +29,7 @@ use tonic::{codec::CompressionEncoding, service::Routes};
 use crate::{
     ClusterInfo, ClusterSource, NamespaceService, NodeSource, SettingsSource,
     access::{AccessControl, RemoteClient},
+    actors::{ActorHandler, ActorTypes},
     admin::Admin,
     admission::{Gates, TokenBucket},
     call::{Ids, Shared, no_namespace},
@@ -109,6 +111,7 @@ impl Frontend {
         let test = parts.test.as_ref().map(|test| TestHandler { time: test.time.clone(), leaving: leaving.clone() });
         let shared = Arc::new(Shared {
             access: Arc::clone(&access),
+            actor_types: ActorTypes { own: (parts.node)().own.actor_types, cluster: Arc::clone(&parts.others) },
             prepared_for_tests: tokio::sync::Mutex::default(),
             history: parts.history,
             matching: parts.matching,
@@ -133,12 +136,16 @@ impl Frontend {
             .max_decoding_message_size(REQUEST_SIZE_MAX)
             .accept_compressed(CompressionEncoding::Gzip);
         let admin = Admin { shared: Arc::clone(&shared), jobs: parts.jobs, node: parts.node, others: parts.others };
+        let actors = ActorServiceServer::new(ActorHandler(Arc::clone(&shared)))
+            .max_decoding_message_size(REQUEST_SIZE_MAX)
+            .accept_compressed(CompressionEncoding::Gzip);
         let operator = OperatorServiceServer::new(OperatorHandler(shared))
             .max_decoding_message_size(REQUEST_SIZE_MAX)
             .accept_compressed(CompressionEncoding::Gzip);
         let (reflection_v1, reflection_v1_alpha) = reflection::services();
         let routes = Routes::new(workflow)
             .add_service(operator)
+            .add_service(actors)
             .add_service(AdminServiceServer::new(admin))
             .add_service(health.service())
             .add_service(reflection_v1)

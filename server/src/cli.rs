@@ -26,6 +26,7 @@ use crate::{
     error::EXIT_CODES,
     operator::{
         Operate,
+        actor::{self, ActorOptions},
         explain::AuthCommand,
         flags::{DbCommand, DescribeFlags},
         rebuild::VisibilityCommand,
@@ -46,7 +47,7 @@ pub enum Command {
     StartDev(Box<StartDevOptions>),
     /// `test-server`, and `server start-dev --time-skipping`
     SkipTime(Box<StartDevOptions>, TimeSkipping),
-    /// `db`, `visibility`, `describe`, `tls` and `auth`
+    /// `db`, `visibility`, `describe`, `actor`, `tls` and `auth`
     Operate(Operate),
     /// `config check`. [`wants_json`] returns its output format.
     ConfigCheck(CheckOptions),
@@ -111,6 +112,7 @@ where
                 let options = command.into_options(global.client.json()?, environment)?;
                 Ok(Command::Operate(Operate::Rebuild(options)))
             }
+            TopCommand::Actor(options) => options.into_command(global.client.json()?).map(Command::Operate),
             TopCommand::Describe(flags) => flags.into_command(global.client.json()?).map(Command::Operate),
             TopCommand::Tls { command: TlsCommand::Init(options) } => Ok(Command::Operate(Operate::TlsInit(options))),
             TopCommand::Tls { command: TlsCommand::Check(flags) } => {
@@ -177,8 +179,18 @@ pub fn command() -> clap::Command {
 const LOGGING_COMMANDS: &[&str] = &["start", "server start-dev", "test-server", "simulate", "chaos"];
 
 /// The commands that can print JSON, including their subcommands.
-const JSON_COMMANDS: &[&str] =
-    &["config check", "config keys", "db check", "visibility rebuild", "describe", "simulate", "chaos", "version"];
+const JSON_COMMANDS: &[&str] = &[
+    "config check",
+    "config keys",
+    "db check",
+    "visibility rebuild",
+    "describe",
+    "actor describe",
+    "actor list",
+    "simulate",
+    "chaos",
+    "version",
+];
 
 /// Global flags are accepted everywhere and hidden. This adds a visible copy to each command that acts on one.
 fn list_globals(mut command: clap::Command, parent: &str, globals: &[Arg]) -> clap::Command {
@@ -319,6 +331,9 @@ enum TopCommand {
     /// Show the state of a running cluster, node, shard, task queue or namespace.
     #[command(arg_required_else_help = true)]
     Describe(DescribeFlags),
+    /// Call, describe, list and delete durable actors.
+    #[command(arg_required_else_help = true, after_help = actor::EXAMPLES)]
+    Actor(ActorOptions),
     /// Check configuration files and list dynamic settings.
     #[command(arg_required_else_help = true, args_override_self = true)]
     Config {

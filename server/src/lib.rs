@@ -4,6 +4,8 @@
 //! [`StartDevOptions`]. [`cli::parse`] builds the options of both from a command line. [`config_check`] validates
 //! configuration files.
 //!
+//! To add actors, implement [`DurableActor`] and name the types in [`main!`].
+//!
 //! To embed a server, start a [`Node`] from [`NodeOptions`], or a [`ConfiguredNode`] from a static configuration.
 
 mod actors;
@@ -34,6 +36,7 @@ mod notify;
 pub mod operator;
 mod options;
 mod probes;
+pub mod program;
 pub mod report;
 mod services;
 pub mod signals;
@@ -55,9 +58,11 @@ pub use options::{DevPorts, DynamicConfigOptions, LogFormat, LogLevel, LogOption
 pub use perdure_execution::{
     Env,
     archetype::{Actor, Decision, Registry, Unregistered},
+    durable::{Context, DurableActor, EffectOptions, Harness, Outcome, PendingEffect, WorkflowEvent},
 };
-pub use perdure_kernel::{ServiceError, ServiceResult, Timestamp};
+pub use perdure_kernel::{ErrorKind, ServiceError, ServiceResult, Timestamp};
 pub use perdure_membership::{Service, Services};
+pub use perdure_proto::api::enums::WorkflowExecutionStatus;
 pub use services::Frontends;
 pub use start::{StartOptions, start, start_with};
 
@@ -79,7 +84,7 @@ pub fn start_dev(options: StartDevOptions) -> Result<(), StartError> {
 ///
 /// As for [`start_dev`].
 pub fn start_dev_on(options: StartDevOptions, ports: DevPorts) -> Result<(), StartError> {
-    start_dev::run(&options, None, ports)
+    start_dev::run(&options, None, ports, Registry::default())
 }
 
 /// Runs an in-memory, time-skipping server for tests until it is asked to stop.
@@ -88,5 +93,5 @@ pub fn start_dev_on(options: StartDevOptions, ports: DevPorts) -> Result<(), Sta
 ///
 /// As for [`start_dev`].
 pub fn start_skipping(options: StartDevOptions, time: TimeSkipping, ports: DevPorts) -> Result<(), StartError> {
-    start_dev::run(&StartDevOptions { database: None, ..options }, Some(time), ports)
+    start_dev::run(&StartDevOptions { database: None, ..options }, Some(time), ports, Registry::default())
 }

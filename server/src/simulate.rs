@@ -1,5 +1,7 @@
 //! `perdure simulate`: deterministic simulation of a cluster on one thread, driven by a seed.
 
+mod client;
+mod relay;
 mod served;
 
 use std::{
@@ -17,12 +19,15 @@ use perdure_chaos::{
     summary::{Summary, seconds, violation_json},
 };
 use perdure_execution::archetype::Registry;
+use perdure_kernel::invariants::{Invariant, InvariantViolation};
 use perdure_membership::Services;
 use perdure_runtime::Placement;
 use serde_json::{Value, json};
+use tonic::transport::Channel;
 
+pub use self::client::ActorClient;
 use crate::{
-    Node, StartError,
+    DurableActor, Node, StartError,
     chaos::{log_to_stderr, say},
     node::{ClientEndpoint, ClusterParts, Parts, PeerParts, PeerTransport, Platform, Security, Stores},
 };
@@ -106,6 +111,57 @@ pub fn run(options: &SimulateOptions) -> Result<(), StartError> {
 ///
 /// As for [`run`].
 pub fn run_with(options: &SimulateOptions, json: bool) -> Result<(), StartError> {
+    run_program(options, json, Registry::default())
+}
+
+/// Tests an actor type in simulated clusters of three nodes under all faults, one for each seed from 1 to `seeds`.
+/// `scenario` runs once in each, and returns an error if the actors behave wrongly.
+///
+/// # Errors
+///
+/// The scenario fails or does not finish, or an invariant is violated. The text has the seed and its last events.
+pub fn actor<A: DurableActor>(
+    seeds: u64,
+    scenario: impl AsyncFn(ActorClient) -> Result<(), String> + Clone + Send + Sync + 'static,
+) -> Result<(), String> {
+    actors(Registry::default().with_durable::<A>().map_err(|error| error.to_string())?, seeds, scenario)
+}
+
+/// Like [`actor`], for all types in a registry.
+///
+/// # Errors
+///
+/// As for [`actor`].
+pub fn actors(
+    archetypes: Registry,
+    seeds: u64,
+    scenario: impl AsyncFn(ActorClient) -> Result<(), String> + Clone + Send + Sync + 'static,
+) -> Result<(), String> {
+    let clients = move |client, _seed| -> LocalBoxFuture<'static, _> {
+        let scenario = scenario.clone();
+        Box::pin(async move {
+            let failed = |found| InvariantViolation {
+                invariant: Invariant::ResultsCountOnce,
+                about: "the scenario".to_owned(),
+                found,
+            };
+            scenario(client).await.err().into_iter().map(failed).collect()
+        })
+    };
+    let program: Arc<dyn Program> = Arc::new(ThisProgram { archetypes, clients: Box::new(clients) });
+    let mut failure = None;
+    let seen = |outcome: &Outcome, _: &Report| {
+        if !outcome.broken.is_empty() {
+            failure.get_or_insert_with(|| last_events(outcome).join("\n"));
+        }
+    };
+    let seeds = Seeds { first: 1, count: seeds, until_broken: true };
+    seeds.simulate(&Options::default(), &program, seen).map_err(|error| error.to_string())?;
+    failure.map_or(Ok(()), Err)
+}
+
+/// Like [`run_with`], for a program that has archetypes of its own.
+pub(crate) fn run_program(options: &SimulateOptions, json: bool, archetypes: Registry) -> Result<(), StartError> {
     let first = options.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
     let simulated = Options {
         profile: options.faults,
@@ -113,7 +169,7 @@ pub fn run_with(options: &SimulateOptions, json: bool) -> Result<(), StartError>
         recorded: options.trace.is_some(),
         ..Options::default()
     };
-    let program: Arc<dyn Program> = Arc::new(ThisProgram);
+    let program: Arc<dyn Program> = Arc::new(ThisProgram::with_relays(archetypes)?);
     let began = Instant::now();
     let progress: fn(&str) = if json { log_to_stderr } else { say };
     if options.seeds > 1 {
@@ -203,13 +259,19 @@ fn totals(report: &Report, faults: Profile) -> String {
     lines.join("\n")
 }
 
-/// A seed's last events, its violations, and the command that reproduces it.
-fn describe(outcome: &Outcome, options: &SimulateOptions) -> String {
+/// A seed's last events and its violations.
+fn last_events(outcome: &Outcome) -> Vec<String> {
     let skipped = outcome.events.len().saturating_sub(EVENTS_SHOWN);
     let mut lines: Vec<String> = vec![format!("seed {} ({:x})", outcome.seed, outcome.fingerprint)];
     lines.extend((skipped > 0).then(|| format!("  ({skipped} earlier events)")));
     lines.extend(outcome.events[skipped..].iter().map(|event| format!("  {event}")));
     lines.extend(outcome.broken.iter().map(|broken| format!("  VIOLATED {broken}")));
+    lines
+}
+
+/// A seed's last events, its violations, and the command that reproduces it.
+fn describe(outcome: &Outcome, options: &SimulateOptions) -> String {
+    let mut lines = last_events(outcome);
     if !outcome.broken.is_empty() {
         lines.push(format!("  reproduce: {}", reproduce_command(outcome, options)));
     }
@@ -233,16 +295,37 @@ fn draw(outcome: &Outcome, options: &SimulateOptions, summary: &Summary, file: &
 }
 
 /// Starts nodes the way `perdure start` does.
-struct ThisProgram;
+struct ThisProgram {
+    archetypes: Registry,
+    clients: Box<Clients>,
+}
+
+/// The clients of a program's actors, given a seed.
+type Clients = dyn Fn(ActorClient, u64) -> LocalBoxFuture<'static, Vec<InvariantViolation>> + Send + Sync;
+
+impl ThisProgram {
+    /// Adds the simulator's own actors and their clients.
+    fn with_relays(archetypes: Registry) -> Result<Self, StartError> {
+        let archetypes =
+            archetypes.with_durable::<relay::Relay>().and_then(Registry::with_durable::<relay::Subscriber>);
+        let archetypes = archetypes.map_err(|error| StartError::Usage(error.to_string()))?;
+        Ok(Self { archetypes, clients: Box::new(|client, seed| Box::pin(relay::clients(client, seed))) })
+    }
+}
 
 struct SimulatedNode(Node);
 
 impl Program for ThisProgram {
     fn start(&self, slot: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
+        let archetypes = self.archetypes.clone();
         Box::pin(async move {
-            let node = start(slot).await.map_err(|error| error.to_string())?;
+            let node = start(slot, archetypes).await.map_err(|error| error.to_string())?;
             Ok(Box::new(SimulatedNode(node)) as _)
         })
+    }
+
+    fn clients(&self, channels: Vec<Channel>, seed: u64) -> LocalBoxFuture<'static, Vec<InvariantViolation>> {
+        (self.clients)(ActorClient::new(channels), seed)
     }
 }
 
@@ -252,7 +335,7 @@ impl Running for SimulatedNode {
     }
 }
 
-async fn start(slot: NodeSlot) -> Result<Node, StartError> {
+async fn start(slot: NodeSlot, archetypes: Registry) -> Result<Node, StartError> {
     let NodeSlot { system, store, internal, peers, public, clients, shards, seed } = slot;
     let mut incoming = clients.listen().map_err(|error| StartError::Failed(error.to_string()))?;
     let node = Node::assemble(Parts {
@@ -272,7 +355,7 @@ async fn start(slot: NodeSlot) -> Result<Node, StartError> {
         namespaces: vec![(NAMESPACE.to_owned(), None)],
         search_attributes: Vec::new(),
         machine: Platform::Simulated(system.clone()),
-        archetypes: Registry::default(),
+        archetypes,
         time_skipping: None,
         seed,
     })
@@ -311,7 +394,7 @@ mod tests {
     impl Program for Watched {
         fn start(&self, slot: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>> {
             self.0.lock().unwrap().push(Arc::downgrade(slot.system.clock()));
-            ThisProgram.start(slot)
+            ThisProgram::with_relays(Registry::default()).unwrap().start(slot)
         }
     }
 

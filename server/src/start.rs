@@ -8,7 +8,7 @@ use perdure_runtime::SystemClock;
 use tracing::{info, warn};
 
 use crate::{
-    ConfigSource, Frontends, LogFormat, LogLevel, StartError, VERSION,
+    ConfigSource, Frontends, LogFormat, LogLevel, Registry, StartError, VERSION,
     config_source::LoadedConfig,
     configured::ConfiguredNode,
     default_namespace, logging,
@@ -55,12 +55,17 @@ pub fn start(options: &StartOptions) -> Result<(), StartError> {
 ///
 /// As for [`start`].
 pub fn start_with(options: &StartOptions, frontends: Frontends) -> Result<(), StartError> {
+    run(options, frontends, Registry::default())
+}
+
+/// Like [`start_with`], for a program that has archetypes of its own.
+pub(crate) fn run(options: &StartOptions, frontends: Frontends, archetypes: Registry) -> Result<(), StartError> {
     let loaded = options.source.load(&|name| std::env::var(name).ok())?;
     let without_effect = loaded.served(&[])?;
-    let doubts = loaded.credentials(SystemClock::new().time_of_day())?;
+    let warnings = loaded.credentials(SystemClock::new().time_of_day())?;
     logging::start_configured(&loaded.config.log, options.log_level, options.log_format)?;
     info!(version = VERSION, "perdure starts");
-    loaded.warnings.iter().chain(&doubts).for_each(|line| warn!("{line}"));
+    loaded.warnings.iter().chain(&warnings).for_each(|line| warn!("{line}"));
     if !without_effect.is_empty() {
         warn!("without effect in this release: {}", without_effect.join(", "));
     }
@@ -73,10 +78,15 @@ pub fn start_with(options: &StartOptions, frontends: Frontends) -> Result<(), St
         .enable_all()
         .build()
         .map_err(|error| StartError::Failed(format!("the runtime cannot be started: {error}")))?;
-    runtime.block_on(run(options, frontends, loaded))
+    runtime.block_on(serve(options, frontends, loaded, archetypes))
 }
 
-async fn run(options: &StartOptions, frontends: Frontends, loaded: LoadedConfig) -> Result<(), StartError> {
+async fn serve(
+    options: &StartOptions,
+    frontends: Frontends,
+    loaded: LoadedConfig,
+    archetypes: Registry,
+) -> Result<(), StartError> {
     let mut stop = Box::pin(
         signals::stop_requested()
             .map_err(|error| StartError::Failed(format!("signal handlers cannot be installed: {error}")))?,
@@ -84,7 +94,8 @@ async fn run(options: &StartOptions, frontends: Frontends, loaded: LoadedConfig)
     let default_namespace = default_namespace::asked(&|name| std::env::var(name).ok())?;
     serve_metrics(&loaded).await?;
     let traces = traces::start(&loaded.config.otel, &|name| std::env::var(name).ok())?;
-    let node = ConfiguredNode::new(loaded.config).services(options.services).frontends(frontends);
+    let node =
+        ConfiguredNode::new(loaded.config).services(options.services).frontends(frontends).archetypes(archetypes);
     let node = options.namespaces.iter().fold(node, ConfiguredNode::namespace);
     let node = node.namespace_with_retention(default_namespace);
     let node = tokio::select! {

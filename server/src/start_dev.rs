@@ -7,8 +7,8 @@ use perdure_console::Codec;
 use perdure_persistence::SharedStore;
 
 use crate::{
-    DevPorts, Node, NodeOptions, StartDevOptions, StartError, TimeSkipping, dynamic, dynamic::Follower, listen,
-    metrics, report, signals, stores, traces,
+    DevPorts, Node, NodeOptions, Registry, StartDevOptions, StartError, TimeSkipping, dynamic, dynamic::Follower,
+    listen, metrics, report, signals, stores, traces,
 };
 
 /// How long a graceful shutdown may take before the remaining work is aborted.
@@ -25,6 +25,7 @@ pub(crate) fn run(
     options: &StartDevOptions,
     time_skipping: Option<TimeSkipping>,
     ports: DevPorts,
+    archetypes: Registry,
 ) -> Result<(), StartError> {
     if let Some(line) = report::without_effect(options) {
         tracing::warn!("{line}");
@@ -43,7 +44,13 @@ pub(crate) fn run(
         .enable_all()
         .build()
         .map_err(|error| StartError::Failed(format!("the runtime cannot be started: {error}")))?;
-    runtime.block_on(serve((options, time_skipping), config, follower, Sockets { listener, http, console, codec }))
+    runtime.block_on(serve(
+        (options, time_skipping),
+        archetypes,
+        config,
+        follower,
+        Sockets { listener, http, console, codec },
+    ))
 }
 
 /// The server's listeners, and the console's default codec server.
@@ -56,6 +63,7 @@ struct Sockets {
 
 async fn serve(
     (options, time_skipping): (&StartDevOptions, Option<TimeSkipping>),
+    archetypes: Registry,
     config: DynamicConfig,
     follower: Option<Follower>,
     Sockets { listener, http, console, codec }: Sockets,
@@ -74,7 +82,7 @@ async fn serve(
         search_attributes: options.search_attributes.clone(),
         shards: SHARDS,
         threads: thread::available_parallelism().map_or(1, NonZeroUsize::get).min(THREADS_MAX),
-        archetypes: Default::default(),
+        archetypes,
         seed: rand::random(),
     };
     let node = match time_skipping {

@@ -1,7 +1,8 @@
 //! Tests the console over HTTP, as a browser uses it. Temporal has no equivalent.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
+use perdure_persistence::memory::MemoryStore;
 use perdure_proto::api::{
     common::WorkflowType,
     enums::EventType,
@@ -256,5 +257,21 @@ async fn a_schedule_is_paused_and_deleted() {
     let deleted = browser.post(&own, &format!("action=delete&token={}", browser.token)).await;
     assert_eq!(deleted.status, 303, "{}", deleted.body);
     browser.page(list, &["No schedules"]).await;
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn actors_show_their_state_and_pending_effects_as_text() {
+    let server = Server::with_puppets(Arc::new(MemoryStore::new())).await;
+    let browser = Browser::new(&server).await;
+    let list = "/namespaces/default/actors";
+    browser.page(list, &["No actors here.", "perdure actor send puppet"]).await;
+    let puppet = PuppetClient::new(&server, "<i>/1");
+    puppet.send(Order::Note("<script>".to_owned())).await;
+    puppet.send(Order::Send { to: "<b>".to_owned(), order: Box::new(Order::Read), millis: 3_600_000 }).await;
+    let own = format!("{list}/puppet/%3Ci%3E%2F1");
+    browser.page(list, &["&lt;i&gt;/1", &own]).await;
+    browser.page(&own, &["&lt;script&gt;", "Next wake-up", "1 pending effect", "puppet/&lt;b&gt;", "delayed"]).await;
+    assert_eq!(browser.get(&format!("{list}/puppet/none")).await.status, 404);
     server.stop().await;
 }

@@ -20,6 +20,7 @@ mod console;
 mod deletes;
 mod describes;
 mod durability;
+mod durable_actors;
 mod ends;
 mod external;
 mod histories;

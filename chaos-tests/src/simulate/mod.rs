@@ -24,7 +24,11 @@ use std::{
 };
 
 use futures::future::LocalBoxFuture;
-use perdure_kernel::{Random, Timestamp, invariants::InvariantViolation, random::SplitMix};
+use perdure_kernel::{
+    Random, Timestamp,
+    invariants::{Invariant, InvariantViolation},
+    random::SplitMix,
+};
 use perdure_persistence::{SharedStore, memory::MemoryStore};
 use perdure_proto::api::channel;
 use perdure_rpc::transport::{Network, Transport};
@@ -81,6 +85,12 @@ pub const NAMESPACE: &str = "default";
 pub trait Program: Send + Sync {
     /// Starts a node. All its work must run in the slot's actor system, or in tasks on the same thread.
     fn start(&self, slot: NodeSlot) -> LocalBoxFuture<'static, Result<Box<dyn Running>, String>>;
+
+    /// The program's own clients. They run beside the workload, with a channel to each node, and must finish within
+    /// the same time after the last fault.
+    fn clients(&self, _channels: Vec<Channel>, _seed: u64) -> LocalBoxFuture<'static, Vec<InvariantViolation>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
 }
 
 /// A node that was started.
@@ -220,6 +230,7 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
         let workload = workload.clone();
         async move { workload.run().await }
     });
+    let mut clients = spawn_local(world.program.clients(channels.clone(), seed));
     let until = began + options.rages;
     let mut reached = faults::inject(&world, &workload, options.profile, SplitMix::new(random.next_u64()), until).await;
     world.trace.log("all", "faults have ended");
@@ -235,6 +246,18 @@ async fn run(seed: u64, options: &Options, program: Arc<dyn Program>) -> Outcome
         world.trace.log("client", "finished");
         agree(&channels, options.nodes).await;
     }
+    let failed = |found: String| {
+        vec![InvariantViolation {
+            invariant: Invariant::EverythingEnds,
+            about: "the actors' clients".to_owned(),
+            found,
+        }]
+    };
+    broken.extend(match timeout(ENDS_WITHIN, &mut clients).await {
+        Ok(finished) => finished.unwrap_or_else(|panic| failed(panic.to_string())),
+        Err(_elapsed) => failed("they did not finish".to_owned()),
+    });
+    clients.abort();
     broken.extend(workload.audit(ENDS_WITHIN).await);
     broken.extend(check_database(channels[0].clone()).await);
     broken.extend(world.hosts.iter().flat_map(|host| host.report_violation()));

@@ -1,6 +1,7 @@
 //! The pages, one per file, and their shared layout.
 
 pub(crate) mod actions;
+pub(crate) mod actors;
 pub(crate) mod batches;
 pub(crate) mod cluster;
 pub(crate) mod codec;
@@ -32,6 +33,7 @@ pub(crate) enum MenuSection {
     Schedules,
     Queues,
     Batches,
+    Actors,
     Namespaces,
     Cluster,
     /// Not in the menu.
@@ -39,11 +41,12 @@ pub(crate) enum MenuSection {
 }
 
 /// Menu entries of a namespace, with their last URL segment.
-const OF_NAMESPACE: [(MenuSection, &str, &str); 4] = [
+const OF_NAMESPACE: [(MenuSection, &str, &str); 5] = [
     (MenuSection::Executions, "workflows", "Workflows"),
     (MenuSection::Schedules, "schedules", "Schedules"),
     (MenuSection::Queues, "task-queues", "Task queues"),
     (MenuSection::Batches, "batch-operations", "Batch operations"),
+    (MenuSection::Actors, "actors", "Actors"),
 ];
 
 /// Menu entries of the cluster.

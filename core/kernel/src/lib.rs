@@ -3,6 +3,7 @@
 //! This crate reads no clock, draws no random numbers, spawns nothing and does no IO. Time, randomness and ids are
 //! injected: see [`clock::Clock`] and [`random::Random`].
 
+pub mod actor_api;
 pub mod backoff;
 pub mod callback_url;
 pub mod circuit_breaker;

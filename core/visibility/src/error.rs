@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// How the error for an unknown search attribute begins.
+const UNKNOWN_ATTRIBUTE: &str = "invalid search attribute: ";
+
 /// An invalid query. Displays as clients see it: `invalid query: ...`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueryError(String);
@@ -24,7 +27,12 @@ impl QueryError {
 
     /// An unknown search attribute.
     pub(crate) fn unknown(name: &str) -> Self {
-        Self(format!("invalid search attribute: {name}"))
+        Self(format!("{UNKNOWN_ATTRIBUTE}{name}"))
+    }
+
+    /// Whether the query names a search attribute that is not registered.
+    pub fn is_unknown_attribute(&self) -> bool {
+        self.0.starts_with(UNKNOWN_ATTRIBUTE)
     }
 }
 

@@ -52,7 +52,7 @@ impl Routes {
                 segments: rule.path.split('/').skip(1).map(Segment::new).collect(),
             })
         };
-        Self(HTTP_RULES.iter().filter_map(route).collect())
+        Self(HTTP_RULES.iter().chain(&crate::actors::HTTP_RULES).filter_map(route).collect())
     }
 
     /// Finds the route of a path. Segments are unescaped one by one, so an id may contain a slash (`%2F`).

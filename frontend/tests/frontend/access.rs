@@ -143,8 +143,11 @@ async fn every_call_requires_its_role() {
         (Some("admin@*"), Access::Admin, true),
     ];
     let mut wrong = Vec::new();
-    for (service, rpc) in RPCS {
-        let path = format!("/temporal.api.{}.v1.{service}/{rpc}", service.to_lowercase());
+    let temporal =
+        RPCS.iter().map(|(service, rpc)| (format!("temporal.api.{}", service.to_lowercase()), *service, rpc));
+    let actors = perdure_kernel::actor_api::RPCS.iter().map(|rpc| ("perdure.actor".to_owned(), "ActorService", rpc));
+    for (package, service, rpc) in temporal.chain(actors) {
+        let path = format!("/{package}.v1.{service}/{rpc}");
         let needed = needed(&path).unwrap();
         let body = request(&api, service, rpc);
         for (token, has, of_cluster) in callers {

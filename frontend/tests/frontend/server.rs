@@ -90,6 +90,7 @@ async fn reflection_lists_and_describes_services() {
         "grpc.health.v1.Health",
         "grpc.reflection.v1.ServerReflection",
         "grpc.reflection.v1alpha.ServerReflection",
+        "perdure.actor.v1.ActorService",
         "temporal.api.operatorservice.v1.OperatorService",
         WORKFLOW_SERVICE,
     ];

@@ -7,7 +7,7 @@ use prost::{DecodeError, Message as _, encoding::decode_key};
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, field_descriptor_proto as described};
 
 /// Packages whose types occur in requests, responses, error details and archives.
-const PACKAGES: [&str; 3] = ["temporal.api.", "google.", "perdure.archive."];
+const PACKAGES: [&str; 4] = ["temporal.api.", "google.", "perdure.actor.", "perdure.archive."];
 
 /// The index of a message type in [`Schema`].
 pub type MessageId = usize;

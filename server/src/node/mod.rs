@@ -52,6 +52,7 @@ use links::Links;
 pub(crate) use links::{PeerParts, PeerTransport};
 use node_context::NodeContext;
 pub(crate) use parts::{ClientEndpoint, ClusterParts, Parts, Platform, Stores};
+use perdure_visibility::{Names, Query};
 pub(crate) use security::{KeyFetcher, Security};
 
 /// Options of an embedded node.
@@ -133,6 +134,7 @@ impl Node {
     async fn assembled(mut parts: Parts) -> Result<Self, StartError> {
         let unusable = |error| failed("the gRPC socket is unusable", &error);
         time_zones::load();
+        check_subscriptions(&parts.archetypes)?;
         let address = parts.address().map_err(unusable)?;
         let node_context = NodeContext::create(address, parts.peers.take(), &parts).await?;
         parts.security.follow(&node_context.system);
@@ -300,4 +302,21 @@ impl Node {
 
 fn failed(what: &str, error: &dyn fmt::Display) -> StartError {
     StartError::Failed(format!("{what}: {error}"))
+}
+
+/// Rejects a subscription that no namespace could evaluate. Custom search attributes are known only by namespace.
+fn check_subscriptions(archetypes: &Registry) -> Result<(), StartError> {
+    let names = Names { custom: &Default::default(), archetype: None };
+    for subscription in archetypes.subscriptions() {
+        let problem = match Query::parse(subscription.filter, &names) {
+            Ok(query) if query.group_by.is_some() => "it has a GROUP BY".to_owned(),
+            Err(error) if !error.is_unknown_attribute() => error.to_string(),
+            Ok(_) | Err(_) => continue,
+        };
+        return Err(StartError::Usage(format!(
+            "the subscription of actor type {} is invalid: {problem}",
+            subscription.actor_type
+        )));
+    }
+    Ok(())
 }

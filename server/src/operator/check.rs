@@ -15,12 +15,12 @@ use super::{
     flags::{CheckOptions, CheckTarget, DatabaseSource, Server},
     print,
 };
-use crate::{StartError, cluster};
+use crate::{Registry, StartError, cluster};
 
-pub(super) async fn check(options: CheckOptions) -> Result<(), StartError> {
+pub(super) async fn check(options: CheckOptions, archetypes: &Arc<Registry>) -> Result<(), StartError> {
     let json = options.json;
     let summary = match &options.of {
-        CheckTarget::Here(source) => check_here(source, &options).await?,
+        CheckTarget::Here(source) => check_here(source, &options, archetypes).await?,
         CheckTarget::There { server, namespace, repair } => {
             let request = admin::CheckDatabaseRequest {
                 namespace: namespace.clone(),
@@ -46,7 +46,11 @@ pub(super) async fn check(options: CheckOptions) -> Result<(), StartError> {
 }
 
 /// Checks a database and its separate visibility stores from this process.
-async fn check_here(source: &DatabaseSource, options: &CheckOptions) -> Result<admin::CheckSummary, StartError> {
+async fn check_here(
+    source: &DatabaseSource,
+    options: &CheckOptions,
+    archetypes: &Arc<Registry>,
+) -> Result<admin::CheckSummary, StartError> {
     let mut databases = DatabaseTarget::all_named_by(source, None)?;
     for database in &databases {
         check_schema(database, database.schema().await?)?;
@@ -58,7 +62,7 @@ async fn check_here(source: &DatabaseSource, options: &CheckOptions) -> Result<a
     let check = Check {
         store: Arc::clone(&store),
         shard_map: Arc::clone(&shard_map),
-        archetypes: Arc::default(),
+        archetypes: Arc::clone(archetypes),
         clock: Arc::new(SystemClock::new()),
         checks_visibility: beside.is_empty(),
         repairer: None,
@@ -76,7 +80,7 @@ async fn check_here(source: &DatabaseSource, options: &CheckOptions) -> Result<a
         let check = VisibilityCheck {
             store: Arc::clone(&store),
             shard_map: Arc::clone(&shard_map),
-            archetypes: Arc::default(),
+            archetypes: Arc::clone(archetypes),
             visibility_store,
             rate: options.rate,
         };

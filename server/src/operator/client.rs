@@ -1,4 +1,4 @@
-//! The admin client of the operator commands.
+//! The client of the operator commands.
 
 use std::{error::Error, sync::Arc, time::Duration};
 
@@ -33,8 +33,16 @@ impl Interceptor for Bearer {
     }
 }
 
-/// Connects to the server at `address`.
+/// Connects to the admin service at `address`.
 pub(super) async fn connect(address: &str, credentials: &Credentials) -> Result<OperatorClient, StartError> {
+    open(address, credentials).await.map(AdminServiceClient::new)
+}
+
+/// Opens a channel to the server at `address`.
+pub(super) async fn open(
+    address: &str,
+    credentials: &Credentials,
+) -> Result<InterceptedService<Channel, Bearer>, StartError> {
     let unusable = |error: &dyn std::fmt::Display| {
         StartError::Usage(format!("invalid --address {address:?}: it takes HOST:PORT ({error})"))
     };
@@ -56,7 +64,7 @@ pub(super) async fn connect(address: &str, credentials: &Credentials) -> Result<
     })?;
     let channel = channel::over(&endpoint.connect_timeout(CONNECT_TIMEOUT), io).await;
     let channel = channel.map_err(|error| refused(address, &Status::from_error(Box::new(error))))?;
-    Ok(AdminServiceClient::with_interceptor(channel, Bearer(bearer)))
+    Ok(InterceptedService::new(channel, Bearer(bearer)))
 }
 
 /// Converts a gRPC error to a command error with a remedy.

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use perdure_config::Environment;
 use perdure_persistence_cassandra::Replicas;
 
-use super::{credentials::Credentials, explain::ExplainOptions, rebuild::RebuildOptions, tls};
+use super::{actor::ActorOptions, credentials::Credentials, explain::ExplainOptions, rebuild::RebuildOptions, tls};
 use crate::{ConfigSource, StartError, config_flags::ConfigFlags};
 
 /// A command for operators.
@@ -28,6 +28,8 @@ pub enum Operate {
     TlsCheck(tls::CheckOptions),
     /// `auth explain`
     Explain(ExplainOptions),
+    /// `actor`
+    Actor(ActorOptions),
 }
 
 /// Options of `db check`.
@@ -143,7 +145,7 @@ pub(crate) struct Server {
 
 impl Server {
     /// `address` may have a scheme.
-    fn new(address: String, mut credentials: Credentials) -> Result<Self, StartError> {
+    pub(super) fn new(address: String, mut credentials: Credentials) -> Result<Self, StartError> {
         Ok(Self { address: credentials.apply_scheme(address)?, credentials })
     }
 }

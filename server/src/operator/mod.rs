@@ -1,5 +1,7 @@
-//! Operator commands that the `temporal` CLI does not have: `perdure db`, `visibility`, `describe`, `tls` and `auth`.
+//! Operator commands that the `temporal` CLI does not have: `perdure db`, `visibility`, `describe`, `actor`, `tls` and
+//! `auth`.
 
+pub(crate) mod actor;
 mod backup;
 mod check;
 mod client;
@@ -13,10 +15,12 @@ mod migrate;
 pub(crate) mod rebuild;
 pub(crate) mod tls;
 
+use std::sync::Arc;
+
 pub(crate) use database::DatabaseTarget;
 pub use flags::Operate;
 
-use crate::StartError;
+use crate::{Registry, StartError};
 
 /// Runs an operator command.
 ///
@@ -24,16 +28,23 @@ use crate::StartError;
 ///
 /// The command fails, or a check finds a problem.
 pub fn operate(command: Operate) -> Result<(), StartError> {
+    operate_with(command, Registry::default())
+}
+
+/// Like [`operate`], for a program that has archetypes of its own.
+pub(crate) fn operate_with(command: Operate, archetypes: Registry) -> Result<(), StartError> {
+    let archetypes = Arc::new(archetypes);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .map_err(|error| StartError::Failed(format!("the runtime cannot be started: {error}")))?;
     runtime.block_on(async {
         match command {
-            Operate::Check(options) => check::check(options).await,
+            Operate::Check(options) => check::check(options, &archetypes).await,
             Operate::Migrate(options) => migrate::migrate(&options).await,
             Operate::Backup(options) => backup::backup(&options).await,
-            Operate::Rebuild(options) => rebuild::rebuild(&options).await,
+            Operate::Rebuild(options) => rebuild::rebuild(&options, archetypes).await,
+            Operate::Actor(options) => actor::run(options).await,
             Operate::Describe(options) => describe::describe(options).await,
             Operate::TlsInit(options) => tls::init(&options),
             Operate::TlsCheck(options) => tls::check(&options).await,

@@ -11,7 +11,7 @@ use perdure_config::Environment;
 use perdure_worker::rebuild::{Rebuild, Rebuilt};
 
 use super::{facts::FactList, print};
-use crate::{ConfigSource, StartError, cluster, config_flags::ConfigFlags, stores};
+use crate::{ConfigSource, Registry, StartError, cluster, config_flags::ConfigFlags, stores};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -69,7 +69,7 @@ impl VisibilityCommand {
     }
 }
 
-pub(super) async fn rebuild(options: &RebuildOptions) -> Result<(), StartError> {
+pub(super) async fn rebuild(options: &RebuildOptions, archetypes: Arc<Registry>) -> Result<(), StartError> {
     let loaded = options.source.load(&|name| std::env::var(name).ok())?;
     loaded.served(&[])?;
     let (store, visibility_store) = stores::open_to_rebuild(&loaded.config.persistence, options.secondary).await?;
@@ -77,7 +77,7 @@ pub(super) async fn rebuild(options: &RebuildOptions) -> Result<(), StartError> 
         || StartError::Usage("no server was ever started on the database; there is nothing to list".to_owned());
     let cluster = cluster::load(&store).await?.ok_or_else(unused)?;
     let (shard_map, rate) = (Arc::new(cluster.shard_map), options.rate);
-    let rebuild = Rebuild { store: Arc::clone(&store), shard_map, archetypes: Arc::default(), visibility_store, rate };
+    let rebuild = Rebuild { store: Arc::clone(&store), shard_map, archetypes, visibility_store, rate };
     let (began, mut told) = (Instant::now(), Instant::now());
     let progress = |so_far: &Rebuilt| {
         if told.elapsed() >= PROGRESS {

@@ -2,7 +2,7 @@
 //!
 //! With `TEMPORAL_ADDRESS` set, `TEMPORAL_HTTP_ADDRESS` names that server's HTTP port. The server must be fresh.
 
-mod client;
+pub(crate) mod client;
 
 use std::fmt::Write;
 

@@ -19,8 +19,10 @@ use perdure_proto::{
         workflowservice::v1::workflow_service_client::WorkflowServiceClient,
     },
 };
-use perdure_server::{Node, NodeOptions, TimeSkipping, listen};
+use perdure_server::{Node, NodeOptions, Registry, TimeSkipping, listen};
 use tonic::transport::{Channel, Endpoint};
+
+use super::Puppet;
 
 /// The stub of WorkflowService.
 pub(crate) type Rpc = WorkflowServiceClient<Channel>;
@@ -82,17 +84,22 @@ impl Server {
 
     /// A server over a store.
     pub(crate) async fn over(store: SharedStore, config: &[(&str, &str)]) -> Self {
-        Self::of(store, None, config, None).await
+        Self::of(store, None, config, None, Registry::default()).await
+    }
+
+    /// A server over a store, with the actor type [`Puppet`].
+    pub(crate) async fn with_puppets(store: SharedStore) -> Self {
+        Self::of(store, None, &[], None, Registry::default().with_durable::<Puppet>().unwrap()).await
     }
 
     /// An in-memory server that skips time.
     pub(crate) async fn skipping(time: TimeSkipping) -> Self {
-        Self::of(Arc::new(MemoryStore::new()), None, &[], Some(time)).await
+        Self::of(Arc::new(MemoryStore::new()), None, &[], Some(time), Registry::default()).await
     }
 
     /// An in-memory server with a separate visibility store.
     pub(crate) async fn listing(visibility: Arc<dyn SeparateVisibility>) -> Self {
-        Self::of(Arc::new(MemoryStore::new()), Some(visibility), &[], None).await
+        Self::of(Arc::new(MemoryStore::new()), Some(visibility), &[], None, Registry::default()).await
     }
 
     async fn of(
@@ -100,6 +107,7 @@ impl Server {
         visibility: Option<Arc<dyn SeparateVisibility>>,
         config: &[(&str, &str)],
         time_skipping: Option<TimeSkipping>,
+        archetypes: Registry,
     ) -> Self {
         let config = DynamicConfig::new(settings(config));
         let options = NodeOptions {
@@ -111,7 +119,7 @@ impl Server {
             search_attributes: vec![(ATTRIBUTE.0.to_owned(), ATTRIBUTE.1)],
             shards: 4,
             threads: 2,
-            archetypes: Default::default(),
+            archetypes,
             seed: next(),
         };
         let node = match time_skipping {
