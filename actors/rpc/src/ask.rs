@@ -116,16 +116,30 @@ fn interrupted() -> ServiceError {
     )
 }
 
+/// What a call needs from the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// It can be served while the store is read-only.
+    Reads,
+    /// It changes stored state.
+    Writes,
+    /// Its archetype's state machine decides.
+    Depends,
+}
+
 /// Defines the requests to one kind of actor: an enum with one variant, holding an [`Ask`], for each call.
 ///
 /// A call's number identifies it between nodes. Give a new call a new number, and never reuse one. Request and response
 /// types must implement [`crate::wire::Wire`]. The parentheses hold the service name and the operation prefix that
 /// metrics use.
+///
+/// Two columns follow the response type: the call's [`Access`], and the rule in `wire::idempotency` that says when it
+/// may be sent again.
 macro_rules! calls {
     (
         $(#[$set_doc:meta])*
         $set:ident($service:literal, $client:literal) {
-            $($(#[$doc:meta])* $number:literal $name:ident($request:ty) -> $response:ty;)*
+            $($(#[$doc:meta])* $number:literal $name:ident($request:ty) -> $response:ty, $access:ident, $idempotent:ident;)*
         }
     ) => {
         $(#[$set_doc])*
@@ -137,6 +151,11 @@ macro_rules! calls {
             /// The call's name, for metrics and logs.
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$name(_) => stringify!($name),)* }
+            }
+
+            /// Whether the call is certain to need a write.
+            pub fn needs_write(&self) -> bool {
+                $crate::ask::Access::Writes == match self { $(Self::$name(_) => $crate::ask::Access::$access,)* }
             }
 
             /// The caller's context.
@@ -202,6 +221,10 @@ macro_rules! calls {
 
             fn refuse(self, error: ::perdure_kernel::ServiceError) {
                 Self::refuse(self, error);
+            }
+
+            fn is_idempotent(&self, codec: &$crate::wire::Codec) -> bool {
+                match self { $(Self::$name(ask) => $crate::wire::idempotency::$idempotent(&ask.request, codec),)* }
             }
 
             fn is_abandoned(&self) -> bool {

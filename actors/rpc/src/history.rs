@@ -152,95 +152,95 @@ calls! {
     /// A request to the shard that holds its execution.
     HistoryCall("history", "HistoryClient") {
         /// Applies an input to an execution whose archetype is not workflow.
-        1 Act(Box<Act>) -> Acted;
+        1 Act(Box<Act>) -> Acted, Depends, by_machine;
         /// Starts a run, subject to the workflow id reuse and conflict policies.
-        2 StartWorkflow(Box<ws::StartWorkflowExecutionRequest>) -> ws::StartWorkflowExecutionResponse;
+        2 StartWorkflow(Box<ws::StartWorkflowExecutionRequest>) -> ws::StartWorkflowExecutionResponse, Writes, by_request_id;
         /// Signals the open run, or starts one with the signal.
-        3 SignalWithStart(Box<ws::SignalWithStartWorkflowExecutionRequest>) -> ws::SignalWithStartWorkflowExecutionResponse;
+        3 SignalWithStart(Box<ws::SignalWithStartWorkflowExecutionRequest>) -> ws::SignalWithStartWorkflowExecutionResponse, Writes, by_request_id_unless_replacing;
         /// Adds a signal.
-        4 Signal(Box<ws::SignalWorkflowExecutionRequest>) -> ws::SignalWorkflowExecutionResponse;
+        4 Signal(Box<ws::SignalWorkflowExecutionRequest>) -> ws::SignalWorkflowExecutionResponse, Writes, by_request_id;
         /// Asks the workflow to cancel.
-        5 RequestCancel(Box<ws::RequestCancelWorkflowExecutionRequest>) -> ws::RequestCancelWorkflowExecutionResponse;
+        5 RequestCancel(Box<ws::RequestCancelWorkflowExecutionRequest>) -> ws::RequestCancelWorkflowExecutionResponse, Writes, by_request_id;
         /// Sends an update to the workflow and waits for it.
-        6 UpdateWorkflow(Box<UpdateWorkflow>) -> ws::UpdateWorkflowExecutionResponse;
+        6 UpdateWorkflow(Box<UpdateWorkflow>) -> ws::UpdateWorkflowExecutionResponse, Writes, by_identity;
         /// Waits for an update that was sent earlier.
-        7 PollUpdate(Box<ws::PollWorkflowExecutionUpdateRequest>) -> ws::PollWorkflowExecutionUpdateResponse;
+        7 PollUpdate(Box<ws::PollWorkflowExecutionUpdateRequest>) -> ws::PollWorkflowExecutionUpdateResponse, Reads, always;
         /// Starts a run, subject to the workflow id policies, and sends it an update.
-        8 UpdateWithStart(Box<UpdateWithStart>) -> ws::ExecuteMultiOperationResponse;
+        8 UpdateWithStart(Box<UpdateWithStart>) -> ws::ExecuteMultiOperationResponse, Writes, by_identity;
         /// Terminates the run.
-        9 Terminate(Box<ws::TerminateWorkflowExecutionRequest>) -> ws::TerminateWorkflowExecutionResponse;
+        9 Terminate(Box<ws::TerminateWorkflowExecutionRequest>) -> ws::TerminateWorkflowExecutionResponse, Writes, never;
         /// Terminates the run if it is open, then deletes it.
-        10 Delete(Box<ws::DeleteWorkflowExecutionRequest>) -> ws::DeleteWorkflowExecutionResponse;
+        10 Delete(Box<ws::DeleteWorkflowExecutionRequest>) -> ws::DeleteWorkflowExecutionResponse, Writes, never;
         /// Creates a new run that continues from an earlier point of this run.
-        11 Reset(Box<ws::ResetWorkflowExecutionRequest>) -> ws::ResetWorkflowExecutionResponse;
+        11 Reset(Box<ws::ResetWorkflowExecutionRequest>) -> ws::ResetWorkflowExecutionResponse, Writes, by_request_id;
         /// Changes the run's options.
-        12 UpdateOptions(Box<ws::UpdateWorkflowExecutionOptionsRequest>) -> ws::UpdateWorkflowExecutionOptionsResponse;
+        12 UpdateOptions(Box<ws::UpdateWorkflowExecutionOptionsRequest>) -> ws::UpdateWorkflowExecutionOptionsResponse, Writes, always;
         /// Pauses the run.
-        13 Pause(Box<ws::PauseWorkflowExecutionRequest>) -> ws::PauseWorkflowExecutionResponse;
+        13 Pause(Box<ws::PauseWorkflowExecutionRequest>) -> ws::PauseWorkflowExecutionResponse, Writes, by_request_id;
         /// Unpauses the run.
-        14 Unpause(Box<ws::UnpauseWorkflowExecutionRequest>) -> ws::UnpauseWorkflowExecutionResponse;
+        14 Unpause(Box<ws::UnpauseWorkflowExecutionRequest>) -> ws::UnpauseWorkflowExecutionResponse, Writes, by_request_id;
         /// Describes a run.
-        15 DescribeWorkflow(ws::DescribeWorkflowExecutionRequest) -> ws::DescribeWorkflowExecutionResponse;
+        15 DescribeWorkflow(ws::DescribeWorkflowExecutionRequest) -> ws::DescribeWorkflowExecutionResponse, Reads, always;
         /// Reads a page of events, or long-polls for one. The page token is already validated and decoded.
-        16 ReadHistory(WithToken<Option<tokens::HistoryPage>, ws::GetWorkflowExecutionHistoryRequest>) -> ws::GetWorkflowExecutionHistoryResponse;
+        16 ReadHistory(WithToken<Option<tokens::HistoryPage>, ws::GetWorkflowExecutionHistoryRequest>) -> ws::GetWorkflowExecutionHistoryResponse, Reads, always;
         /// A page of events, newest first.
-        17 ReadHistoryReverse(WithToken<Option<tokens::HistoryPage>, ws::GetWorkflowExecutionHistoryReverseRequest>) -> ws::GetWorkflowExecutionHistoryReverseResponse;
+        17 ReadHistoryReverse(WithToken<Option<tokens::HistoryPage>, ws::GetWorkflowExecutionHistoryReverseRequest>) -> ws::GetWorkflowExecutionHistoryReverseResponse, Reads, always;
         /// Queries a workflow.
-        18 Query(Box<ws::QueryWorkflowRequest>) -> ws::QueryWorkflowResponse;
+        18 Query(Box<ws::QueryWorkflowRequest>) -> ws::QueryWorkflowResponse, Reads, always;
         /// A worker completed a workflow task with commands.
-        19 WorkflowTaskCompleted(Box<WithToken<tokens::WorkflowTask, ws::RespondWorkflowTaskCompletedRequest>>) -> ws::RespondWorkflowTaskCompletedResponse;
+        19 WorkflowTaskCompleted(Box<WithToken<tokens::WorkflowTask, ws::RespondWorkflowTaskCompletedRequest>>) -> ws::RespondWorkflowTaskCompletedResponse, Writes, by_identity;
         /// A worker failed a workflow task.
-        20 WorkflowTaskFailed(Box<WithToken<tokens::WorkflowTask, ws::RespondWorkflowTaskFailedRequest>>) -> ws::RespondWorkflowTaskFailedResponse;
+        20 WorkflowTaskFailed(Box<WithToken<tokens::WorkflowTask, ws::RespondWorkflowTaskFailedRequest>>) -> ws::RespondWorkflowTaskFailedResponse, Writes, by_identity;
         /// An activity's outcome.
-        21 ActivityOutcome(Box<WithToken<tokens::ActivityTask, ActivityOutcome>>) -> ();
+        21 ActivityOutcome(Box<WithToken<tokens::ActivityTask, ActivityOutcome>>) -> (), Writes, by_identity;
         /// Records an activity heartbeat.
-        22 ActivityHeartbeat(Box<WithToken<tokens::ActivityTask, ws::RecordActivityTaskHeartbeatRequest>>) -> ws::RecordActivityTaskHeartbeatResponse;
+        22 ActivityHeartbeat(Box<WithToken<tokens::ActivityTask, ws::RecordActivityTaskHeartbeatRequest>>) -> ws::RecordActivityTaskHeartbeatResponse, Writes, by_identity;
         /// Pauses activities of a workflow.
-        23 PauseActivity(Box<ws::PauseActivityRequest>) -> ws::PauseActivityResponse;
+        23 PauseActivity(Box<ws::PauseActivityRequest>) -> ws::PauseActivityResponse, Writes, always;
         /// Unpauses activities.
-        24 UnpauseActivity(Box<ws::UnpauseActivityRequest>) -> ws::UnpauseActivityResponse;
+        24 UnpauseActivity(Box<ws::UnpauseActivityRequest>) -> ws::UnpauseActivityResponse, Writes, always;
         /// Sets activities back to their first attempt.
-        25 ResetActivity(Box<ws::ResetActivityRequest>) -> ws::ResetActivityResponse;
+        25 ResetActivity(Box<ws::ResetActivityRequest>) -> ws::ResetActivityResponse, Writes, never;
         /// Changes options of activities.
-        26 UpdateActivityOptions(Box<ws::UpdateActivityOptionsRequest>) -> ws::UpdateActivityOptionsResponse;
+        26 UpdateActivityOptions(Box<ws::UpdateActivityOptionsRequest>) -> ws::UpdateActivityOptionsResponse, Writes, always;
         /// Clears the run's sticky queue.
-        27 ResetSticky(ws::ResetStickyTaskQueueRequest) -> ws::ResetStickyTaskQueueResponse;
+        27 ResetSticky(ws::ResetStickyTaskQueueRequest) -> ws::ResetStickyTaskQueueResponse, Writes, always;
         /// From matching: a poller took a workflow task.
-        28 StartWorkflowTask(Box<WorkflowTaskStart>) -> Box<ws::PollWorkflowTaskQueueResponse>;
+        28 StartWorkflowTask(Box<WorkflowTaskStart>) -> Box<ws::PollWorkflowTaskQueueResponse>, Writes, by_identity;
         /// From matching: a poller took an activity task.
-        29 StartActivityTask(Box<ActivityTaskStart>) -> Box<ws::PollActivityTaskQueueResponse>;
+        29 StartActivityTask(Box<ActivityTaskStart>) -> Box<ws::PollActivityTaskQueueResponse>, Writes, by_identity;
         /// From matching: a poller took a direct query.
-        30 StartQueryTask(QueryTaskStart) -> Box<ws::PollWorkflowTaskQueueResponse>;
+        30 StartQueryTask(QueryTaskStart) -> Box<ws::PollWorkflowTaskQueueResponse>, Reads, always;
         /// From a parent: starts a child without scheduling its first workflow task. Returns the child's run id.
-        31 StartChild(Box<ChildStart>) -> String;
+        31 StartChild(Box<ChildStart>) -> String, Writes, by_identity;
         /// From a parent: schedules a started child's first workflow task. Does nothing if that has happened already.
-        32 FirstTask(FirstTask) -> ();
+        32 FirstTask(FirstTask) -> (), Writes, by_identity;
         /// From another workflow: adds a signal.
-        33 SignalExternal(Box<ExternalSignal>) -> ();
+        33 SignalExternal(Box<ExternalSignal>) -> (), Writes, by_identity;
         /// From another workflow: asks the workflow to cancel.
-        34 CancelExternal(Box<ExternalCancel>) -> ();
+        34 CancelExternal(Box<ExternalCancel>) -> (), Writes, by_identity;
         /// From a child: its last run has closed.
-        35 ChildClosed(Box<ChildClosed>) -> ();
+        35 ChildClosed(Box<ChildClosed>) -> (), Writes, by_identity;
         /// From a closed parent: applies the parent close policy.
-        36 ParentClosed(ParentClosed) -> ();
+        36 ParentClosed(ParentClosed) -> (), Writes, by_identity;
         /// Internal: deletes a run. Returns true if the run existed. The deletion completes shortly afterwards.
-        37 RemoveRun(RemoveRun) -> bool;
+        37 RemoveRun(RemoveRun) -> bool, Writes, always;
         /// Internal: rewrites the rows that are derived from the run's record.
-        38 MendRun(RepairRun) -> ();
+        38 MendRun(RepairRun) -> (), Writes, always;
         /// Describes the shard itself. Answered immediately, whatever the shard is doing.
-        39 DescribeShard(DescribeShard) -> ShardDescription;
+        39 DescribeShard(DescribeShard) -> ShardDescription, Reads, always;
         /// From a shard's previous owner to its new owner: the shard has been released.
-        40 TakeOver(TakeOver) -> ();
+        40 TakeOver(TakeOver) -> (), Reads, always;
         /// From matching: returns true if a task stored by a previous owner of its queue still needs a worker.
-        41 AwaitsWorker(AwaitsWorker) -> bool;
+        41 AwaitsWorker(AwaitsWorker) -> bool, Reads, always;
         /// From matching: returns a task that was started but reached no worker, because its queue is moving to another
         /// node. The response is true if the shard took the task back. If not, matching must notify the task's sender.
-        42 ReturnTask(Box<ReturnTask>) -> bool;
+        42 ReturnTask(Box<ReturnTask>) -> bool, Writes, never;
         /// Waits for the end of a run's fast-forward.
-        43 PollTimeSkipping(ws::PollWorkflowExecutionTimeSkippingRequest) -> ws::PollWorkflowExecutionTimeSkippingResponse;
+        43 PollTimeSkipping(ws::PollWorkflowExecutionTimeSkippingRequest) -> ws::PollWorkflowExecutionTimeSkippingResponse, Reads, always;
         /// From a shard's previous owner to its new owner: the handover has begun. Release 41bf351 rejects this call
         /// and waits its usual half second.
-        44 AwaitHandOver(AwaitHandOver) -> ();
+        44 AwaitHandOver(AwaitHandOver) -> (), Reads, always;
     }
 }
 

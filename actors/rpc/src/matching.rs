@@ -137,32 +137,32 @@ calls! {
     MatchingCall("matching", "MatchingClient") {
         /// From history: adds a task. Succeeds once the task was handed to a poller or is in the backlog; from then on
         /// matching is responsible for it. `StickyWorkerUnavailable` if the queue is sticky and has no pollers.
-        1 AddTask(AddTask) -> ();
+        1 AddTask(AddTask) -> (), Writes, by_identity;
         /// From a child partition: offer a task. Answered once a poller has it; `DEADLINE_EXCEEDED` when none
         /// came in time. Never stored.
-        2 OfferTask(OfferTask) -> ();
+        2 OfferTask(OfferTask) -> (), Reads, by_identity;
         /// From history: dispatches a query to a worker. Never stored.
-        3 Query(Box<DirectQuery>) -> ws::QueryWorkflowResponse;
+        3 Query(Box<DirectQuery>) -> ws::QueryWorkflowResponse, Reads, always;
         /// Waits for a workflow task or a query. An empty response (no task token) when there was none in time.
-        4 PollWorkflowTask(Poll<ws::PollWorkflowTaskQueueRequest>) -> Box<ws::PollWorkflowTaskQueueResponse>;
+        4 PollWorkflowTask(Poll<ws::PollWorkflowTaskQueueRequest>) -> Box<ws::PollWorkflowTaskQueueResponse>, Reads, always;
         /// Waits for an activity task. An empty response when there was none in time.
-        5 PollActivityTask(Poll<ws::PollActivityTaskQueueRequest>) -> Box<ws::PollActivityTaskQueueResponse>;
+        5 PollActivityTask(Poll<ws::PollActivityTaskQueueRequest>) -> Box<ws::PollActivityTaskQueueResponse>, Reads, always;
         /// A worker answers a direct query.
-        6 AnswerQuery(Box<AnswerQuery>) -> ws::RespondQueryTaskCompletedResponse;
+        6 AnswerQuery(Box<AnswerQuery>) -> ws::RespondQueryTaskCompletedResponse, Reads, always;
         /// The worker of a sticky queue has gone: the queue is unloaded and its waiting tasks are redirected.
-        7 WorkerGone(WorkerGone) -> ();
+        7 WorkerGone(WorkerGone) -> (), Reads, always;
         /// Cancels the polls of a worker that is shutting down and, for a while, any new ones. Returns the count.
-        8 CancelPolls(CancelPolls) -> u32;
+        8 CancelPolls(CancelPolls) -> u32, Reads, always;
         /// Changes the queue's configuration on all its partitions. Returns the new configuration.
-        9 Configure(Box<Configure>) -> Box<TaskQueueConfig>;
+        9 Configure(Box<Configure>) -> Box<TaskQueueConfig>, Writes, always;
         /// Returns the queue's configuration.
-        10 FetchConfig(FetchConfig) -> Box<TaskQueueSettings>;
+        10 FetchConfig(FetchConfig) -> Box<TaskQueueSettings>, Reads, always;
         /// Applies the configuration pushed by the root.
-        11 TakeConfig(TakeConfig) -> ();
+        11 TakeConfig(TakeConfig) -> (), Reads, always;
         /// Describes the queue.
-        12 Describe(DescribeQueue) -> Box<ws::DescribeTaskQueueResponse>;
+        12 Describe(DescribeQueue) -> Box<ws::DescribeTaskQueueResponse>, Reads, always;
         /// Takes over the tasks that another node stored under its lease.
-        13 TakeOver(TakeQueueOver) -> ();
+        13 TakeOver(TakeQueueOver) -> (), Writes, always;
     }
 }
 

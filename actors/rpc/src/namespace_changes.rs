@@ -18,21 +18,21 @@ calls! {
     /// A request to the owner of a namespace.
     NamespaceCall("frontend", "NamespaceClient") {
         /// Creates the namespace.
-        1 Register(Box<ws::RegisterNamespaceRequest>) -> ws::RegisterNamespaceResponse;
+        1 Register(Box<ws::RegisterNamespaceRequest>) -> ws::RegisterNamespaceResponse, Writes, never;
         /// Updates its configuration.
-        2 Update(Box<ws::UpdateNamespaceRequest>) -> Box<ws::UpdateNamespaceResponse>;
+        2 Update(Box<ws::UpdateNamespaceRequest>) -> Box<ws::UpdateNamespaceResponse>, Writes, always;
         /// Marks it as deprecated.
-        3 Deprecate(ws::DeprecateNamespaceRequest) -> ws::DeprecateNamespaceResponse;
+        3 Deprecate(ws::DeprecateNamespaceRequest) -> ws::DeprecateNamespaceResponse, Writes, always;
         /// Renames it and marks it for deletion.
-        4 Delete(os::DeleteNamespaceRequest) -> os::DeleteNamespaceResponse;
+        4 Delete(os::DeleteNamespaceRequest) -> os::DeleteNamespaceResponse, Writes, never;
         /// Adds custom search attributes.
-        5 AddAttributes(os::AddSearchAttributesRequest) -> os::AddSearchAttributesResponse;
+        5 AddAttributes(os::AddSearchAttributesRequest) -> os::AddSearchAttributesResponse, Writes, always;
         /// Removes custom search attributes.
-        6 RemoveAttributes(os::RemoveSearchAttributesRequest) -> os::RemoveSearchAttributesResponse;
+        6 RemoveAttributes(os::RemoveSearchAttributesRequest) -> os::RemoveSearchAttributesResponse, Writes, always;
         /// Creates a workflow rule.
-        7 CreateRule(Box<ws::CreateWorkflowRuleRequest>) -> Box<ws::CreateWorkflowRuleResponse>;
+        7 CreateRule(Box<ws::CreateWorkflowRuleRequest>) -> Box<ws::CreateWorkflowRuleResponse>, Writes, never;
         /// Deletes a workflow rule.
-        8 DeleteRule(ws::DeleteWorkflowRuleRequest) -> ws::DeleteWorkflowRuleResponse;
+        8 DeleteRule(ws::DeleteWorkflowRuleRequest) -> ws::DeleteWorkflowRuleResponse, Writes, never;
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A call that certainly had no effect is retried transparently, routed by the latest membership view, until the
 //! caller's deadline or `HOLD_MAX`. A call with an unknown outcome is retried only if it is idempotent
-//! ([`crate::wire::Idempotency`]).
+//! ([`Calls::is_idempotent`]).
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -17,7 +17,7 @@ use crate::{
     meters::Meters,
     peer::{CallEnd, SentCall},
     trace::Recording,
-    wire::{Calls, Codec, Idempotency, Packed},
+    wire::{Calls, Codec, Packed, Resend},
 };
 
 /// How long a call that no owner accepts is retried.
@@ -154,7 +154,7 @@ impl PeerClient {
     fn send<D: Destination>(&self, address: &Arc<str>, to: D, call: D::Calls, call_progress: CallProgress) {
         let now = self.0.clock.now();
         let codec = Codec { archetypes: Arc::clone(&self.0.archetypes), archetype: to.archetype(), now };
-        let (repeats, target, spread) = (call.repeats(&codec), to.to(&call), to.spread());
+        let (repeats, target, spread) = (call.is_idempotent(&codec), to.to(&call), to.spread());
         let operation = call.operation();
         let Some(packed) = call.pack(&codec) else { return };
         let caller = &packed.caller;

@@ -27,12 +27,12 @@ calls! {
     /// A request to the registry of workers.
     WorkersCall("matching", "WorkersClient") {
         /// Records heartbeats.
-        1 Record(RecordHeartbeats) -> ();
+        1 Record(RecordHeartbeats) -> (), Reads, always;
         /// Lists workers.
-        2 List(AboutWorkers<ws::ListWorkersRequest>) -> ws::ListWorkersResponse;
+        2 List(AboutWorkers<ws::ListWorkersRequest>) -> ws::ListWorkersResponse, Reads, always;
         /// Counts workers.
-        3 Count(AboutWorkers<ws::CountWorkersRequest>) -> ws::CountWorkersResponse;
+        3 Count(AboutWorkers<ws::CountWorkersRequest>) -> ws::CountWorkersResponse, Reads, always;
         /// Returns a worker's last heartbeat. `NOT_FOUND` if it has sent none recently.
-        4 Describe(AboutWorkers<ws::DescribeWorkerRequest>) -> Box<ws::DescribeWorkerResponse>;
+        4 Describe(AboutWorkers<ws::DescribeWorkerRequest>) -> Box<ws::DescribeWorkerResponse>, Reads, always;
     }
 }

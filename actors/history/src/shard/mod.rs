@@ -58,7 +58,6 @@ use self::{
     lease::LeaseClaim,
     lease_checks::HeldResponses,
     memory::{Memory, cache::ExecutionCache, job::Job, seeded},
-    read_only::only_reads,
     subscriptions::Subscriptions,
     time_skipping::ClockReport,
 };
@@ -167,7 +166,7 @@ impl Shard {
     fn accept(&mut self, to: Address, job: Job, ctx: &mut Ctx<Self>) {
         if self.has_moved() {
             self.forward_job(to, job);
-        } else if self.batcher.is_open() || (self.read_only_reason.is_some() && only_reads(&job)) {
+        } else if self.batcher.is_open() || (self.read_only_reason.is_some() && job.only_reads()) {
             self.submit(to, job, ctx);
         } else if let Some(refusal) = self.read_only_error() {
             job.refuse(refusal);
@@ -218,7 +217,7 @@ impl Shard {
         self.renew_updates(ctx);
         // Reads do not depend on the lost state, so they keep waiting for the lease. A caller whose change was queued
         // behind the failed one decides for itself whether to retry.
-        for (to, job) in self.take_waiting_jobs().into_iter().filter(|(_, job)| only_reads(job)) {
+        for (to, job) in self.take_waiting_jobs().into_iter().filter(|(_, job)| job.only_reads()) {
             self.accept(to, job, ctx);
         }
         self.watchers = Watchers::default();

@@ -6,10 +6,9 @@
 use std::time::Duration;
 
 use perdure_kernel::ServiceError;
-use perdure_rpc::HistoryCall;
 use perdure_runtime::Ctx;
 
-use super::{Shard, memory::job::Job};
+use super::Shard;
 
 /// Delay between attempts to acquire the lease.
 const ACQUIRE_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -38,60 +37,5 @@ impl Shard {
             self.waiting.extend(asked);
             self.cache = self.cache.emptied();
         }
-    }
-}
-
-/// Whether a job needs no write. A request to a non-workflow execution may need one; its state machine decides.
-pub(super) fn only_reads(job: &Job) -> bool {
-    use HistoryCall as C;
-    match job {
-        Job::Call(call) => match call {
-            C::DescribeShard(_)
-            | C::TakeOver(_)
-            | C::AwaitHandOver(_)
-            | C::AwaitsWorker(_)
-            | C::Act(_)
-            | C::DescribeWorkflow(_)
-            | C::ReadHistory(_)
-            | C::ReadHistoryReverse(_)
-            | C::PollTimeSkipping(_)
-            | C::Query(_)
-            | C::StartQueryTask(_)
-            | C::PollUpdate(_) => true,
-            C::RemoveRun(_)
-            | C::ReturnTask(_)
-            | C::MendRun(_)
-            | C::StartWorkflow(_)
-            | C::SignalWithStart(_)
-            | C::UpdateWithStart(_)
-            | C::StartChild(_)
-            | C::Signal(_)
-            | C::RequestCancel(_)
-            | C::Terminate(_)
-            | C::Delete(_)
-            | C::Pause(_)
-            | C::Unpause(_)
-            | C::UpdateOptions(_)
-            | C::ResetSticky(_)
-            | C::PauseActivity(_)
-            | C::UnpauseActivity(_)
-            | C::ResetActivity(_)
-            | C::UpdateActivityOptions(_)
-            | C::Reset(_)
-            | C::UpdateWorkflow(_)
-            | C::StartWorkflowTask(_)
-            | C::WorkflowTaskCompleted(_)
-            | C::WorkflowTaskFailed(_)
-            | C::StartActivityTask(_)
-            | C::ActivityOutcome(_)
-            | C::ActivityHeartbeat(_)
-            | C::FirstTask(_)
-            | C::SignalExternal(_)
-            | C::CancelExternal(_)
-            | C::ChildClosed(_)
-            | C::ParentClosed(_) => false,
-        },
-        Job::Again { .. } => true,
-        Job::Reset { .. } | Job::Wake { .. } | Job::Task { .. } => false,
     }
 }

@@ -1,68 +1,71 @@
-//! Which calls are safe to retry when the connection broke before the response arrived.
+//! When a call may be sent again after its connection broke: the rules that the `calls!` tables name.
 
 use perdure_kernel::{ErrorKind, ServiceError};
 use perdure_proto::api::{
     enums::{WorkflowIdConflictPolicy, WorkflowIdReusePolicy},
-    workflowservice::SignalWithStartWorkflowExecutionRequest,
+    workflowservice as ws,
 };
 
-use super::{Codec, Idempotency};
-use crate::{HistoryCall, MatchingCall, NamespaceCall, WorkersCall};
+use super::{Codec, Resend};
+use crate::{HistoryCall, MatchingCall, NamespaceCall, WorkersCall, history::Act};
 
-impl Idempotency for HistoryCall {
-    fn repeats(&self, codec: &Codec) -> bool {
-        match self {
-            Self::Act(ask) => codec.repeats(&ask.request.input),
-            // Deduplicated by request id.
-            Self::StartWorkflow(ask) => !ask.request.request_id.is_empty(),
-            // The request id only deduplicates the signal: a retry could terminate the run of the first attempt.
-            Self::SignalWithStart(ask) => !ask.request.request_id.is_empty() && !replaces_open_run(&ask.request),
-            Self::Signal(ask) => !ask.request.request_id.is_empty(),
-            Self::RequestCancel(ask) => !ask.request.request_id.is_empty(),
-            Self::Reset(ask) => !ask.request.request_id.is_empty(),
-            Self::Pause(ask) => !ask.request.request_id.is_empty(),
-            Self::Unpause(ask) => !ask.request.request_id.is_empty(),
-            // Deduplicated by update id.
-            Self::UpdateWorkflow(_) | Self::UpdateWithStart(_) | Self::PollUpdate(_) => true,
-            // Deduplicated by token, or by the task or event that they name.
-            Self::WorkflowTaskCompleted(_)
-            | Self::WorkflowTaskFailed(_)
-            | Self::ActivityOutcome(_)
-            | Self::ActivityHeartbeat(_)
-            | Self::StartWorkflowTask(_)
-            | Self::StartActivityTask(_)
-            | Self::StartChild(_)
-            | Self::FirstTask(_)
-            | Self::SignalExternal(_)
-            | Self::CancelExternal(_)
-            | Self::ChildClosed(_)
-            | Self::ParentClosed(_) => true,
-            // Idempotent: a second attempt changes nothing.
-            Self::UpdateOptions(_)
-            | Self::PauseActivity(_)
-            | Self::UnpauseActivity(_)
-            | Self::UpdateActivityOptions(_)
-            | Self::ResetSticky(_)
-            | Self::RemoveRun(_)
-            | Self::MendRun(_)
-            | Self::AwaitHandOver(_)
-            | Self::TakeOver(_) => true,
-            // Read-only.
-            Self::DescribeWorkflow(_)
-            | Self::ReadHistory(_)
-            | Self::ReadHistoryReverse(_)
-            | Self::Query(_)
-            | Self::StartQueryTask(_)
-            | Self::PollTimeSkipping(_)
-            | Self::AwaitsWorker(_)
-            | Self::DescribeShard(_) => true,
-            // A retry would fail with "not found", or would restart an activity attempt.
-            Self::Terminate(_) | Self::Delete(_) | Self::ResetActivity(_) => false,
-            // A retry would deliver the task to two workers.
-            Self::ReturnTask(_) => false,
-        }
-    }
+/// A second attempt changes nothing.
+pub(crate) fn always<Q>(_request: &Q, _codec: &Codec) -> bool {
+    true
+}
 
+/// A second attempt would fail because the first succeeded, restart an activity's attempt, or deliver a task twice.
+pub(crate) fn never<Q>(_request: &Q, _codec: &Codec) -> bool {
+    false
+}
+
+/// The receiver deduplicates by the update, token, task or event that the call names.
+pub(crate) fn by_identity<Q>(_request: &Q, _codec: &Codec) -> bool {
+    true
+}
+
+/// The archetype's state machine knows.
+pub(crate) fn by_machine(act: &Act, codec: &Codec) -> bool {
+    codec.repeats(&act.input)
+}
+
+/// The receiver deduplicates by request id, if there is one.
+pub(crate) fn by_request_id(request: &impl HasRequestId, _codec: &Codec) -> bool {
+    !request.request_id().is_empty()
+}
+
+/// The request id only deduplicates the signal: a second attempt could terminate the run of the first.
+pub(crate) fn by_request_id_unless_replacing(request: &ws::SignalWithStartWorkflowExecutionRequest, _: &Codec) -> bool {
+    !request.request_id.is_empty()
+        && request.workflow_id_reuse_policy() != WorkflowIdReusePolicy::TerminateIfRunning
+        && request.workflow_id_conflict_policy() != WorkflowIdConflictPolicy::TerminateExisting
+}
+
+/// A request with a request id.
+pub(crate) trait HasRequestId {
+    fn request_id(&self) -> &str;
+}
+
+macro_rules! has_request_id {
+    ($($request:ident),*) => {
+        $(impl HasRequestId for Box<ws::$request> {
+            fn request_id(&self) -> &str {
+                &self.request_id
+            }
+        })*
+    };
+}
+
+has_request_id!(
+    StartWorkflowExecutionRequest,
+    SignalWorkflowExecutionRequest,
+    RequestCancelWorkflowExecutionRequest,
+    ResetWorkflowExecutionRequest,
+    PauseWorkflowExecutionRequest,
+    UnpauseWorkflowExecutionRequest
+);
+
+impl Resend for HistoryCall {
     fn repeated(self, unknown: fn() -> ServiceError) -> Self {
         // Only the run that applied the call knows its request id, and the workflow may since have closed in a later
         // run.
@@ -77,46 +80,8 @@ impl Idempotency for HistoryCall {
     }
 }
 
-fn replaces_open_run(request: &SignalWithStartWorkflowExecutionRequest) -> bool {
-    request.workflow_id_reuse_policy() == WorkflowIdReusePolicy::TerminateIfRunning
-        || request.workflow_id_conflict_policy() == WorkflowIdConflictPolicy::TerminateExisting
-}
+impl Resend for MatchingCall {}
 
-impl Idempotency for MatchingCall {
-    fn repeats(&self, _codec: &Codec) -> bool {
-        match self {
-            // The shard starts a duplicated task only once.
-            Self::AddTask(_) | Self::OfferTask(_) => true,
-            Self::Query(_)
-            | Self::PollWorkflowTask(_)
-            | Self::PollActivityTask(_)
-            | Self::AnswerQuery(_)
-            | Self::WorkerGone(_)
-            | Self::CancelPolls(_)
-            | Self::Configure(_)
-            | Self::FetchConfig(_)
-            | Self::TakeConfig(_)
-            | Self::Describe(_)
-            | Self::TakeOver(_) => true,
-        }
-    }
-}
+impl Resend for WorkersCall {}
 
-impl Idempotency for WorkersCall {
-    fn repeats(&self, _codec: &Codec) -> bool {
-        match self {
-            Self::Record(_) | Self::List(_) | Self::Count(_) | Self::Describe(_) => true,
-        }
-    }
-}
-
-impl Idempotency for NamespaceCall {
-    fn repeats(&self, _codec: &Codec) -> bool {
-        match self {
-            // Idempotent: a second attempt changes nothing.
-            Self::Update(_) | Self::Deprecate(_) | Self::AddAttributes(_) | Self::RemoveAttributes(_) => true,
-            // A retry would fail because the first attempt succeeded.
-            Self::Register(_) | Self::Delete(_) | Self::CreateRule(_) | Self::DeleteRule(_) => false,
-        }
-    }
-}
+impl Resend for NamespaceCall {}

@@ -5,7 +5,7 @@
 
 pub(crate) mod address;
 mod history;
-mod idempotency;
+pub(crate) mod idempotency;
 mod matching;
 pub(crate) mod refusal;
 #[cfg(test)]
@@ -94,12 +94,8 @@ pub(crate) fn unknown(set: &str, number: u32) -> ServiceError {
     ServiceError::new(ErrorKind::Unimplemented, text)
 }
 
-/// Decides which calls are safe to retry.
-pub trait Idempotency: Sized {
-    /// Returns true if the call may be retried after an unknown outcome: it changes nothing, or it carries an identity
-    /// by which the receiver deduplicates it.
-    fn repeats(&self, codec: &Codec) -> bool;
-
+/// A call that may be sent a second time.
+pub trait Resend: Sized {
     /// Prepares the call for a retry. The caller gets `unknown` instead of any error that the first attempt may have
     /// caused.
     #[must_use]
@@ -109,7 +105,7 @@ pub trait Idempotency: Sized {
 }
 
 /// A set of calls that can be sent to another node. Implemented by the `calls` macro.
-pub trait Calls: Idempotency + Send + 'static {
+pub trait Calls: Resend + Send + 'static {
     /// The target service.
     const SERVICE: &'static str;
 
@@ -124,6 +120,10 @@ pub trait Calls: Idempotency + Send + 'static {
 
     /// Responds with an error.
     fn refuse(self, error: ServiceError);
+
+    /// Returns true if the call may be retried after an unknown outcome: it changes nothing, or it carries an identity
+    /// by which the receiver deduplicates it.
+    fn is_idempotent(&self, codec: &Codec) -> bool;
 
     /// Returns true if the caller no longer waits for the response.
     fn is_abandoned(&self) -> bool;

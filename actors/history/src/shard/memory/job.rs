@@ -111,6 +111,15 @@ impl Selector {
 }
 
 impl Job {
+    /// Whether the job may need no write.
+    pub(in crate::shard) fn only_reads(&self) -> bool {
+        match self {
+            Self::Call(call) => !call.needs_write(),
+            Self::Again { .. } => true,
+            Self::Reset { .. } | Self::Wake { .. } | Self::Task { .. } => false,
+        }
+    }
+
     /// The caller's deadline, if known.
     pub(in crate::shard) fn deadline(&self) -> Option<Timestamp> {
         match self {
