@@ -10,6 +10,7 @@ use perdure_execution::workflow::{WorkflowState, visibility_record};
 use perdure_kernel::{ExecutionKey, Namespace, NamespaceArchive, ShardId, Timestamp, VisibilityRecord};
 use perdure_persistence::{SharedStore, shard::Direction};
 use perdure_proto::api::history::History;
+use perdure_rpc::Address;
 use perdure_runtime::Ctx;
 use prost::Message;
 
@@ -51,7 +52,7 @@ impl Shard {
             CallAdmission::Go(ticket) => Some(ticket),
             CallAdmission::Full | CallAdmission::Blocked(_) => None,
         };
-        let (epoch, key, admitted) = (self.epoch, state.key.clone(), ticket.is_some());
+        let (epoch, key, admitted) = (self.lifecycle.epoch(), state.key.clone(), ticket.is_some());
         let copy = ArchiveJob {
             archives: Arc::clone(&self.parts.archives),
             store: self.parts.store.clone(),
@@ -72,18 +73,15 @@ impl Shard {
         ctx.spawn_io(work, move |done| ShardMsg::Archived(Box::new(Archived { epoch, key, entry, ticket, done })));
     }
 
-    /// Passes the result of an archival to its run.
-    pub(super) fn archived(&mut self, archived: Archived, ctx: &mut Ctx<Self>) {
+    /// Returns the job that passes the result of an archival to its run.
+    pub(super) fn archived(&self, archived: Archived, now: Timestamp) -> Option<(Address, Job)> {
         let Archived { epoch, key, entry, ticket, done } = archived;
         if let (Some(ticket), Some(done)) = (ticket, done) {
-            ticket.done(done, ctx.now());
+            ticket.done(done, now);
         }
         // If the lease has changed, the timer's row is reloaded and fires again.
-        if epoch == self.epoch
-            && let Some(done) = done
-        {
-            self.submit(key.clone().into(), Job::Wake { key, entry, archived: Some(done) }, ctx);
-        }
+        let done = done.filter(|_| epoch == self.lifecycle.epoch())?;
+        Some((key.clone().into(), Job::Wake { key, entry, archived: Some(done) }))
     }
 }
 

@@ -1,24 +1,15 @@
 //! The commit pipeline (group commit): decisions made while one commit is in flight go into the next one.
-//!
-//! No result is visible before it is durable. If a write fails or its outcome is unknown, the shard reloads under a new
-//! range id, which fences any write still in flight. Later decisions depend on that write and are aborted too.
 
 use std::sync::Arc;
 
 use perdure_execution::workflow::{NewTask, Transition, WorkflowState};
-use perdure_kernel::{
-    Archetype, BusinessKey, ServiceError, ServiceResult, ShardId, Timestamp,
-    invariants::{Invariant, InvariantViolation},
-};
-use perdure_persistence::{
-    StoreError, StoreErrorKind,
-    shard::{CurrentRunWrite, ExecutionOp, ExecutionWrite, ShardCommit},
-};
+use perdure_kernel::{Archetype, BusinessKey, ServiceResult, Timestamp, invariants::InvariantViolation};
+use perdure_persistence::shard::{CurrentRunWrite, ExecutionOp, ExecutionWrite, ShardCommit};
 use perdure_runtime::Ctx;
 
 use super::{
     Shard,
-    batcher::{AbortedWrites, Staged, Stored},
+    batcher::Staged,
     memory::{
         executions::{CurrentRun, Executions},
         run::Run,
@@ -196,75 +187,8 @@ impl Shard {
 
     fn write(&self, commit: ShardCommit, ctx: &mut Ctx<Self>) {
         self.parts.metrics.commits.record(commit.executions.len() as f64);
-        let (store, epoch) = (self.parts.store.clone(), self.epoch);
+        let (store, epoch) = (self.parts.store.clone(), self.lifecycle.epoch());
         ctx.spawn_io(async move { store.commit(commit).await }, move |result| ShardMsg::Committed { epoch, result });
-    }
-
-    /// Handles the result of a commit.
-    pub(super) fn committed(&mut self, result: Result<(), StoreError>, ctx: &mut Ctx<Self>) {
-        match result {
-            Ok(()) => self.acknowledge(ctx),
-            Err(error) => self.commit_failed(&error, ctx),
-        }
-    }
-
-    fn acknowledge(&mut self, ctx: &mut Ctx<Self>) {
-        let stored = self.batcher.committed();
-        // Send the next batch first, so that the store works while the responses go out.
-        self.flush(ctx);
-        let mut keys = Vec::with_capacity(stored.size_hint().0);
-        for Stored { key, tasks, trace, after } in stored {
-            self.with_trace(trace, |shard| {
-                for id in tasks {
-                    shard.begin_task(id, ctx);
-                }
-                after(shard, Ok(()), ctx);
-            });
-            keys.extend(key);
-        }
-        // A run and its successor are consecutive writes. Handling their id twice would allow a second change while the
-        // first is still in the open batch.
-        keys.dedup();
-        for key in keys {
-            if let Some(executions) = self.memory.get_mut(&key) {
-                executions.uncommitted = false;
-                self.watchers.notify(executions);
-                self.waits.notify(executions);
-                if executions.runs.iter().any(Run::has_update_changes)
-                    && let Some(mut executions) = self.memory.remove(&key)
-                {
-                    self.settle_updates(&mut executions, ctx);
-                    self.memory.insert(key.clone(), executions);
-                }
-            }
-            self.advance(&key, ctx);
-        }
-        if self.batcher.is_settled() && self.batcher.is_used_up() {
-            self.reload("the range's task ids are used up", ctx);
-        }
-    }
-
-    fn commit_failed(&mut self, error: &StoreError, ctx: &mut Ctx<Self>) {
-        if error.kind == StoreErrorKind::LeaseLost {
-            self.claim.lose(ctx.now());
-        }
-        if let Some(violation) = state_mismatch(error, self.parts.id) {
-            ctx.system().report_violation(violation);
-        }
-        let AbortedWrites { sent, unsent } = self.batcher.give_up();
-        if error.kind.may_pass() || error.kind == StoreErrorKind::OutcomeUnknown {
-            self.parts.outage.fails(self.parts.id, error, ctx.now());
-        } else if !sent.is_empty() || error.kind != StoreErrorKind::LeaseLost {
-            tracing::warn!(shard = %self.parts.id, %error, executions = sent.len(), "commit failed");
-        }
-        for after in sent {
-            after(self, Err(unwritten(error)), ctx);
-        }
-        for after in unsent {
-            let unsent = format!("the write before this one failed, nothing changed; try again: {}", error.message);
-            after(self, Err(ServiceError::unavailable(unsent)), ctx);
-        }
-        self.reload("a commit failed", ctx);
     }
 }
 
@@ -278,42 +202,4 @@ fn if_stored(violation: Option<InvariantViolation>, after: AfterCommit) -> After
         }
         after(shard, result, ctx);
     })
-}
-
-/// Detects an error which shows that the stored state differs from the shard's, although the lease was held and no
-/// other node can have written.
-fn state_mismatch(error: &StoreError, shard: ShardId) -> Option<InvariantViolation> {
-    match error.kind {
-        StoreErrorKind::Conflict | StoreErrorKind::AlreadyExists | StoreErrorKind::NotFound => {
-            Some(InvariantViolation {
-                invariant: Invariant::StoredStateAgrees,
-                about: format!("shard {shard}"),
-                found: format!("its cached state differs from the stored state: {}", error.message),
-            })
-        }
-        StoreErrorKind::LeaseLost
-        | StoreErrorKind::Unavailable
-        | StoreErrorKind::ReadOnly
-        | StoreErrorKind::OutcomeUnknown
-        | StoreErrorKind::Corrupt => None,
-    }
-}
-
-/// The error that a client gets when its write was not confirmed.
-fn unwritten(error: &StoreError) -> ServiceError {
-    match error.kind {
-        StoreErrorKind::OutcomeUnknown => ServiceError::unavailable(
-            "the database did not confirm the write, which may have been applied; try again with the same request id",
-        ),
-        StoreErrorKind::LeaseLost
-        | StoreErrorKind::Conflict
-        | StoreErrorKind::AlreadyExists
-        | StoreErrorKind::NotFound
-        | StoreErrorKind::Unavailable
-        | StoreErrorKind::ReadOnly
-        | StoreErrorKind::Corrupt => ServiceError::unavailable(format!(
-            "the database rejected the write and nothing changed; try again: {}",
-            error.message
-        )),
-    }
 }

@@ -2,58 +2,22 @@
 
 use std::time::Duration;
 
-use perdure_kernel::{Archetype, BusinessKey, ErrorKind, ExecutionKey, ServiceError};
-use perdure_rpc::{Address, Ask};
+use perdure_kernel::{Archetype, BusinessKey};
+use perdure_rpc::Address;
 use perdure_runtime::Ctx;
 
 use super::{
-    Shard,
-    handover::Ownership,
+    Shard, WAITING_FOR_LEASE_MAX,
+    context::{CallContext, not_ready, unregistered},
+    lifecycle::Admission,
     memory::{
         executions::{CurrentRun, Executions},
         job::{Job, Selector},
-        run::Run,
     },
 };
 
 /// Delay before a timer is retried if this node does not have its archetype.
 const UNKNOWN_ARCHETYPE_DELAY: Duration = Duration::from_secs(10);
-
-/// A request's context: the executions of its business id, and the run that it addresses.
-pub(super) struct CallContext<'h> {
-    pub(super) key: &'h BusinessKey,
-    pub(super) executions: &'h mut Executions,
-    /// The run as the request specified it.
-    pub(super) asked: &'h Selector,
-    /// The run's index; `None` if there is no such run.
-    pub(super) found: Option<usize>,
-}
-
-/// The context of a request whose run exists.
-pub(super) struct RunContext<'h> {
-    pub(super) key: &'h BusinessKey,
-    pub(super) executions: &'h mut Executions,
-    pub(super) index: usize,
-    /// The run as the request specified it.
-    pub(super) asked: &'h Selector,
-}
-
-impl<'h> CallContext<'h> {
-    /// The run, if there is one.
-    pub(super) fn run(self) -> Option<RunContext<'h>> {
-        let Self { key, executions, asked, found } = self;
-        found.map(|index| RunContext { key, executions, index, asked })
-    }
-
-    /// Returns the run for a request that needs one. Rejects the request if there is none.
-    pub(super) fn run_for<Q, R: Send + 'static>(self, ask: Ask<Q, R>) -> Option<(RunContext<'h>, Ask<Q, R>)> {
-        if self.found.is_none() {
-            ask.refuse(not_found(self.key, self.asked));
-            return None;
-        }
-        self.run().map(|run| (run, ask))
-    }
-}
 
 /// Where a run is.
 enum RunLocation {
@@ -66,9 +30,27 @@ enum RunLocation {
 }
 
 impl Shard {
+    /// Submits a caller's job, or queues it until the lease is acquired.
+    pub(super) fn accept(&mut self, to: Address, job: Job, ctx: &mut Ctx<Self>) {
+        match self.lifecycle.admission(job.only_reads()) {
+            Admission::Run => self.submit(to, job, ctx),
+            Admission::Wait if self.waiting.len() < WAITING_FOR_LEASE_MAX => self.waiting.push_back((to, job)),
+            Admission::Wait | Admission::NotReady => job.refuse(not_ready(self.parts.id)),
+            Admission::Forward => self.forward_job(to, job),
+            Admission::ReadOnly(error) => job.refuse(error),
+        }
+    }
+
+    /// Forwards a job's request to the new owner.
+    pub(super) fn forward_job(&self, to: Address, job: Job) {
+        if let Some(call) = job.into_call() {
+            self.parts.history.send(to, call);
+        }
+    }
+
     /// Starts a job, or queues it behind the previous one.
     pub(super) fn submit(&mut self, to: Address, job: Job, ctx: &mut Ctx<Self>) {
-        if self.has_moved() {
+        if self.lifecycle.has_moved() {
             return self.forward_job(to, job);
         }
         let Address { key, run_id } = to;
@@ -85,13 +67,13 @@ impl Shard {
         if !executions.is_busy() {
             executions.runs.iter_mut().for_each(|run| self.release_queries(run, ctx));
         }
-        while !executions.is_busy() && self.ownership != Ownership::Moving {
+        while !executions.is_busy() && !self.lifecycle.is_moving() {
             let Some((selector, job)) = executions.waiting.pop_front() else { break };
             self.step(key, &mut executions, selector, job, ctx);
         }
         self.note_pending(&executions);
         executions.trim();
-        if !self.batcher.is_open() && executions.is_forgettable() {
+        if !self.lifecycle.holds_lease() && executions.is_forgettable() {
             // Without the lease, another owner may change the execution at any time.
             return self.cache.forget(&executions);
         }
@@ -99,13 +81,6 @@ impl Shard {
         self.memory.insert(key.clone(), executions);
         self.evict();
         self.flush(ctx);
-    }
-
-    /// A workflow's run in memory.
-    pub(super) fn run_mut(&mut self, key: &ExecutionKey) -> Option<&mut Run> {
-        let executions = self.memory.get_mut(&key.business)?;
-        let index = executions.position(&key.run_id)?;
-        executions.runs.get_mut(index)
     }
 
     fn step(
@@ -174,24 +149,4 @@ fn locate(executions: &Executions, selector: &Selector) -> RunLocation {
         None if executions.missing.as_ref() == Some(run_id) => RunLocation::Nowhere,
         None => RunLocation::Unknown,
     }
-}
-
-/// The error for a call to an execution that does not exist.
-fn not_found(key: &BusinessKey, selector: &Selector) -> ServiceError {
-    let (workflow_id, run_id) = (&key.business_id, selector.run_id());
-    ServiceError::not_found(if run_id.is_empty() {
-        format!("workflow not found for ID: {workflow_id}")
-    } else {
-        run_not_found(workflow_id, run_id)
-    })
-}
-
-/// The not-found message for a specific run.
-pub(super) fn run_not_found(workflow_id: &str, run_id: &str) -> String {
-    format!("workflow execution not found for workflow ID {workflow_id:?} and run ID {run_id:?}")
-}
-
-/// The error for an archetype that is not registered on this node.
-pub(super) fn unregistered(key: &BusinessKey) -> ServiceError {
-    ServiceError::new(ErrorKind::Unimplemented, format!("archetype {} is not registered here", key.archetype.0))
 }

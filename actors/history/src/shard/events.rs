@@ -7,7 +7,7 @@ use perdure_persistence::{SharedStore, StoreError, StoreErrorKind, shard::Direct
 use perdure_proto::api::history::{History, HistoryEvent};
 use prost::Message;
 
-use super::{dispatch::run_not_found, memory::run::Run};
+use super::{context::run_not_found, memory::run::Run};
 
 /// Events `first..end`: those to read from the store, followed by those in memory.
 pub(super) struct EventRange {

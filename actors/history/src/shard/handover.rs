@@ -1,64 +1,26 @@
-//! Hands a shard over to the node that now owns it.
+//! Ends a shard: it stops with its node, or is handed over to the node that now owns it.
 //!
-//! Pending decisions are committed first. Requests that still wait (in a job queue, for events, for an update or for
-//! the lease) are forwarded to the new owner, transparently to their callers. The new owner loads stored tasks and
-//! timers itself.
+//! In a handover, pending decisions are committed first. Requests that still wait (in a job queue, for events, for an
+//! update or for the lease) are forwarded to the new owner, transparently to their callers. The new owner loads stored
+//! tasks and timers itself.
 
 use perdure_execution::{Env, workflow::calls::hand_over};
-use perdure_kernel::{BusinessKey, ServiceResult, Timestamp};
-use perdure_rpc::{Address, Ask, Assignment, Caller, HistoryCall, routes::shard_place};
-use perdure_runtime::{Ctx, Permit, Reply};
+use perdure_kernel::{BusinessKey, ServiceError, Timestamp};
+use perdure_rpc::{Address, HistoryCall};
+use perdure_runtime::Ctx;
 
 use super::{
-    Shard, WAITING_FOR_LEASE_MAX,
-    memory::{
-        executions::Executions,
-        job::{Job, Selector},
-    },
+    Shard,
+    lifecycle::Exit,
+    memory::{executions::Executions, job::Job},
 };
 
-/// A shard's ownership state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ownership {
-    /// The shard stays on this node.
-    Owned,
-    /// The system is stopping. Waiting callers get a retryable error.
-    Stopping,
-    /// The shard is moving to another node. Pending decisions are being written, and no new work starts.
-    Moving,
-    /// The shard has moved. Only responses in flight remain.
-    Moved,
-}
-
-/// A copy of a request, kept while its commit is in flight if another node can take the lease. If that happens, nothing
-/// was written and the request is retried.
-pub(super) struct SavedRequest<Q> {
-    to: Address,
-    caller: Caller,
-    request: Q,
-}
-
 impl Shard {
-    /// Whether the shard belongs to this node.
-    pub(super) fn belongs_here(&self) -> bool {
-        let place = |view: &_| shard_place(view, self.parts.id);
-        self.parts
-            .peer_client
-            .as_ref()
-            .is_none_or(|peer_client| place(&peer_client.views().current()) == Assignment::Here)
-    }
-
-    /// Whether incoming calls must be forwarded to another node.
-    pub(super) fn has_moved(&self) -> bool {
-        self.ownership == Ownership::Moved
-    }
-
     /// Starts the handover to another node.
     pub(super) fn release(&mut self) {
-        if self.ownership == Ownership::Owned {
+        if self.lifecycle.leave(Exit::HandOver) {
             tracing::debug!(shard = %self.parts.id, "shard moves to another node");
-            self.ownership = Ownership::Moving;
-            if self.batcher.is_open() {
+            if self.lifecycle.holds_lease() {
                 self.parts.history.announce_hand_over(self.parts.id);
             }
             self.deliveries.stop();
@@ -66,19 +28,49 @@ impl Shard {
         }
     }
 
+    /// Stops the actor if the shard is leaving and has finished.
+    pub(super) fn stop_when_idle(&mut self, ctx: &mut Ctx<Self>) {
+        let ends = match self.lifecycle.exit() {
+            None => false,
+            Some(Exit::Stop) => self.release_callers(ctx),
+            Some(Exit::HandOver) => self.hand_over(ctx),
+        };
+        if ends {
+            ctx.stop();
+        }
+    }
+
+    /// Releases waiting callers once nothing is in flight. Returns true if the actor can stop.
+    fn release_callers(&mut self, ctx: &mut Ctx<Self>) -> bool {
+        if !self.store_started_tasks(ctx) || !self.is_idle(ctx) || self.write_acks(ctx) {
+            return false;
+        }
+        for (_, job) in std::mem::take(&mut self.waiting) {
+            job.refuse(ServiceError::unavailable(format!("shard {} is stopping; try again", self.parts.id)));
+        }
+        self.watchers.release_all(&mut self.memory);
+        self.waits.expire(Timestamp::MAX, &mut self.memory);
+        self.update_waiters.release_all();
+        true
+    }
+
+    /// Whether the shard can stop without leaving a request unanswered. Without a lease there is nothing to finish.
+    fn is_idle(&self, ctx: &Ctx<Self>) -> bool {
+        !self.lifecycle.holds_lease() || (self.batcher.is_settled() && ctx.io_in_flight() == 0)
+    }
+
     /// Completes the handover once all decisions are stored. Returns true if the actor can stop.
-    pub(super) fn hand_over(&mut self, ctx: &mut Ctx<Self>) -> bool {
-        if self.ownership == Ownership::Moving {
+    fn hand_over(&mut self, ctx: &mut Ctx<Self>) -> bool {
+        if self.lifecycle.is_moving() {
             let stored = self.store_started_tasks(ctx);
             // A lease acquisition that completes late would take the shard from its new owner.
-            if !stored || self.claim.is_taking() || !self.batcher.is_settled() || self.write_acks(ctx) {
+            if !stored || self.lifecycle.is_acquiring() || !self.batcher.is_settled() || self.write_acks(ctx) {
                 return false;
             }
-            self.ownership = Ownership::Moved;
+            let announces = self.lifecycle.moved();
             self.held_responses.close();
-            self.serving = None;
             self.parts.outage.may_start_work(self.parts.id);
-            for (to, job) in self.take_waiting_jobs() {
+            for (to, job) in self.take_waiting_jobs(ctx.now()) {
                 self.forward_job(to, job);
             }
             for (to, job) in std::mem::take(&mut self.waiting) {
@@ -86,8 +78,7 @@ impl Shard {
             }
             self.cache = self.cache.emptied();
             self.batcher = self.batcher.emptied();
-            // A node that only briefly considered the shard its own must not announce a handover for the real owner.
-            if !self.claim.awaits_predecessor() {
+            if announces {
                 self.parts.history.announce_release(self.parts.id);
             }
         }
@@ -96,12 +87,12 @@ impl Shard {
 
     /// Writes the workflow task starts that are in memory only, because their workers will respond to the next owner.
     /// Returns true if none remain. Starts of busy ids remain until the store has responded.
-    pub(super) fn store_started_tasks(&mut self, ctx: &mut Ctx<Self>) -> bool {
-        if self.batcher.is_open() && self.batcher.is_settled() {
+    fn store_started_tasks(&mut self, ctx: &mut Ctx<Self>) -> bool {
+        if self.lifecycle.holds_lease() && self.batcher.is_settled() {
             self.store_speculative_tasks(ctx);
         }
         self.flush_lazy(Timestamp::MAX, ctx);
-        !self.batcher.is_open() || self.cache.flush_due().is_none()
+        !self.lifecycle.holds_lease() || self.cache.flush_due().is_none()
     }
 
     fn store_speculative_tasks(&mut self, ctx: &Ctx<Self>) {
@@ -120,7 +111,7 @@ impl Shard {
 
     /// Removes and returns all requests that wait in a job queue, for events or for an update. Afterwards no execution
     /// is in memory.
-    pub(super) fn take_waiting_jobs(&mut self) -> Vec<(Address, Job)> {
+    pub(super) fn take_waiting_jobs(&mut self, now: Timestamp) -> Vec<(Address, Job)> {
         let mut asked = Vec::new();
         for (key, mut executions) in self.memory.drain().collect::<Vec<_>>() {
             let mut take = |run_id, job| asked.push((Address { key: BusinessKey::clone(&key), run_id }, job));
@@ -139,52 +130,7 @@ impl Shard {
                 take(selector.into_run_id(), job);
             }
         }
-        for (key, update) in self.update_waiters.drain() {
-            if let Some((selector, call)) = update.again() {
-                asked.push((Address { key, run_id: selector.into_run_id() }, Job::Call(call)));
-            }
-        }
+        asked.extend(self.update_waiters.take_for_retry(now));
         asked
-    }
-
-    /// Forwards a job's request to the new owner.
-    pub(super) fn forward_job(&self, to: Address, job: Job) {
-        if let Some(call) = job.into_call() {
-            self.parts.history.send(to, call);
-        }
-    }
-
-    /// Saves a request so that it can be retried if the lease is lost.
-    pub(super) fn saved_request<Q: Clone>(
-        &self,
-        key: &BusinessKey,
-        asked: &Selector,
-        caller: &Caller,
-        request: &Q,
-    ) -> Option<SavedRequest<Q>> {
-        self.parts.peer_client.as_ref()?;
-        let to = Address { key: key.clone(), run_id: asked.clone().into_run_id() };
-        Some(SavedRequest { to, caller: caller.clone(), request: request.clone() })
-    }
-
-    /// Responds to a request whose commit has ended, or retries it.
-    pub(super) fn respond_after_commit<Q, R>(
-        &mut self,
-        saved_request: Option<SavedRequest<Q>>,
-        reply: Reply<ServiceResult<R>>,
-        permit: Option<Permit>,
-        result: ServiceResult<R>,
-    ) where
-        HistoryCall: From<Ask<Q, R>>,
-    {
-        match (result, saved_request) {
-            (Err(_), Some(SavedRequest { to, caller, request }))
-                if self.claim.is_lost() && self.waiting.len() < WAITING_FOR_LEASE_MAX =>
-            {
-                let ask = Ask { caller, request, reply, permit };
-                self.waiting.push_back((to, Job::Call(ask.into())));
-            }
-            (result, _) => reply.send(result),
-        }
     }
 }

@@ -8,11 +8,11 @@
 
 use std::sync::{Arc, Mutex};
 
-use perdure_kernel::{ErrorKind, ServiceError, ServiceResult};
+use perdure_kernel::{ErrorKind, ServiceResult};
 use perdure_rpc::HistoryCall;
 use perdure_runtime::{Ctx, Reply, lock};
 
-use super::{Shard, commit::AfterCommit, handover::Ownership, message::ShardMsg};
+use super::{Shard, commit::AfterCommit, context::not_ready, lifecycle::Admission, message::ShardMsg};
 
 /// Sends a response, given the result of the lease check.
 type HeldResponse = Box<dyn FnOnce(ServiceResult<()>) + Send>;
@@ -54,7 +54,7 @@ fn hold(held: &Mutex<Option<Vec<HeldResponse>>>, respond: HeldResponse) {
 impl Shard {
     /// Makes a call's rejections wait for a lease check.
     pub(super) fn hold_rejections(&self, call: HistoryCall, ctx: &Ctx<Self>) -> HistoryCall {
-        if !self.claim.is_shared() {
+        if !self.lifecycle.is_shared() {
             return call;
         }
         let (myself, held) = (ctx.myself(), Arc::clone(&self.held_responses.0));
@@ -70,7 +70,7 @@ impl Shard {
 
     /// Sends a success that needed no write, such as a duplicate's, after a lease check.
     pub(super) fn respond_after_lease_check<R: Send + 'static>(&self, reply: Reply<ServiceResult<R>>, response: R) {
-        if !self.claim.is_shared() {
+        if !self.lifecycle.is_shared() {
             return reply.send(Ok(response));
         }
         hold(&self.held_responses.0, Box::new(move |checked| reply.send(checked.map(|()| response))));
@@ -78,7 +78,7 @@ impl Shard {
 
     /// Starts the lease check for the held responses.
     pub(super) fn release_held_responses(&mut self, ctx: &mut Ctx<Self>) {
-        if !self.claim.is_shared() {
+        if !self.lifecycle.is_shared() {
             return;
         }
         let waiting = lock(&self.held_responses.0).as_mut().map(std::mem::take).unwrap_or_default();
@@ -89,13 +89,13 @@ impl Shard {
 
     /// Runs an action that depends on cached state, once a commit proves that the state is current.
     pub(super) fn after_lease_check(&mut self, then: AfterCommit, ctx: &mut Ctx<Self>) {
-        let known: ServiceResult<()> = if self.batcher.is_open() && self.claim.is_shared() {
+        let known: ServiceResult<()> = if self.lifecycle.holds_lease() && self.lifecycle.is_shared() {
             self.batcher.push_nothing(then);
             return self.flush(ctx);
-        } else if self.batcher.is_open() || self.read_only_reason.is_some() || self.ownership == Ownership::Moved {
+        } else if matches!(self.lifecycle.admission(true), Admission::Run | Admission::Forward) {
             Ok(())
         } else {
-            Err(ServiceError::unavailable(format!("shard {} is not ready; try again", self.parts.id)))
+            Err(not_ready(self.parts.id))
         };
         then(self, known, ctx);
     }

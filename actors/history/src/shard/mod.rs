@@ -1,23 +1,30 @@
 //! A history shard.
 //!
-//! The modules form layers. Each layer uses only those above it in this table:
+//! The modules form layers. A module imports from and calls only its own layer and those above it in this table. So a
+//! handler never starts another job: it returns the job, or queues it, and the actor routes it.
 //!
 //! | what | where |
 //! |---|---|
-//! | cached executions, their queued jobs and their visibility records | `memory`, `listed` |
-//! | the write batcher: pending writes, and the rows that are still needed | `batcher` |
-//! | which durable actors subscribe to a workflow | `subscriptions` |
-//! | the actor's messages | `message` |
-//! | job dispatch; reads and writes; the lease, its handover and read-only mode; time skipping | `dispatch`, `load`, `events`, `commit`, `eviction`, `lease`, `handover`, `read_only`, `lease_checks`, `time_skipping` |
-//! | trace spans | `spans` |
-//! | calls to executions, and the tasks and timers that they create | `calls`, `archetypes`, `immediate`, `timers`, `archives`, `visibility` |
+//! | the lifecycle; cached executions, their queued jobs and their visibility records | `lifecycle`, `memory`, `listed` |
+//! | the write batcher: pending writes, and the queues of tasks, timers and visibility records | `batcher` |
+//! | the actor's messages; what a job works on; which durable actors subscribe to a workflow | `message`, `context`, `subscriptions` |
+//! | reads, writes and responses | `load`, `events`, `commit`, `eviction`, `lease_checks`, `saved_request`, `time_skipping`, `spans`, `visibility` |
+//! | handlers: calls to executions, and the tasks and timers that they create | `calls`, `archetypes`, `immediate`, `timers`, `archives` |
+//! | one job at a time for each business id | `dispatch` |
+//! | work without a caller | `background` |
+//! | stopping and moving | `handover` |
+//! | acquiring the lease, and reloading | `lease` |
+//! | the result of a commit | `committed` |
 //! | the actor | here |
 
 mod archetypes;
 mod archives;
+mod background;
 mod batcher;
 mod calls;
 mod commit;
+mod committed;
+mod context;
 mod dispatch;
 mod events;
 mod eviction;
@@ -25,11 +32,12 @@ mod handover;
 mod immediate;
 mod lease;
 mod lease_checks;
+mod lifecycle;
 mod listed;
 mod load;
 mod memory;
 mod message;
-mod read_only;
+mod saved_request;
 mod spans;
 mod subscriptions;
 mod time_skipping;
@@ -40,7 +48,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use perdure_archive::Archives;
 use perdure_execution::archetype::Registry;
-use perdure_kernel::{ServiceError, ShardId, Timestamp, random::SplitMix};
+use perdure_kernel::{ShardId, Timestamp, random::SplitMix};
 use perdure_outbound::CallbackSender;
 use perdure_persistence::{SharedStore, VisibilityWriter, visibility::VisibilityStore};
 use perdure_rpc::{Address, Addressed, HistoryCall, HistoryClient, MatchingClient, NamespaceSnapshots, PeerClient};
@@ -53,10 +61,9 @@ use self::{
     batcher::{WriteBatcher, visibility::VisibilityQueue},
     calls::{updates::UpdateWaiters, watch::Watchers},
     commit::AfterCommit,
-    handover::Ownership,
     immediate::{BatchTasks, Deliveries},
-    lease::LeaseClaim,
     lease_checks::HeldResponses,
+    lifecycle::{Exit, Lifecycle},
     memory::{Memory, cache::ExecutionCache, job::Job, seeded},
     subscriptions::Subscriptions,
     time_skipping::ClockReport,
@@ -111,9 +118,9 @@ pub(crate) struct ShardParts {
 pub(crate) struct Shard {
     parts: ShardParts,
     random: SplitMix,
-    claim: LeaseClaim,
-    /// Set while the lease is held.
-    serving: Option<LeaseGuard>,
+    lifecycle: Lifecycle<LeaseGuard>,
+    /// Whether an earlier incarnation had the shard on this node.
+    restarted: bool,
     /// Jobs that wait for the lease, in order.
     waiting: VecDeque<(Address, Job)>,
     memory: Memory,
@@ -128,12 +135,6 @@ pub(crate) struct Shard {
     held_responses: HeldResponses,
     /// Pending reports to a time-skipping clock; `None` for any other clock.
     clock_report: Option<ClockReport>,
-    /// The reason why the store is read-only, if it is.
-    read_only_reason: Option<String>,
-    /// Whether the shard stays on this node.
-    ownership: Ownership,
-    /// Incremented on every reload. Store responses from earlier epochs are ignored.
-    epoch: u64,
 }
 
 impl Shard {
@@ -141,8 +142,8 @@ impl Shard {
         let visibility = VisibilityQueue::new(parts.visibility.clone(), parts.settings.visibility_tasks_max);
         Self {
             random: SplitMix::new(parts.seed.wrapping_add(incarnation)),
-            claim: LeaseClaim::new(parts.peer_client.is_some(), incarnation > 1),
-            serving: None,
+            lifecycle: Lifecycle::new(parts.peer_client.is_some()),
+            restarted: incarnation > 1,
             waiting: VecDeque::new(),
             memory: Memory::with_hasher(seeded(parts.seed)),
             cache: ExecutionCache::new(Arc::clone(&parts.budget), parts.settings.lazy_flush),
@@ -155,31 +156,18 @@ impl Shard {
             update_waiters: UpdateWaiters::default(),
             held_responses: HeldResponses::default(),
             clock_report: parts.time.clone().map(ClockReport::new),
-            read_only_reason: None,
-            ownership: Ownership::Owned,
-            epoch: 0,
             parts: parts.clone(),
         }
     }
 
-    /// Submits a job, or queues it until the lease is acquired.
-    fn accept(&mut self, to: Address, job: Job, ctx: &mut Ctx<Self>) {
-        if self.has_moved() {
-            self.forward_job(to, job);
-        } else if self.batcher.is_open() || (self.read_only_reason.is_some() && job.only_reads()) {
-            self.submit(to, job, ctx);
-        } else if let Some(refusal) = self.read_only_error() {
-            job.refuse(refusal);
-        } else if self.waiting.len() < WAITING_FOR_LEASE_MAX && self.ownership != Ownership::Stopping {
-            self.waiting.push_back((to, job));
-        } else {
-            job.refuse(ServiceError::unavailable(format!("shard {} is not ready; try again", self.parts.id)));
-        }
-    }
-
-    /// Whether the shard's pending tasks and timers may start.
-    fn may_start_work(&self) -> bool {
-        self.batcher.is_open() && self.ownership != Ownership::Moving
+    /// Starts what a message or a tick has made ready.
+    fn finish_message(&mut self, ctx: &mut Ctx<Self>) {
+        self.begin_resumed(ctx);
+        self.release_held_responses(ctx);
+        self.deliver_visibility(ctx);
+        self.report_to_clock();
+        self.arm_timer(ctx);
+        self.stop_when_idle(ctx);
     }
 
     /// Sets the actor's single timer to the earliest deadline. Work that may not start sets no deadline, because it
@@ -194,64 +182,10 @@ impl Shard {
                 self.cache.flush_due(),
             ]
         };
-        let work = self.may_start_work().then(work).into_iter().flatten();
+        let work = self.lifecycle.may_start_work().then(work).into_iter().flatten();
         let waits = [self.watchers.next_due(), self.waits.next_due(), self.update_waiters.next_due()];
-        let claim = self.claim.due().filter(|_| self.ownership == Ownership::Owned);
-        if let Some(at) = work.chain(waits).chain([claim]).flatten().min() {
+        if let Some(at) = work.chain(waits).chain([self.lifecycle.due()]).flatten().min() {
             ctx.set_timer(at);
-        }
-    }
-
-    /// Reloads the shard after it lost its lease or its store stopped responding. The shard drops its in-memory state
-    /// and acquires a new lease, which fences any write still in flight.
-    fn reload(&mut self, reason: &str, ctx: &mut Ctx<Self>) {
-        tracing::debug!(shard = %self.parts.id, reason, "shard reloads");
-        self.epoch += 1;
-        self.claim.forget_predecessor();
-        self.serving = None;
-        self.cache = self.cache.emptied();
-        self.batcher = self.batcher.emptied();
-        self.deliveries.stop();
-        self.deliveries = Deliveries::default();
-        self.batch_tasks = BatchTasks::default();
-        self.renew_updates(ctx);
-        // Reads do not depend on the lost state, so they keep waiting for the lease. A caller whose change was queued
-        // behind the failed one decides for itself whether to retry.
-        for (to, job) in self.take_waiting_jobs().into_iter().filter(|(_, job)| job.only_reads()) {
-            self.accept(to, job, ctx);
-        }
-        self.watchers = Watchers::default();
-        self.waits = Waits::default();
-        self.claim_lease(ctx);
-    }
-
-    /// Whether the shard can stop without leaving a request unanswered. Without a lease there is nothing to finish.
-    fn is_idle(&self, ctx: &Ctx<Self>) -> bool {
-        !self.batcher.is_open() || (self.batcher.is_settled() && ctx.io_in_flight() == 0)
-    }
-
-    /// Releases waiting callers once nothing is in flight. Returns true if the actor can stop.
-    fn release_callers(&mut self, ctx: &mut Ctx<Self>) -> bool {
-        if !self.store_started_tasks(ctx) || !self.is_idle(ctx) || self.write_acks(ctx) {
-            return false;
-        }
-        for (_, job) in std::mem::take(&mut self.waiting) {
-            job.refuse(ServiceError::unavailable(format!("shard {} is stopping; try again", self.parts.id)));
-        }
-        self.watchers.release_all(&mut self.memory);
-        self.waits.expire(Timestamp::MAX, &mut self.memory);
-        self.release_updates();
-        true
-    }
-
-    fn stop_when_idle(&mut self, ctx: &mut Ctx<Self>) {
-        let ends = match self.ownership {
-            Ownership::Owned => false,
-            Ownership::Stopping => self.release_callers(ctx),
-            Ownership::Moving | Ownership::Moved => self.hand_over(ctx),
-        };
-        if ends {
-            ctx.stop();
         }
     }
 }
@@ -268,25 +202,28 @@ impl Actor for Shard {
     const KIND: &'static str = "shard";
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
-        self.claim.wait_for_predecessor(ctx.now());
+        if !self.restarted {
+            self.lifecycle.await_predecessor(ctx.now());
+        }
         self.claim_lease(ctx);
         self.arm_timer(ctx);
     }
 
     fn handle(&mut self, msg: ShardMsg, ctx: &mut Ctx<Self>) {
+        let current = self.lifecycle.epoch();
         match msg {
             ShardMsg::Call(Addressed { call: HistoryCall::DescribeShard(ask), .. }) => {
                 ask.reply.send(Ok(self.describe(ctx.now())));
             }
             ShardMsg::Call(Addressed { call: HistoryCall::TakeOver(ask), .. }) => {
                 ask.reply.send(Ok(()));
-                self.claim.end_wait();
+                self.lifecycle.predecessor_finished();
                 self.claim_lease(ctx);
                 self.check_lease(ctx);
             }
             ShardMsg::Call(Addressed { call: HistoryCall::AwaitHandOver(ask), .. }) => {
                 ask.reply.send(Ok(()));
-                self.claim.wait_longer(ctx.now());
+                self.lifecycle.predecessor_began(ctx.now());
             }
             ShardMsg::CheckLease => self.check_lease(ctx),
             ShardMsg::CacheIsStale => self.evict_all(),
@@ -297,23 +234,43 @@ impl Actor for Shard {
                 self.accept(address, Job::Call(call), ctx);
             }
             ShardMsg::LeaseTaken(taken) => self.lease_taken(taken, ctx),
-            ShardMsg::Loaded(loaded) if loaded.epoch == self.epoch => self.loaded(*loaded, ctx),
-            ShardMsg::Committed { epoch, result } if epoch == self.epoch => self.committed(result, ctx),
-            ShardMsg::CallbackTried(tried) => self.callback_tried(*tried, ctx),
-            ShardMsg::Archived(archived) => self.archived(*archived, ctx),
-            ShardMsg::TaskEnded { epoch, id, task_result } if epoch == self.epoch => {
+            ShardMsg::Loaded(loaded) if loaded.epoch == current => {
+                if let Some(key) = self.loaded(*loaded, ctx) {
+                    self.advance(&key, ctx);
+                }
+            }
+            ShardMsg::Committed { epoch, result } if epoch == current => self.committed(result, ctx),
+            ShardMsg::CallbackTried(tried) => {
+                if let Some((id, task_result)) = self.callback_tried(*tried, ctx) {
+                    self.on_task_result(id, task_result, ctx);
+                }
+            }
+            ShardMsg::Archived(archived) => {
+                if let Some((to, job)) = self.archived(*archived, ctx.now()) {
+                    self.submit(to, job, ctx);
+                }
+            }
+            ShardMsg::TaskEnded { epoch, id, task_result } if epoch == current => {
                 self.on_task_result(id, task_result, ctx)
             }
-            ShardMsg::TimersRead { epoch, rows } if epoch == self.epoch => self.timers_read(rows, ctx.now()),
-            ShardMsg::VisibilityWritten { epoch, result } if epoch == self.epoch => {
-                self.visibility_written(result, ctx);
+            ShardMsg::TimersRead { epoch, rows } if epoch == current => self.timers_read(rows, ctx.now()),
+            ShardMsg::VisibilityWritten { epoch, result } if epoch == current => {
+                self.visibility().written(result, ctx);
             }
-            ShardMsg::VisibilityTasksRead { epoch, rows } if epoch == self.epoch => {
-                self.visibility_tasks_read(rows, ctx);
+            ShardMsg::VisibilityTasksRead { epoch, rows } if epoch == current => {
+                self.visibility().tasks_read(rows, ctx);
             }
-            ShardMsg::ResetRead(read) if read.epoch == self.epoch => self.reset_read(*read, ctx),
+            ShardMsg::ResetRead(read) if read.epoch == current => {
+                if let Some(key) = self.reset_read(*read) {
+                    self.advance(&key, ctx);
+                }
+            }
             ShardMsg::StickyWorkerGone(task) => self.offer_to_any(*task, ctx),
-            ShardMsg::QueryReturned(returned) => self.query_returned(*returned, ctx),
+            ShardMsg::QueryReturned(returned) => {
+                if let Some((to, job)) = self.query_returned(*returned, ctx.now()) {
+                    self.accept(to, job, ctx);
+                }
+            }
             // Responses to requests made under an earlier lease. Tasks have been reloaded from the store, and whatever
             // accepted a task since may depend on state that was only in memory.
             ShardMsg::Loaded(_)
@@ -326,37 +283,29 @@ impl Actor for Shard {
             ShardMsg::TimeSkipped => return self.timer(ctx),
             ShardMsg::Answered => {}
         }
-        self.release_held_responses(ctx);
-        self.deliver_visibility(ctx);
-        self.report_to_clock();
-        self.arm_timer(ctx);
-        self.stop_when_idle(ctx);
+        self.finish_message(ctx);
     }
 
     fn timer(&mut self, ctx: &mut Ctx<Self>) {
         let now: Timestamp = ctx.now();
         self.claim_lease(ctx);
-        if self.may_start_work() {
+        if self.lifecycle.may_start_work() {
             self.fire_timers(now, ctx);
             self.retry_tasks(now, ctx);
             self.flush_lazy(now, ctx);
-            self.deliver_visibility(ctx);
         }
         self.watchers.expire(now, &mut self.memory);
         self.waits.expire(now, &mut self.memory);
-        self.expire_updates(now, ctx);
-        self.release_held_responses(ctx);
-        self.report_to_clock();
-        self.arm_timer(ctx);
-        self.stop_when_idle(ctx);
+        while let Some(key) = self.update_waiters.expire_next(now, &mut self.memory, &self.parts, ctx) {
+            self.advance(&key, ctx);
+        }
+        self.finish_message(ctx);
     }
 
     fn drain(&mut self, ctx: &mut Ctx<Self>) -> Drained {
         self.deliveries.stop();
         self.batcher.visibility.stop();
-        if self.ownership == Ownership::Owned {
-            self.ownership = Ownership::Stopping;
-        }
+        self.lifecycle.leave(Exit::Stop);
         self.stop_when_idle(ctx);
         Drained::Later
     }

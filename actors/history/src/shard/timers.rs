@@ -1,4 +1,4 @@
-//! Fires timers and wakes their runs.
+//! Wakes the run of a timer that has fired.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,21 +7,15 @@ use perdure_execution::{
     workflow::{calls, limits, timers::Woken},
 };
 use perdure_kernel::{Archetype, BusinessKey, Namespace, ServiceResult, Timestamp};
-use perdure_persistence::{StoreError, shard::TimerRow};
 use perdure_runtime::Ctx;
 
 use super::{
     Shard,
-    batcher::timers::PAGE,
     commit::AfterCommit,
-    dispatch::{CallContext, RunContext},
-    memory::{executions::Executions, job::Job, run::Run, stored_timer::StoredTimer},
-    message::ShardMsg,
+    context::{CallContext, RunContext},
+    memory::{executions::Executions, run::Run, stored_timer::StoredTimer},
 };
 use crate::timeouts;
-
-/// Maximum timers fired before other messages are handled.
-const FIRES_PER_TICK_MAX: usize = 1_000;
 
 /// Delay before a timer is retried if its namespace is unknown on this node.
 const UNKNOWN_NAMESPACE_DELAY: Duration = Duration::from_secs(1);
@@ -33,31 +27,6 @@ const IDLE_WAKE_DELAY: Duration = Duration::from_secs(1);
 const CHILD_START_DELAY: Duration = Duration::from_millis(100);
 
 impl Shard {
-    /// Wakes the runs whose timers are due.
-    pub(super) fn fire_timers(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
-        let time_of_day = ctx.to_time_of_day(now);
-        for _ in 0..FIRES_PER_TICK_MAX {
-            let Some((entry, key)) = self.batcher.timers.pop_due(time_of_day) else { break };
-            self.submit(key.clone().into(), Job::Wake { key, entry, archived: None }, ctx);
-        }
-        if let Some(after) = self.batcher.timers.begin_page(now) {
-            let (store, shard, epoch) = (self.parts.store.clone(), self.parts.id, self.epoch);
-            let page = async move { store.read_timers(shard, after, Timestamp::MAX, PAGE).await };
-            ctx.spawn_io(page, move |rows| ShardMsg::TimersRead { epoch, rows });
-        }
-    }
-
-    /// Handles the result of a page read.
-    pub(super) fn timers_read(&mut self, rows: Result<Vec<TimerRow>, StoreError>, now: Timestamp) {
-        match rows {
-            Ok(rows) => self.batcher.timers.end_page(rows),
-            Err(error) => {
-                tracing::warn!(shard = %self.parts.id, %error, "timers cannot be read; retrying");
-                self.batcher.timers.page_failed(now);
-            }
-        }
-    }
-
     /// Wakes a run of any archetype to process its due deadlines or the result of its archival.
     pub(super) fn wake(
         &mut self,

@@ -7,18 +7,20 @@
 use std::time::Duration;
 
 use perdure_execution::workflow::visibility_record;
-use perdure_kernel::{Archetype, Timestamp};
+use perdure_kernel::{Timestamp, random::SplitMix};
 use perdure_persistence::{StoreError, StoreErrorKind, VisibilityChange, shard::ImmediateBatch};
 use perdure_proto::records::{self, immediate_task::Task};
 use perdure_runtime::Ctx;
 use prost::Message;
 
 use super::{
-    Shard,
-    batcher::{immediate::execution_key, visibility::Enqueued},
-    immediate::TaskContext,
+    Shard, ShardParts,
+    batcher::{
+        immediate::{Immediate, execution_key},
+        visibility::{Enqueued, VisibilityQueue},
+    },
     listed::listed,
-    memory::job::Job,
+    memory::executions::Executions,
     message::ShardMsg,
 };
 
@@ -37,39 +39,49 @@ const PAGE: usize = 100;
 /// Delay before a failed read of spilled tasks is retried.
 const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// Processes the queue, with only the parts of the shard that this takes.
+pub(super) struct VisibilityProcessor<'s> {
+    parts: &'s ShardParts,
+    queue: &'s mut VisibilityQueue,
+    tasks: &'s mut Immediate,
+    random: &'s mut SplitMix,
+    epoch: u64,
+}
+
 impl Shard {
+    pub(super) fn visibility(&mut self) -> VisibilityProcessor<'_> {
+        VisibilityProcessor {
+            parts: &self.parts,
+            queue: &mut self.batcher.visibility,
+            tasks: &mut self.batcher.immediate,
+            random: &mut self.random,
+            epoch: self.lifecycle.epoch(),
+        }
+    }
+}
+
+impl VisibilityProcessor<'_> {
     /// Enqueues a visibility task.
-    pub(super) fn visibility_due(&mut self, id: i64, now: Timestamp) {
-        let execution = self.batcher.immediate.get(id).and_then(|task| task.execution.as_ref());
-        let Some(key) = execution.map(execution_key) else { return self.batcher.immediate.finish(id) };
-        match self.batcher.visibility.due(id, key, now) {
+    pub(super) fn enqueue(&mut self, id: i64, now: Timestamp) {
+        let execution = self.tasks.get(id).and_then(|task| task.execution.as_ref());
+        let Some(key) = execution.map(execution_key) else { return self.tasks.finish(id) };
+        match self.queue.due(id, key, now) {
             Enqueued::Held => {}
-            Enqueued::Needless => self.batcher.immediate.finish(id),
-            Enqueued::Left => self.batcher.immediate.leave(id),
+            Enqueued::Needless => self.tasks.finish(id),
+            Enqueued::Left => self.tasks.leave(id),
         }
     }
 
-    /// Requests the records of the next tasks, and writes those that are ready.
-    pub(super) fn deliver_visibility(&mut self, ctx: &mut Ctx<Self>) {
-        if self.batcher.visibility.is_empty()
-            || !self.batcher.is_open()
-            || !self.batcher.visibility.can_progress(ctx.now())
-        {
-            return;
-        }
-        while let Some((id, key)) = self.batcher.visibility.ask_next() {
-            self.submit(key.clone().into(), Job::Task { key, id, task_result: None }, ctx);
-        }
+    /// Reloads spilled tasks if there is room, and writes the records that are ready.
+    pub(super) fn start_io(&mut self, ctx: &mut Ctx<Shard>) {
         self.read_left_tasks(ctx);
-        let (Some(writer), Some(changes)) =
-            (self.batcher.visibility.writer.clone(), self.batcher.visibility.take_ready())
-        else {
+        let (Some(writer), Some(changes)) = (self.queue.writer.clone(), self.queue.take_ready()) else {
             return;
         };
         metrics::histogram!("pending_tasks", "operation" => "VisibilityQueueProcessor", "task_category" => "visibility")
-            .record(self.batcher.visibility.len() as f64);
+            .record(self.queue.len() as f64);
         metrics::counter!("task_requests", "operation" => OPERATION).increment(changes.len() as u64);
-        let (epoch, stopping) = (self.epoch, self.batcher.visibility.stopping.raised());
+        let (epoch, stopping) = (self.epoch, self.queue.stopping.raised());
         let given_up = |why| StoreError::new(StoreErrorKind::OutcomeUnknown, "write_visibility", why);
         let work = async move {
             let stop = async {
@@ -88,63 +100,66 @@ impl Shard {
     }
 
     /// Builds the visibility record of a task's run.
-    pub(super) fn read_visibility(&mut self, at: &TaskContext<'_>, now: Timestamp) {
-        let change = if at.key.archetype == Archetype::WORKFLOW {
-            let run = &at.executions.runs[at.index];
+    pub(super) fn read_record(&mut self, id: i64, executions: &Executions, index: usize, now: Timestamp) {
+        let record = if let Some(run) = executions.runs.get(index) {
             if run.unsaved.shown.is_some() {
                 // Only durable state may become visible. Retry after the lazy flush.
-                self.batcher.visibility.no_answer(at.id);
-                return self.batcher.immediate.retry_at(at.id, now + self.parts.settings.lazy_flush);
+                self.queue.no_answer(id);
+                return self.tasks.retry_at(id, now + self.parts.settings.lazy_flush);
             }
-            let record = listed(visibility_record(&run.state), &*self.parts.namespaces);
-            Some(VisibilityChange::Put { record, version: run.version })
+            Some((visibility_record(&run.state), run.version))
         } else {
-            self.archetype_visibility_change(at.key, at.executions, at.index)
+            executions.archetype_runs.get(index).and_then(|run| {
+                Some((self.parts.archetypes.machine(run.key.business.archetype)?.visibility(&run.state)?, run.version))
+            })
         };
-        match change {
-            Some(change) => self.batcher.visibility.answer(at.id, change),
+        match record {
+            Some((record, version)) => {
+                let record = listed(record, &*self.parts.namespaces);
+                self.queue.answer(id, VisibilityChange::Put { record, version });
+            }
             None => {
-                self.batcher.visibility.forget(at.id);
-                self.batcher.immediate.finish(at.id);
+                self.queue.forget(id);
+                self.tasks.finish(id);
             }
         }
     }
 
     /// Handles the result of a write.
-    pub(super) fn visibility_written(&mut self, result: Result<(), StoreError>, ctx: &Ctx<Self>) {
+    pub(super) fn written(&mut self, result: Result<(), StoreError>, ctx: &Ctx<Shard>) {
         let now = ctx.now();
         let Err(error) = result else {
-            for (id, since) in self.batcher.visibility.written() {
+            for (id, since) in self.queue.written() {
                 metrics::histogram!("task_latency_queue", "operation" => OPERATION)
                     .record(now.since(since).as_secs_f64());
-                self.batcher.immediate.finish(id);
+                self.tasks.finish(id);
             }
             return;
         };
         metrics::counter!("task_errors", "operation" => OPERATION).increment(1);
-        let waiting = self.batcher.visibility.len();
+        let waiting = self.queue.len();
         tracing::warn!(shard = %self.parts.id, %error, waiting, "visibility records cannot be written; retrying");
-        for id in self.batcher.visibility.failed(now, &mut self.random) {
-            self.batcher.immediate.finish(id);
+        for id in self.queue.failed(now, self.random) {
+            self.tasks.finish(id);
         }
     }
 
-    fn read_left_tasks(&mut self, ctx: &mut Ctx<Self>) {
-        let Some(from) = self.batcher.visibility.begin_reading() else { return };
+    fn read_left_tasks(&mut self, ctx: &mut Ctx<Shard>) {
+        let Some(from) = self.queue.begin_reading() else { return };
         let (store, shard, epoch) = (self.parts.store.clone(), self.parts.id, self.epoch);
         let page = async move { store.read_immediate(shard, from, PAGE).await };
         ctx.spawn_io(page, move |rows| ShardMsg::VisibilityTasksRead { epoch, rows });
     }
 
     /// Handles the result of reloading spilled tasks.
-    pub(super) fn visibility_tasks_read(&mut self, rows: Result<Vec<ImmediateBatch>, StoreError>, ctx: &Ctx<Self>) {
-        let (now, from, shard) = (ctx.now(), self.batcher.visibility.left(), self.parts.id);
+    pub(super) fn tasks_read(&mut self, rows: Result<Vec<ImmediateBatch>, StoreError>, ctx: &Ctx<Shard>) {
+        let (now, from, shard) = (ctx.now(), self.queue.left(), self.parts.id);
         let rows = match rows {
             Ok(rows) => rows,
             Err(error) => {
                 tracing::warn!(shard = %self.parts.id, %error, "visibility tasks cannot be read; retrying");
-                self.batcher.visibility.pause_until(now + READ_RETRY_DELAY);
-                return self.batcher.visibility.end_reading(from);
+                self.queue.pause_until(now + READ_RETRY_DELAY);
+                return self.queue.end_reading(from);
             }
         };
         let mut left = rows.last().filter(|_| rows.len() == PAGE).map(|row| row.last_id + 1);
@@ -157,17 +172,17 @@ impl Shard {
         });
         for task in tasks {
             let wanted = matches!(task.task, Some(Task::Visibility(_))) && from.is_some_and(|from| task.id >= from);
-            if !wanted || self.batcher.immediate.get(task.id).is_some() {
+            if !wanted || self.tasks.get(task.id).is_some() {
                 continue;
             }
-            if !self.batcher.visibility.has_capacity() {
+            if !self.queue.has_capacity() {
                 left = Some(task.id);
                 break;
             }
             let id = task.id;
-            self.batcher.immediate.stage(task);
-            self.visibility_due(id, now);
+            self.tasks.stage(task);
+            self.enqueue(id, now);
         }
-        self.batcher.visibility.end_reading(left);
+        self.queue.end_reading(left);
     }
 }

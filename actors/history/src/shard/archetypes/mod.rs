@@ -14,7 +14,6 @@ use perdure_execution::{
     workflow::NewTask,
 };
 use perdure_kernel::{BusinessKey, ErrorKind, ServiceResult, Timestamp};
-use perdure_persistence::VisibilityChange;
 use perdure_rpc::{Ask, history::Acted};
 use perdure_runtime::Ctx;
 
@@ -22,8 +21,7 @@ use super::{
     Shard,
     calls::reads::LONG_POLL_TAIL,
     commit::AfterCommit,
-    dispatch::{CallContext, unregistered},
-    listed::listed,
+    context::{CallContext, unregistered},
     memory::{executions::Executions, job::ActAsk},
 };
 
@@ -52,7 +50,7 @@ impl Shard {
             Err(error) => return ask.refuse(error),
         };
         let changes = matches!(verdict, Verdict::Change(..) | Verdict::Begin(..) | Verdict::Remove(_));
-        if let Some(refusal) = self.read_only_error().filter(|_| changes) {
+        if let Some(refusal) = self.lifecycle.read_only_error().filter(|_| changes) {
             return ask.refuse(refusal);
         }
         match (verdict, found) {
@@ -80,18 +78,6 @@ impl Shard {
                 _,
             ) => ask.reply.send(Ok(Acted(reply))),
         }
-    }
-
-    /// Returns a run's visibility change, or `None` if the run has no visibility record.
-    pub(in crate::shard) fn archetype_visibility_change(
-        &self,
-        key: &BusinessKey,
-        executions: &Executions,
-        index: usize,
-    ) -> Option<VisibilityChange> {
-        let run = executions.archetype_runs.get(index)?;
-        let record = listed(self.machine(key)?.visibility(&run.state)?, &*self.parts.namespaces);
-        Some(VisibilityChange::Put { record, version: run.version })
     }
 
     /// Whether a run's task still has to be delivered to a worker.

@@ -11,7 +11,7 @@ use perdure_rpc::{
 };
 use perdure_runtime::Ctx;
 
-use crate::shard::{Shard, calls::outcome_of, dispatch::CallContext, memory::job::ActAsk};
+use crate::shard::{Shard, calls::outcome_of, context::CallContext, memory::job::ActAsk};
 
 impl Shard {
     /// Passes a call to the activity's state machine.

@@ -4,7 +4,7 @@
 //! rows of finished tasks by range.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
     time::Duration,
 };
@@ -31,7 +31,7 @@ pub(in crate::shard) struct Immediate {
     /// The pending tasks that send messages.
     messages: BTreeSet<i64>,
     finished: usize,
-    resumed: Vec<i64>,
+    resumed: VecDeque<i64>,
     /// Finished tasks whose rows must stay, so that they are offered again if this node crashes.
     kept: BTreeSet<i64>,
     /// The ack level: rows below it are deleted, or are about to be.
@@ -64,7 +64,7 @@ impl Immediate {
     /// Adds tasks that a previous shard owner left.
     pub(in crate::shard) fn resume(&mut self, tasks: Vec<records::ImmediateTask>) {
         for task in tasks {
-            self.resumed.push(task.id);
+            self.resumed.push_back(task.id);
             self.insert(task, true);
         }
     }
@@ -114,9 +114,14 @@ impl Immediate {
         })
     }
 
-    /// Returns the tasks resumed since the last call.
-    pub(in crate::shard) fn take_resumed(&mut self) -> Vec<i64> {
-        std::mem::take(&mut self.resumed)
+    /// Starts a task again once the current message is handled, like one that a previous owner left.
+    pub(in crate::shard) fn run_again(&mut self, id: i64) {
+        self.resumed.push_back(id);
+    }
+
+    /// Returns the next task that was resumed or is to run again.
+    pub(in crate::shard) fn next_resumed(&mut self) -> Option<i64> {
+        self.resumed.pop_front()
     }
 
     /// Returns a pending task.

@@ -19,7 +19,7 @@ use super::poll_response::activity_answer;
 use crate::shard::{
     Shard,
     commit::AfterCommit,
-    dispatch::{CallContext, RunContext},
+    context::{CallContext, RunContext},
 };
 
 impl Shard {

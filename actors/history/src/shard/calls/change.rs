@@ -19,8 +19,8 @@ use super::links;
 use crate::shard::{
     Shard,
     commit::AfterCommit,
-    dispatch::{CallContext, RunContext},
-    handover::SavedRequest,
+    context::{CallContext, RunContext},
+    saved_request::SavedRequest,
 };
 
 /// A decided request: its reply channel, and the request itself in case it must be retried.

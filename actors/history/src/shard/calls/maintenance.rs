@@ -14,7 +14,7 @@ use super::change::Decided;
 use crate::shard::{
     Shard,
     commit::AfterCommit,
-    dispatch::{CallContext, RunContext},
+    context::{CallContext, RunContext},
 };
 
 impl Shard {
@@ -55,7 +55,7 @@ impl Shard {
             shard: self.parts.id,
             owner: self.parts.settings.owner.clone(),
             range_id: self.batcher.range_id(),
-            renewals: self.epoch,
+            renewals: self.lifecycle.epoch(),
             executions: self.memory.len(),
             cache_bytes,
             cache_bytes_max,

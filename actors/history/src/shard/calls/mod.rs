@@ -26,7 +26,7 @@ use perdure_rpc::{HistoryCall, TaskType};
 use perdure_runtime::Ctx;
 
 pub(super) use self::activity_tasks::outcome_of;
-use super::{Shard, dispatch::CallContext};
+use super::{Shard, context::CallContext};
 
 impl Shard {
     /// Dispatches a call to its handler.

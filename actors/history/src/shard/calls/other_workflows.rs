@@ -23,7 +23,7 @@ use perdure_runtime::Ctx;
 
 use crate::shard::{
     Shard,
-    dispatch::CallContext,
+    context::CallContext,
     memory::job::{Job, Selector},
 };
 

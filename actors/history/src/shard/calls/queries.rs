@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use perdure_execution::workflow::query::{QueryPath, path};
-use perdure_kernel::{BusinessKey, ErrorKind, Random, ServiceError};
+use perdure_kernel::{BusinessKey, ErrorKind, Random, ServiceError, Timestamp};
 use perdure_proto::api::{
     enums::{QueryResultType, ResourceExhaustedCause, ResourceExhaustedScope},
     query::WorkflowQueryResult,
@@ -17,7 +17,7 @@ use perdure_runtime::{Ctx, Gone};
 
 use crate::shard::{
     Shard,
-    dispatch::CallContext,
+    context::CallContext,
     memory::{
         job::{Job, Selector},
         run::{BufferedQuery, QueryAsk, Run},
@@ -26,6 +26,19 @@ use crate::shard::{
 };
 
 impl Shard {
+    /// Handles the result of a direct query. Returns the query if it must be asked again.
+    pub(in crate::shard) fn query_returned(
+        &mut self,
+        returned: QueryReturned,
+        now: Timestamp,
+    ) -> Option<(Address, Job)> {
+        let time_left = returned.ask.caller.deadline.is_none_or(|deadline| deadline > now);
+        let (to, call) = answer_or_ask_again(returned, time_left)?;
+        // The sticky worker is gone. Clear the sticky queue and retry on the normal one.
+        self.forget_sticky(&to.key);
+        Some((to, Job::Call(call)))
+    }
+
     pub(in crate::shard) fn query(&mut self, at: CallContext<'_>, ask: QueryAsk, ctx: &Ctx<Self>) {
         let Some((target, ask)) = at.run_for(ask) else { return };
         let (run, asked) = (&mut target.executions.runs[target.index], target.asked.clone());
@@ -47,7 +60,7 @@ impl Shard {
             }
             Ok(QueryPath::WithTask) => {
                 // The workflow task's completion could not be written, so the query would wait forever.
-                if let Some(refusal) = self.read_only_error() {
+                if let Some(refusal) = self.lifecycle.read_only_error() {
                     return ask.refuse(refusal);
                 }
                 let id = self.random.uuid();
@@ -88,16 +101,6 @@ impl Shard {
             }
         });
         self.parts.matching.send(&queue, MatchingCall::Query(direct));
-    }
-
-    /// Handles the result of a direct query.
-    pub(in crate::shard) fn query_returned(&mut self, returned: QueryReturned, ctx: &mut Ctx<Self>) {
-        let time_left = returned.ask.caller.deadline.is_none_or(|deadline| deadline > ctx.now());
-        if let Some((to, call)) = answer_or_ask_again(returned, time_left) {
-            // The sticky worker is gone. Clear the sticky queue and retry on the normal one.
-            self.forget_sticky(&to.key);
-            self.accept(to, Job::Call(call), ctx);
-        }
     }
 
     fn forget_sticky(&mut self, key: &BusinessKey) {

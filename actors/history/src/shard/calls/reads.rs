@@ -18,7 +18,7 @@ use prost::Message;
 use super::watch::PollCondition;
 use crate::shard::{
     Shard,
-    dispatch::{CallContext, RunContext},
+    context::{CallContext, RunContext},
     events::read_stored,
     load::unreadable_history,
     memory::run::Run,

@@ -21,7 +21,7 @@ use prost::Message;
 
 use crate::shard::{
     Shard,
-    dispatch::{CallContext, RunContext},
+    context::{CallContext, RunContext},
     events::{EventRange, read_stored},
     load::unreadable,
     memory::{
@@ -87,7 +87,7 @@ impl Shard {
             nothing_later: Excluded::of(&ask.request).everything(),
         };
         executions.loading = true;
-        let epoch = self.epoch;
+        let epoch = self.lifecycle.epoch();
         let base = base.state.key.clone();
         ctx.spawn_io(
             async move {
@@ -98,12 +98,13 @@ impl Shard {
         );
     }
 
-    /// Handles the result of reading the histories.
-    pub(in crate::shard) fn reset_read(&mut self, read: ResetRead, ctx: &mut Ctx<Self>) {
+    /// Handles the result of reading the histories. Returns the business id, whose jobs can continue.
+    pub(in crate::shard) fn reset_read(&mut self, read: ResetRead) -> Option<BusinessKey> {
         let ResetRead { base, ask, result, .. } = read;
         let Some(executions) = self.memory.get_mut(&base.business) else {
             // The shard has moved to another node.
-            return self.parts.history.send(base.into(), HistoryCall::Reset(ask));
+            self.parts.history.send(base.into(), HistoryCall::Reset(ask));
+            return None;
         };
         executions.loading = false;
         match result {
@@ -113,7 +114,7 @@ impl Shard {
             }
             Err(error) => ask.refuse(unreadable(&error)),
         }
-        self.advance(&base.business, ctx);
+        Some(base.business)
     }
 
     fn finish_reset(

@@ -31,7 +31,7 @@ use super::{
 use crate::shard::{
     Shard,
     commit::AfterCommit,
-    dispatch::{CallContext, RunContext},
+    context::{CallContext, RunContext},
     memory::{executions::Executions, run::Run},
 };
 

@@ -8,7 +8,7 @@ use perdure_runtime::Ctx;
 use super::{reads::end_of_wait, watch::PollCondition};
 use crate::shard::{
     Shard,
-    dispatch::{CallContext, RunContext},
+    context::{CallContext, RunContext},
     memory::{
         job::{Job, Selector},
         run::Run,

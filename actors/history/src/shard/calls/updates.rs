@@ -23,11 +23,11 @@ use perdure_runtime::Ctx;
 
 use super::update_callers::{RetriedCall, UpdateAsk, UpdateCaller, UpdatePollAsk, UpdateStage, UpdateState};
 use crate::shard::{
-    Shard,
-    dispatch::{CallContext, RunContext},
+    Shard, ShardParts,
+    context::{CallContext, RunContext},
     events::read_stored,
     load::unreadable,
-    memory::{executions::Executions, job::Job, run::Run},
+    memory::{Memory, executions::Executions, job::Job, run::Run},
     message::ShardMsg,
 };
 
@@ -77,13 +77,103 @@ impl UpdateWaiters {
         Some(waiter)
     }
 
+    /// Responds to a caller as soon as there is a result.
+    pub(in crate::shard) fn wait(
+        &mut self,
+        executions: &mut Executions,
+        index: usize,
+        asked: UpdateCaller,
+        parts: &ShardParts,
+        ctx: &mut Ctx<Shard>,
+    ) {
+        let now = ctx.now();
+        let caller = asked.caller();
+        let until = now + caller.namespace.limits.history_long_poll;
+        let until = caller.deadline.map_or(until, |deadline| deadline.min(until));
+        let run = &mut executions.runs[index];
+        // Uncommitted state is not reported until it is durable.
+        let verdict =
+            if executions.uncommitted { WaiterAction::Wait } else { waiter_action(&run.state, &[], &asked, None) };
+        match verdict {
+            WaiterAction::Wait => self.add(run, until, asked),
+            verdict => {
+                if let Some((selector, call)) = tell(run, asked, verdict, parts, ctx) {
+                    executions.waiting.push_back((selector, Job::Call(call)));
+                }
+            }
+        }
+    }
+
+    /// Responds to callers whose wait is over, after a change to this business id became final.
+    pub(in crate::shard) fn settle(&mut self, executions: &mut Executions, parts: &ShardParts, ctx: &mut Ctx<Shard>) {
+        let mut again = Vec::new();
+        for run in executions.runs.iter_mut().filter(|run| run.has_update_changes()) {
+            let ended = std::mem::take(&mut run.ended_updates);
+            for id in std::mem::take(&mut run.update_waiters) {
+                let Some(waiter) = self.take(id) else { continue };
+                if waiter.asked.is_closed() {
+                    continue;
+                }
+                let expired = Some(ctx.now()).filter(|now| waiter.until <= *now);
+                match waiter_action(&run.state, &ended, &waiter.asked, expired) {
+                    WaiterAction::Wait => self.put(id, run, waiter),
+                    verdict => again.extend(tell(run, waiter.asked, verdict, parts, ctx)),
+                }
+            }
+        }
+        // Retried work goes behind the work that is already queued.
+        executions.waiting.extend(again.into_iter().map(|(selector, call)| (selector, Job::Call(call))));
+    }
+
+    /// Responds with the current stage to a caller whose wait has expired. Returns the business id, which may have jobs
+    /// to retry; `None` if no wait has expired.
+    pub(in crate::shard) fn expire_next(
+        &mut self,
+        now: Timestamp,
+        memory: &mut Memory,
+        parts: &ShardParts,
+        ctx: &mut Ctx<Shard>,
+    ) -> Option<BusinessKey> {
+        while let Some((_, id)) = self.due.first().copied().filter(|(at, _)| *at <= now) {
+            self.due.pop_first();
+            let Some(key) = self.waiting.get(&id).map(|waiter| waiter.run.business.clone()) else { continue };
+            if let Some(executions) = memory.get_mut(&key) {
+                // If a commit is pending, its completion sends the response.
+                if !executions.uncommitted {
+                    self.settle(executions, parts, ctx);
+                }
+                return Some(key);
+            } else if let Some(waiter) = self.take(id) {
+                waiter.asked.refuse(aborted_by_server());
+            }
+        }
+        None
+    }
+
+    /// Fails all waiting callers with a retryable error, because the shard is stopping.
+    pub(in crate::shard) fn release_all(&mut self) {
+        for (_, asked) in self.drain() {
+            asked.refuse(aborted_by_server());
+        }
+    }
+
+    /// Removes all requests, and returns those that can be retried after a reload. They then find the updates that were
+    /// accepted.
+    pub(in crate::shard) fn take_for_retry(&mut self, now: Timestamp) -> Vec<(Address, Job)> {
+        let retried = |(key, asked): (BusinessKey, UpdateCaller)| {
+            let (selector, call) =
+                asked.again().filter(|(_, call)| call.caller().deadline.is_none_or(|at| at > now))?;
+            Some((Address { key, run_id: selector.into_run_id() }, Job::Call(call)))
+        };
+        self.drain().into_iter().filter_map(retried).collect()
+    }
+
     /// The earliest wait deadline.
     pub(in crate::shard) fn next_due(&self) -> Option<Timestamp> {
         self.due.first().map(|(at, _)| *at)
     }
 
-    /// Removes and returns all requests for a retry, after the shard has lost its in-memory state.
-    pub(in crate::shard) fn drain(&mut self) -> Vec<(BusinessKey, UpdateCaller)> {
+    fn drain(&mut self) -> Vec<(BusinessKey, UpdateCaller)> {
         self.due.clear();
         std::mem::take(&mut self.waiting).into_values().map(|waiter| (waiter.run.business, waiter.asked)).collect()
     }
@@ -98,7 +188,7 @@ impl Shard {
         match update::decide(&executions.runs[index].state, &ask.request.request, &mut env) {
             Ok(decision) => {
                 self.admit(key, executions, index, decision.transition, ctx);
-                self.await_update(executions, index, UpdateCaller::Update { ask, of }, ctx);
+                self.update_waiters.wait(executions, index, UpdateCaller::Update { ask, of }, &self.parts, ctx);
             }
             Err(error) => ask.refuse(error),
         }
@@ -112,7 +202,7 @@ impl Shard {
             let error = ServiceError::not_found(format!("update {id:?} not found"));
             return ask.refuse(error);
         }
-        self.await_update(executions, index, UpdateCaller::Poll { ask, of }, ctx);
+        self.update_waiters.wait(executions, index, UpdateCaller::Poll { ask, of }, &self.parts, ctx);
     }
 
     /// Applies the result of admitting an update.
@@ -146,126 +236,6 @@ impl Shard {
             self.offer_from_memory(&run.state.key, task, ctx);
         }
     }
-
-    /// Responds to a caller as soon as there is a result.
-    pub(in crate::shard) fn await_update(
-        &mut self,
-        executions: &mut Executions,
-        index: usize,
-        asked: UpdateCaller,
-        ctx: &mut Ctx<Self>,
-    ) {
-        let now = ctx.now();
-        let caller = asked.caller();
-        let until = now + caller.namespace.limits.history_long_poll;
-        let until = caller.deadline.map_or(until, |deadline| deadline.min(until));
-        let run = &mut executions.runs[index];
-        // Uncommitted state is not reported until it is durable.
-        let verdict =
-            if executions.uncommitted { WaiterAction::Wait } else { waiter_action(&run.state, &[], &asked, None) };
-        match verdict {
-            WaiterAction::Wait => self.update_waiters.add(run, until, asked),
-            verdict => {
-                if let Some((selector, call)) = self.tell(run, asked, verdict, ctx) {
-                    executions.waiting.push_back((selector, Job::Call(call)));
-                }
-            }
-        }
-    }
-
-    /// Responds to callers whose wait is over, after a change to this business id became final.
-    pub(in crate::shard) fn settle_updates(&mut self, executions: &mut Executions, ctx: &mut Ctx<Self>) {
-        let mut again = Vec::new();
-        for run in executions.runs.iter_mut().filter(|run| run.has_update_changes()) {
-            let ended = std::mem::take(&mut run.ended_updates);
-            for id in std::mem::take(&mut run.update_waiters) {
-                let Some(waiter) = self.update_waiters.take(id) else { continue };
-                if waiter.asked.is_closed() {
-                    continue;
-                }
-                let expired = Some(ctx.now()).filter(|now| waiter.until <= *now);
-                match waiter_action(&run.state, &ended, &waiter.asked, expired) {
-                    WaiterAction::Wait => self.update_waiters.put(id, run, waiter),
-                    verdict => again.extend(self.tell(run, waiter.asked, verdict, ctx)),
-                }
-            }
-        }
-        // Retried work goes behind the work that is already queued.
-        executions.waiting.extend(again.into_iter().map(|(selector, call)| (selector, Job::Call(call))));
-    }
-
-    /// Responds to a caller. Returns the request if it must be retried.
-    fn tell(&self, run: &Run, asked: UpdateCaller, verdict: WaiterAction, ctx: &mut Ctx<Self>) -> Option<RetriedCall> {
-        match verdict {
-            WaiterAction::Wait => {}
-            WaiterAction::Reached(status) => asked.answer(&run.state.key, Ok(status)),
-            WaiterAction::Answered(event_id) => self.respond_with_outcome(run, asked, event_id, ctx),
-            WaiterAction::Failed(error) => return asked.fail(error),
-            WaiterAction::Again => return asked.again(),
-        }
-        None
-    }
-
-    /// Responds with the outcome in an event, which is taken from memory or read from the store.
-    fn respond_with_outcome(&self, run: &Run, asked: UpdateCaller, event_id: i64, ctx: &mut Ctx<Self>) {
-        let key = run.state.key.clone();
-        let outcome = |event: &HistoryEvent| match &event.attributes {
-            Some(Attributes::WorkflowExecutionUpdateCompletedEventAttributes(completed)) => completed.outcome.clone(),
-            _ => None,
-        };
-        let status = |outcome: Option<Outcome>| UpdateState { stage: UpdateStage::Completed, outcome };
-        if let Some(event) = run.tail.range(event_id, event_id + 1).and_then(|events| events.into_iter().next()) {
-            return asked.answer(&key, Ok(status(outcome(&event))));
-        }
-        let (store, shard) = (self.parts.store.clone(), self.parts.id);
-        ctx.spawn_io(
-            async move {
-                let events = read_stored(&store, shard, &key, event_id, event_id).await;
-                let result = events.map(|events| status(events.first().and_then(outcome)));
-                asked.answer(&key, result.map_err(|error| unreadable(&error)));
-            },
-            |()| ShardMsg::Answered,
-        );
-    }
-
-    /// Responds with the current stage to callers whose wait has expired.
-    pub(in crate::shard) fn expire_updates(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
-        while let Some((_, id)) = self.update_waiters.due.first().copied().filter(|(at, _)| *at <= now) {
-            self.update_waiters.due.pop_first();
-            let Some(waiter) = self.update_waiters.waiting.get(&id) else { continue };
-            let key = waiter.run.business.clone();
-            let Some(mut executions) = self.memory.remove(&key) else {
-                if let Some(waiter) = self.update_waiters.take(id) {
-                    waiter.asked.refuse(aborted_by_server());
-                }
-                continue;
-            };
-            // If a commit is pending, its completion sends the response.
-            if !executions.uncommitted {
-                self.settle_updates(&mut executions, ctx);
-            }
-            self.memory.insert(key.clone(), executions);
-            self.advance(&key, ctx);
-        }
-    }
-
-    /// Fails all waiting callers with a retryable error, because the shard is stopping.
-    pub(in crate::shard) fn release_updates(&mut self) {
-        for (_, asked) in self.update_waiters.drain() {
-            asked.refuse(aborted_by_server());
-        }
-    }
-
-    /// Retries the waiting requests after the shard has lost its in-memory state. They run once the shard has reloaded,
-    /// and find the updates that were accepted.
-    pub(in crate::shard) fn renew_updates(&mut self, ctx: &mut Ctx<Self>) {
-        for (key, asked) in self.update_waiters.drain() {
-            let in_time = |(_, call): &RetriedCall| call.caller().deadline.is_none_or(|at| at > ctx.now());
-            if let Some((selector, call)) = asked.again().filter(in_time) {
-                self.accept(Address { key, run_id: selector.into_run_id() }, Job::Call(call), ctx);
-            }
-        }
-    }
 }
 
 impl Run {
@@ -273,6 +243,46 @@ impl Run {
     pub(in crate::shard) fn has_update_changes(&self) -> bool {
         !self.update_waiters.is_empty() || !self.ended_updates.is_empty()
     }
+}
+
+/// Responds to a caller. Returns the request if it must be retried.
+fn tell(
+    run: &Run,
+    asked: UpdateCaller,
+    verdict: WaiterAction,
+    parts: &ShardParts,
+    ctx: &mut Ctx<Shard>,
+) -> Option<RetriedCall> {
+    match verdict {
+        WaiterAction::Wait => {}
+        WaiterAction::Reached(status) => asked.answer(&run.state.key, Ok(status)),
+        WaiterAction::Answered(event_id) => respond_with_outcome(run, asked, event_id, parts, ctx),
+        WaiterAction::Failed(error) => return asked.fail(error),
+        WaiterAction::Again => return asked.again(),
+    }
+    None
+}
+
+/// Responds with the outcome in an event, which is taken from memory or read from the store.
+fn respond_with_outcome(run: &Run, asked: UpdateCaller, event_id: i64, parts: &ShardParts, ctx: &mut Ctx<Shard>) {
+    let key = run.state.key.clone();
+    let outcome = |event: &HistoryEvent| match &event.attributes {
+        Some(Attributes::WorkflowExecutionUpdateCompletedEventAttributes(completed)) => completed.outcome.clone(),
+        _ => None,
+    };
+    let status = |outcome: Option<Outcome>| UpdateState { stage: UpdateStage::Completed, outcome };
+    if let Some(event) = run.tail.range(event_id, event_id + 1).and_then(|events| events.into_iter().next()) {
+        return asked.answer(&key, Ok(status(outcome(&event))));
+    }
+    let (store, shard) = (parts.store.clone(), parts.id);
+    ctx.spawn_io(
+        async move {
+            let events = read_stored(&store, shard, &key, event_id, event_id).await;
+            let result = events.map(|events| status(events.first().and_then(outcome)));
+            asked.answer(&key, result.map_err(|error| unreadable(&error)));
+        },
+        |()| ShardMsg::Answered,
+    );
 }
 
 /// Decides what to do with a waiting caller. `expired` is the current time if the wait has expired.

@@ -21,7 +21,7 @@ use super::{
     links,
     update_callers::{UpdateCaller, WithStartAsk},
 };
-use crate::shard::{Shard, dispatch::CallContext, memory::executions::Executions};
+use crate::shard::{Shard, context::CallContext, memory::executions::Executions};
 
 impl Shard {
     pub(in crate::shard) fn update_with_start(&mut self, at: CallContext<'_>, ask: WithStartAsk, ctx: &mut Ctx<Self>) {
@@ -80,7 +80,7 @@ impl Shard {
         });
         self.begin(key, executions, replaces, new_run, &namespace, ctx);
         if let Some(index) = executions.current_position() {
-            self.await_update(executions, index, UpdateCaller::WithStart { ask, start }, ctx);
+            self.update_waiters.wait(executions, index, UpdateCaller::WithStart { ask, start }, &self.parts, ctx);
         }
     }
 
@@ -104,6 +104,6 @@ impl Shard {
                 Err(error) => return asked.refuse(error),
             }
         }
-        self.await_update(executions, index, asked, ctx);
+        self.update_waiters.wait(executions, index, asked, &self.parts, ctx);
     }
 }

@@ -28,7 +28,7 @@ use super::{
 };
 use crate::shard::{
     Shard,
-    dispatch::{CallContext, RunContext},
+    context::{CallContext, RunContext},
 };
 
 type CompletedAsk = Ask<
@@ -116,7 +116,7 @@ impl Shard {
         if in_memory {
             answered.tell();
             respond(self, Ok(()), ctx);
-            self.settle_updates(executions, ctx);
+            self.update_waiters.settle(executions, &self.parts, ctx);
             self.release_queries(&mut executions.runs[index], ctx);
             return;
         }
@@ -162,7 +162,7 @@ impl Shard {
             return self.terminate_for_limit(target, reason, task_has_ended(), &namespace, reply, ctx);
         }
         // Another shard owner may have offered the task, and that owner forgets it as soon as it starts.
-        let offered_elsewhere = self.claim.is_shared() && request.task.offered_before;
+        let offered_elsewhere = self.lifecycle.is_shared() && request.task.offered_before;
         let mut committing = false;
         match decision.transition {
             Some(transition) if transition.durability == Durability::InMemory => {
@@ -173,7 +173,7 @@ impl Shard {
                 // A task that matching has accepted may be the only copy: in a cluster, another node may have owned
                 // this shard and deleted the row. The start must then be committed to prove that the lease is still
                 // held.
-                let has_row = |row: &i64| !self.claim.is_shared() || self.batcher.immediate.get(*row).is_some();
+                let has_row = |row: &i64| !self.lifecycle.is_shared() || self.batcher.immediate.get(*row).is_some();
                 let row = run.task_row.filter(|row| !offered_elsewhere && has_row(row));
                 run.kept_row = row.filter(|row| self.batcher.immediate.keep(*row));
                 committing = run.kept_row.is_none();

@@ -16,7 +16,7 @@ use crate::shard::{Shard, batcher::immediate::execution_key, memory::job::TaskRe
 
 impl Shard {
     /// Sends a notice to its subscriber. The task holds all of it, so the workflow may already be deleted.
-    pub(super) fn send_notice(&mut self, id: i64, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn send_notice(&mut self, id: i64, ctx: &mut Ctx<Self>) {
         let Some(ImmediateTask { execution: Some(workflow), task: Some(Task::Effect(task)), .. }) =
             self.batcher.immediate.get(id)
         else {
@@ -28,7 +28,7 @@ impl Shard {
     }
 
     /// Finishes a notice's task, or retries it.
-    pub(super) fn notice_ended(&mut self, id: i64, task_result: TaskResult, ctx: &Ctx<Self>) {
+    pub(in crate::shard) fn notice_ended(&mut self, id: i64, task_result: TaskResult, ctx: &Ctx<Self>) {
         let TaskResult::Effect(outcome) = task_result else { return self.retry_task(id, ctx) };
         if let Err(error) = outcome {
             tracing::error!(shard = %self.parts.id, %error, throttled = true, "a subscriber rejected a workflow event");

@@ -15,7 +15,7 @@ use perdure_rpc::Address;
 use perdure_runtime::Ctx;
 
 use super::{SERVER_IDENTITY, TaskContext};
-use crate::shard::{Shard, memory::job::TaskResult};
+use crate::shard::{Shard, batcher::immediate::Immediate, memory::job::TaskResult};
 
 /// Delay before the next check if the parent still waits for the child.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(30);
@@ -68,8 +68,12 @@ impl Shard {
     }
 
     fn end_orphaned_child(&mut self, at: TaskContext<'_>, ctx: &Ctx<Self>) {
-        let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.batcher.immediate.finish(id);
-        self.record_task_result(at, |state, env| terminate::by_parent(state, SERVER_IDENTITY, env), done, ctx);
+        self.record_task_result(
+            at,
+            |state, env| terminate::by_parent(state, SERVER_IDENTITY, env),
+            Immediate::finish,
+            ctx,
+        );
     }
 }
 

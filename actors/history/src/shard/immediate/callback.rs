@@ -36,7 +36,7 @@ use crate::{
     destinations::{CallAdmission, CallbackDestination},
     shard::{
         Shard,
-        batcher::immediate::execution_key,
+        batcher::immediate::{Immediate, execution_key},
         events::EventRange,
         memory::job::TaskResult,
         message::{CallbackTried, ShardMsg},
@@ -165,7 +165,7 @@ impl Shard {
                 let decide = |state: &WorkflowState, env: &mut Env<'_>| {
                     Ok(callback_tried::decide(state, &id, attempt, delivery, env))
                 };
-                self.record_task_result(at, decide, |shard, task, _| shard.batcher.immediate.finish(task), ctx);
+                self.record_task_result(at, decide, Immediate::finish, ctx);
             }
             // Results of other kinds of tasks.
             Some(TaskResult::Notified(_) | TaskResult::Started(_) | TaskResult::Effect(_)) => {}
@@ -203,7 +203,7 @@ impl Shard {
         self.deliveries.destination_queues.entry(destination.clone()).or_default().calls += 1;
         let place = destination.1.clone();
         let (sender, store, shard, epoch) =
-            (Arc::clone(&self.parts.callbacks), self.parts.store.clone(), self.parts.id, self.epoch);
+            (Arc::clone(&self.parts.callbacks), self.parts.store.clone(), self.parts.id, self.lifecycle.epoch());
         let stopping = self.deliveries.stopping();
         let work = async move {
             let completion = source.read(&id, &namespace.name, &store, shard).await?;
@@ -232,28 +232,35 @@ impl Shard {
         }
     }
 
-    /// Records an attempt's outcome and starts the next waiting delivery.
-    pub(in crate::shard) fn callback_tried(&mut self, tried: CallbackTried, ctx: &mut Ctx<Self>) {
+    /// Ends an attempt, which frees a place for the next waiting delivery. Returns the task's result, if it has one.
+    pub(in crate::shard) fn callback_tried(
+        &mut self,
+        tried: CallbackTried,
+        ctx: &Ctx<Self>,
+    ) -> Option<(i64, TaskResult)> {
         let CallbackTried { epoch, task, destination, ticket, outcome } = tried;
         match &outcome {
             // A non-retryable error is still a response, so the destination is healthy.
             Some(outcome) => ticket.done(!outcome.as_ref().is_err_and(|error| error.retryable), ctx.now()),
             None => drop(ticket),
         }
-        if epoch != self.epoch {
+        if epoch != self.lifecycle.epoch() {
             // The attempt belongs to an earlier lease. Its task is reloaded from the store.
-            return;
+            return None;
         }
         if let Some(next) = self.deliveries.end(&destination) {
-            self.begin_task(next, ctx);
+            self.batcher.immediate.run_again(next);
         }
         let delivery = match outcome {
-            None => return self.batcher.immediate.retry_at(task, ctx.now() + RETRY_DELAY),
+            None => {
+                self.batcher.immediate.retry_at(task, ctx.now() + RETRY_DELAY);
+                return None;
+            }
             Some(Ok(())) => CallbackResult::Succeeded,
             Some(Err(Undelivered { text, retryable: true })) => CallbackResult::Retry(text),
             Some(Err(Undelivered { text, retryable: false })) => CallbackResult::Failed(text),
         };
-        self.submit_task(task, Some(TaskResult::Delivered(delivery)), ctx);
+        Some((task, TaskResult::Delivered(delivery)))
     }
 
     /// Marks the callbacks that an open circuit breaker blocks.

@@ -9,7 +9,7 @@ use perdure_rpc::{Address, other_workflows::ExternalCancel};
 use perdure_runtime::Ctx;
 
 use super::{SERVER_IDENTITY, TaskContext};
-use crate::shard::{Shard, memory::job::TaskResult};
+use crate::shard::{Shard, batcher::immediate::Immediate, memory::job::TaskResult};
 
 impl Shard {
     pub(in crate::shard) fn cancel_external(
@@ -75,11 +75,10 @@ impl Shard {
         outcome: Result<(), Cause>,
         ctx: &Ctx<Self>,
     ) {
-        let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.batcher.immediate.finish(id);
         self.record_task_result(
             at,
             |state, env| external_cancel::decide(state, event_id, namespace, outcome, env),
-            done,
+            Immediate::finish,
             ctx,
         );
     }

@@ -18,21 +18,21 @@ use super::TaskContext;
 use crate::shard::{
     Shard,
     batcher::immediate::{execution_key, stored_task},
-    dispatch::{CallContext, RunContext},
+    context::{CallContext, RunContext},
     memory::{executions::Executions, job::TaskResult},
     message::ShardMsg,
 };
 
 impl Shard {
     /// Offers a task to matching.
-    pub(in crate::shard) fn offer(&mut self, id: i64, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn offer(&mut self, id: i64, ctx: &Ctx<Self>) {
         let Some(task) = self.batcher.immediate.get(id) else { return };
         let Some(mut add) = add_task(task, ctx.now()) else { return self.batcher.immediate.finish(id) };
         add.task.offered_before = self.batcher.has_inherited(id);
         self.batcher.immediate.start_of(id).clone_into(&mut add.task.start_request_id);
         let Some(caller) = self.internal_caller(&add.queue.namespace_id) else {
             // A deleted namespace's runs are gone, so their tasks are dropped too.
-            return self.submit_task(id, None, ctx);
+            return self.batcher.immediate.run_again(id);
         };
         let queue = add.queue.clone();
         let report_result = self.result_callback(id, ctx);
@@ -43,11 +43,11 @@ impl Shard {
     }
 
     /// Offers a task that a previous owner left, or whose namespace was unknown here, unless it is stale.
-    pub(super) fn offer_if_awaited(&mut self, at: TaskContext<'_>, task: &NewTask, ctx: &mut Ctx<Self>) {
+    pub(super) fn offer_if_awaited(&mut self, at: TaskContext<'_>, task: &NewTask, ctx: &Ctx<Self>) {
         // After a crash, a start may have been stored without a response. After a handover, the worker has the task.
         let run = at.executions.runs.get(at.index).filter(|_| matches!(task, NewTask::Workflow(_)));
         let start = run.and_then(|run| run.state.started_task()).map(|task| task.request_id.clone());
-        let is_with_worker = start.is_some() && self.claim.was_handed_over();
+        let is_with_worker = start.is_some() && self.lifecycle.was_handed_over();
         if is_with_worker || !self.awaits_worker(at.key, at.executions, at.index, task) {
             self.batcher.immediate.finish(at.id);
         } else if self.caller_or_retry(at.id, &at.key.namespace_id, ctx).is_some() {
@@ -99,7 +99,7 @@ impl Shard {
     }
 
     /// Handles matching's response to an offer.
-    pub(in crate::shard) fn offered(&mut self, id: i64, result: ServiceResult<()>, ctx: &mut Ctx<Self>) {
+    pub(in crate::shard) fn offered(&mut self, id: i64, result: ServiceResult<()>, ctx: &Ctx<Self>) {
         let Err(error) = result else { return self.batcher.immediate.finish(id) };
         self.keep_start(id);
         if error.kind == ErrorKind::StickyWorkerUnavailable {
@@ -137,7 +137,7 @@ impl Shard {
         scheduled_event_id: i64,
         asked: &'a str,
     ) -> &'a str {
-        let may_repeat = task_type == TaskType::Workflow && !self.claim.is_shared();
+        let may_repeat = task_type == TaskType::Workflow && !self.lifecycle.is_shared();
         start_request_id(state, task_type, scheduled_event_id)
             .filter(|start_request_id| queue_of(start_request_id) != queue_of(asked))
             .filter(|_| may_repeat || self.is_on_offer(state, task_type, scheduled_event_id))
@@ -147,7 +147,7 @@ impl Shard {
     /// Makes a task that matching returned keep its start request id. Otherwise the next queue could reuse that start
     /// only while the task is on offer, and would treat the task as done after storing it.
     fn keep_start(&mut self, id: i64) {
-        if self.claim.was_handed_over() && self.batcher.has_inherited(id) {
+        if self.lifecycle.was_handed_over() && self.batcher.has_inherited(id) {
             // The start may belong to the previous owner's offer, whose queue delivers or returns the task.
             return;
         }

@@ -26,7 +26,7 @@ use perdure_execution::{
     archetype::{AnyState, Transition},
     workflow::{Decision, NewTask, WorkflowState, limits},
 };
-use perdure_kernel::{BusinessKey, ExecutionKey, Namespace, NamespaceId, ServiceResult, Timestamp, error::Retry};
+use perdure_kernel::{BusinessKey, ExecutionKey, Namespace, NamespaceId, ServiceResult, error::Retry};
 use perdure_persistence::VisibilityChange;
 use perdure_proto::records::immediate_task::Task;
 use perdure_rpc::{Address, Ask, Caller, HistoryCall};
@@ -34,14 +34,10 @@ use perdure_runtime::Ctx;
 
 use super::{
     Shard,
-    batcher::immediate::execution_key,
+    batcher::immediate::Immediate,
     commit::AfterCommit,
-    dispatch::RunContext,
-    handover::Ownership,
-    memory::{
-        executions::Executions,
-        job::{Job, TaskResult},
-    },
+    context::RunContext,
+    memory::{executions::Executions, job::TaskResult},
     message::ShardMsg,
 };
 
@@ -70,76 +66,6 @@ impl TaskContext<'_> {
 }
 
 impl Shard {
-    /// Starts the tasks that a previous owner left.
-    pub(in crate::shard) fn begin_resumed(&mut self, ctx: &mut Ctx<Self>) {
-        for id in self.batcher.immediate.take_resumed() {
-            match self.batcher.immediate.get(id).and_then(|task| task.task.as_ref()) {
-                // A worker task may be stale, so check it against the run.
-                Some(Task::WorkflowTask(_) | Task::ActivityTask(_)) => self.submit_task(id, None, ctx),
-                Some(_) | None => self.begin_task(id, ctx),
-            }
-        }
-    }
-
-    /// Starts the retries that are due.
-    pub(in crate::shard) fn retry_tasks(&mut self, now: Timestamp, ctx: &mut Ctx<Self>) {
-        while let Some(id) = self.batcher.immediate.pop_retry(now) {
-            self.begin_task(id, ctx);
-        }
-    }
-
-    /// Schedules a retry of a failed task.
-    pub(in crate::shard) fn retry_task(&mut self, id: i64, ctx: &Ctx<Self>) {
-        self.batcher.visibility.no_answer(id);
-        self.batcher.immediate.retry(id, ctx.now(), &mut self.random);
-    }
-
-    /// Starts a task whose commit is durable.
-    pub(in crate::shard) fn begin_task(&mut self, id: i64, ctx: &mut Ctx<Self>) {
-        if self.ownership == Ownership::Moving {
-            // The new owner finds it in the store.
-            return;
-        }
-        match self.batcher.immediate.get(id).map(|task| task.task.as_ref()) {
-            None => {}
-            // A newer version wrote this unknown kind of task. Keep its row for that version.
-            Some(None) => tracing::error!(shard = %self.parts.id, id, "immediate task of an unknown kind"),
-            Some(Some(Task::WorkflowTask(_) | Task::ActivityTask(_))) => self.offer(id, ctx),
-            Some(Some(Task::Effect(task))) if task.notice.is_some() => self.send_notice(id, ctx),
-            Some(Some(
-                Task::StartChild(_)
-                | Task::SignalExternal(_)
-                | Task::CancelExternal(_)
-                | Task::Callback(_)
-                | Task::Schedule(_)
-                | Task::Effect(_)
-                | Task::Batch(_)
-                | Task::AskParent(_),
-            )) => self.submit_task(id, None, ctx),
-            Some(Some(Task::ReportClose(_))) => self.report_close(id, ctx),
-            Some(Some(Task::CloseChild(_))) => self.close_child(id, ctx),
-            Some(Some(Task::Visibility(_))) => self.visibility_due(id, ctx.now()),
-        }
-    }
-
-    /// Handles the response to a task's call.
-    pub(in crate::shard) fn on_task_result(&mut self, id: i64, task_result: TaskResult, ctx: &mut Ctx<Self>) {
-        // A task without an entry belongs to an earlier lease, or another response has finished it.
-        let Some(Some(task)) = self.batcher.immediate.get(id).map(|task| task.task.as_ref()) else { return };
-        match (task, task_result) {
-            (Task::WorkflowTask(_) | Task::ActivityTask(_), TaskResult::Notified(result)) => self.offered(id, result, ctx),
-            (Task::Effect(task), task_result) if task.notice.is_some() => self.notice_ended(id, task_result, ctx),
-            (Task::ReportClose(_) | Task::CloseChild(_) | Task::Batch(_), TaskResult::Notified(result)) => {
-                self.on_response(id, result, ctx);
-            }
-            (Task::StartChild(_) | Task::SignalExternal(_) | Task::CancelExternal(_) | Task::Schedule(_) | Task::Effect(_) | Task::AskParent(_), task_result)
-            // A schedule was notified that a run closed.
-            | (Task::Callback(_), task_result @ TaskResult::Delivered(_)) => self.submit_task(id, Some(task_result), ctx),
-            (_, TaskResult::Started(_) | TaskResult::Delivered(_) | TaskResult::Effect(_))
-            | (Task::Callback(_) | Task::Visibility(_), TaskResult::Notified(_)) => {}
-        }
-    }
-
     /// Processes a task that belongs to a run.
     pub(in crate::shard) fn process_task(
         &mut self,
@@ -157,7 +83,7 @@ impl Shard {
             Task::Callback(task) => self.callback(at, task, task_result, ctx),
             Task::AskParent(_) => self.ask_parent(at, task_result, ctx),
             Task::CancelExternal(task) => self.cancel_external(at, task.initiated_event_id, task_result, ctx),
-            Task::Visibility(_) => self.read_visibility(&at, ctx.now()),
+            Task::Visibility(_) => self.visibility().read_record(id, at.executions, at.index, ctx.now()),
             Task::Schedule(task) => self.run_effect(at, &NewTask::Schedule(task), task_result, ctx),
             Task::Effect(task) => self.run_effect(at, &NewTask::Effect(Box::new(task)), task_result, ctx),
             Task::Batch(task) => self.run_batch(at, &task, ctx),
@@ -175,14 +101,8 @@ impl Shard {
         }
     }
 
-    fn submit_task(&mut self, id: i64, task_result: Option<TaskResult>, ctx: &mut Ctx<Self>) {
-        let Some(execution) = self.batcher.immediate.get(id).and_then(|task| task.execution.as_ref()) else { return };
-        let key = execution_key(execution);
-        self.submit(key.clone().into(), Job::Task { key, id, task_result }, ctx);
-    }
-
     /// Handles the response to a notification task. A recipient that no longer exists needs no notification.
-    fn on_response(&mut self, id: i64, result: ServiceResult<()>, ctx: &Ctx<Self>) {
+    pub(in crate::shard) fn on_response(&mut self, id: i64, result: ServiceResult<()>, ctx: &Ctx<Self>) {
         match result {
             Err(error) if error.kind.retry() == Retry::Yes => self.retry_task(id, ctx),
             Err(error) => {
@@ -196,7 +116,7 @@ impl Shard {
     /// Returns a callback that passes a task's result to the shard. The result is ignored if the lease has changed or
     /// the shard has stopped; the task is then reloaded from the store and restarts.
     fn result_callback(&self, id: i64, ctx: &Ctx<Self>) -> impl FnOnce(TaskResult) + Send + use<> {
-        let (myself, epoch) = (ctx.incarnation(), self.epoch);
+        let (myself, epoch) = (ctx.incarnation(), self.lifecycle.epoch());
         move |task_result| {
             let _ = myself.tell(ShardMsg::TaskEnded { epoch, id, task_result });
         }
@@ -224,7 +144,7 @@ impl Shard {
         &mut self,
         at: TaskContext<'_>,
         decide: impl FnOnce(&WorkflowState, &mut Env<'_>) -> ServiceResult<Decision<()>>,
-        then: fn(&mut Self, i64, &mut Ctx<Self>),
+        then: fn(&mut Immediate, i64),
         ctx: &Ctx<Self>,
     ) {
         let TaskContext { id, key, executions, index } = at;
@@ -235,9 +155,9 @@ impl Shard {
         let transition = decide(state, &mut env).ok().and_then(|decision| decision.transition);
         let Some(transition) = transition else { return self.batcher.immediate.finish(id) };
         let transition = limits::bounded(state, transition, &mut env);
-        let after: AfterCommit = Box::new(move |shard, result, ctx| {
+        let after: AfterCommit = Box::new(move |shard, result, _| {
             if result.is_ok() {
-                then(shard, id, ctx);
+                then(&mut shard.batcher.immediate, id);
             }
         });
         self.commit(key, executions, index, transition, after, ctx);

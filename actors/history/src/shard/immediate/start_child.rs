@@ -17,7 +17,7 @@ use perdure_rpc::{
 use perdure_runtime::Ctx;
 
 use super::{SERVER_IDENTITY, TaskContext};
-use crate::shard::{Shard, memory::job::TaskResult};
+use crate::shard::{Shard, batcher::immediate::Immediate, memory::job::TaskResult};
 
 impl Shard {
     pub(in crate::shard) fn start_child(
@@ -35,11 +35,10 @@ impl Shard {
             Some(TaskResult::Started(Ok(run_id))) if open && !started => {
                 let outcome = ChildStartOutcome::Started(run_id);
                 // Run the task again to schedule the child's first workflow task.
-                let again = |shard: &mut Self, id, ctx: &mut Ctx<Self>| shard.begin_task(id, ctx);
                 return self.record_task_result(
                     at,
                     |state, env| child_start::decide(state, event_id, outcome, env),
-                    again,
+                    Immediate::run_again,
                     ctx,
                 );
             }
@@ -136,8 +135,12 @@ impl Shard {
 
     fn record_failure(&mut self, at: TaskContext<'_>, event_id: i64, cause: Cause, ctx: &Ctx<Self>) {
         let outcome = ChildStartOutcome::Failed(cause);
-        let done = |shard: &mut Self, id, _: &mut Ctx<Self>| shard.batcher.immediate.finish(id);
-        self.record_task_result(at, |state, env| child_start::decide(state, event_id, outcome, env), done, ctx);
+        self.record_task_result(
+            at,
+            |state, env| child_start::decide(state, event_id, outcome, env),
+            Immediate::finish,
+            ctx,
+        );
     }
 }
 

@@ -35,7 +35,7 @@ impl Shard {
             (Selector::Current, CurrentRun::Unknown | CurrentRun::Absent) => None,
         };
         let known = executions.current.clone();
-        let (store, shard, key, epoch) = (self.parts.store.clone(), self.parts.id, key.clone(), self.epoch);
+        let (store, shard, key, epoch) = (self.parts.store.clone(), self.parts.id, key.clone(), self.lifecycle.epoch());
         ctx.spawn_io(
             async move {
                 let result = read(&store, shard, &key, asked, known).await;
@@ -45,12 +45,9 @@ impl Shard {
         );
     }
 
-    /// Handles the result of a load and resumes the waiting jobs.
-    pub(super) fn loaded(&mut self, loaded: LoadResult, ctx: &mut Ctx<Self>) {
-        let Some(executions) = self.memory.get_mut(&loaded.key) else { return };
-        if !executions.loading {
-            return;
-        }
+    /// Handles the result of a load. Returns the business id, whose jobs can continue.
+    pub(super) fn loaded(&mut self, loaded: LoadResult, ctx: &Ctx<Self>) -> Option<BusinessKey> {
+        let executions = self.memory.get_mut(&loaded.key).filter(|executions| executions.loading)?;
         executions.loading = false;
         let failed_task = match loaded.result {
             Ok(found) => {
@@ -82,7 +79,7 @@ impl Shard {
         if let Some(id) = failed_task {
             self.retry_task(id, ctx);
         }
-        self.advance(&loaded.key, ctx);
+        Some(loaded.key)
     }
 }
 
