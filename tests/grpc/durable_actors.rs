@@ -186,6 +186,20 @@ async fn a_subscriber_gets_the_start_and_the_close_of_matching_workflows() {
 }
 
 #[tokio::test]
+async fn actors_in_a_loop_do_not_starve_their_shards() {
+    let server = server().await;
+    let spinners: Vec<_> = (0..16).map(|number| PuppetClient::new(&server, &format!("spinner-{number}"))).collect();
+    for spinner in &spinners {
+        spinner.send(Order::Spin).await;
+    }
+    let flow = Flow::new(&server);
+    flow.begin(vec![complete("done")]).await;
+    assert_eq!(spinners[0].send(note("heard")).await, ["heard"]);
+    assert!(spinners[0].describe().await.unwrap().pending_effect_count > 0, "it has stopped");
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn a_program_without_the_type_leaves_its_timers_for_the_next() {
     let directory = tempfile::tempdir().unwrap();
     let options = || SqliteOptions::file(directory.path().join("perdure.db"));

@@ -36,8 +36,8 @@ impl Shard {
 
     /// Starts a task whose commit is durable.
     pub(super) fn begin_task(&mut self, id: i64, ctx: &mut Ctx<Self>) {
-        if self.lifecycle.is_moving() {
-            // The new owner finds it in the store.
+        if self.lifecycle.exit().is_some() {
+            // The next owner finds it in the store. Tasks can create tasks without end, and the shard would never stop.
             return;
         }
         match self.batcher.immediate.get(id).map(|task| task.task.as_ref()) {
