@@ -15,7 +15,7 @@ from google.protobuf.json_format import MessageToDict
 from temporalio.api.enums.v1 import EventType
 from temporalio.client import Client, WorkflowHandle
 from temporalio.exceptions import TemporalError
-from temporalio.service import RPCError
+from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 # A wait that lasts longer means the server lost something.
@@ -23,6 +23,31 @@ PATIENCE_SECONDS = 60
 # Longer than the usual ten seconds, so that a busy machine delays a workflow task rather than
 # changing the history. Scenarios about these limits set their own.
 TASK_TIMEOUT = timedelta(seconds=30)
+
+
+class RawService:
+    """Raw calls, which the SDK does not retry, with gRPC's transparent retry.
+
+    A connection that is closing cancels the requests that it has not sent. gRPC for Go and Java
+    sends those again on a new connection; the transport of the SDK's core leaves it to the caller.
+    """
+
+    def __init__(self, service: Any) -> None:
+        self.service = service
+
+    def __getattr__(self, name: str) -> Any:
+        rpc = getattr(self.service, name)
+
+        async def call(*args: Any, **options: Any) -> Any:
+            try:
+                return await rpc(*args, **options)
+            except RPCError as error:
+                unsent = (RPCStatusCode.CANCELLED, "operation was canceled")
+                if (error.status, error.message) != unsent:
+                    raise
+            return await rpc(*args, **options)
+
+        return call
 
 
 class Gate:
@@ -175,7 +200,7 @@ class Env:
 
     @property
     def service(self) -> Any:
-        return self.client.workflow_service
+        return RawService(self.client.workflow_service)
 
     @property
     def address(self) -> str:
