@@ -4,14 +4,14 @@ use perdure_execution::{
     durable,
     workflow::{CallbackId, callbacks::CallbackResult},
 };
-use perdure_kernel::{ErrorKind, ExecutionKey, ServiceResult, error::Retry};
+use perdure_kernel::{ExecutionKey, ServiceResult};
 use perdure_proto::{
     peer::ActorReply,
     records::{ImmediateTask, immediate_task::Task},
 };
 use perdure_runtime::Ctx;
 
-use super::TaskContext;
+use super::{TaskContext, effect::is_transient};
 use crate::shard::{Shard, batcher::immediate::execution_key, memory::job::TaskResult, message::ShardMsg};
 
 impl Shard {
@@ -59,9 +59,7 @@ impl Shard {
             let result: ServiceResult<ActorReply> = history.act(actor.into(), caller, input, None).await;
             match result {
                 Ok(_) => CallbackResult::Succeeded,
-                Err(error) if error.kind.retry() == Retry::Yes || error.kind == ErrorKind::Unimplemented => {
-                    CallbackResult::Retry(error.message.into_owned())
-                }
+                Err(error) if is_transient(&error) => CallbackResult::Retry(error.message.into_owned()),
                 Err(error) => CallbackResult::Failed(error.message.into_owned()),
             }
         };

@@ -19,10 +19,10 @@ use perdure_rpc::{
 };
 use perdure_runtime::Ctx;
 
-use super::{TaskContext, callback::destination_of};
+use super::{TaskContext, callback::destination_of, once_stored};
 use crate::{
     destinations::CallAdmission,
-    shard::{Shard, commit::AfterCommit, memory::job::TaskResult, message::ShardMsg},
+    shard::{Shard, batcher::immediate::Immediate, memory::job::TaskResult, message::ShardMsg},
 };
 
 /// Delay before an HTTP request is tried if its destination was at its concurrency limit.
@@ -54,11 +54,7 @@ impl Shard {
                     count_effect(&namespace.name, actor_type, &outcome);
                 }
                 let verdict = machine.effect_ended(&run.state, task, outcome, &mut env);
-                let after: AfterCommit = Box::new(move |shard, result, _| {
-                    if result.is_ok() {
-                        shard.batcher.immediate.finish(id);
-                    }
-                });
+                let after = once_stored(id, Immediate::finish);
                 if self.apply_verdict(key, executions, index, verdict, after).is_some() {
                     self.batcher.immediate.finish(id);
                 }
@@ -142,10 +138,7 @@ impl Shard {
         HistoryCall: From<Ask<Q, R>>,
     {
         let task_result = move |result: ServiceResult<R>| match result {
-            // During a rolling deployment, the target's node may not have its archetype yet.
-            Err(error) if error.kind.retry() == Retry::Yes || error.kind == ErrorKind::Unimplemented => {
-                TaskResult::Notified(Err(error))
-            }
+            Err(error) if is_transient(&error) => TaskResult::Notified(Err(error)),
             result => TaskResult::Effect(result.map(response)),
         };
         self.call(id, caller, to, request, task_result, ctx);
@@ -183,6 +176,11 @@ impl Shard {
         };
         ctx.spawn_io(work, |()| ShardMsg::Answered);
     }
+}
+
+/// Whether a call may succeed later. During a rolling deployment, the target's node may not have its archetype yet.
+pub(super) fn is_transient(error: &ServiceError) -> bool {
+    error.kind.retry() == Retry::Yes || error.kind == ErrorKind::Unimplemented
 }
 
 /// Counts an effect of a user's archetype by its result.

@@ -155,24 +155,14 @@ impl Shard {
         let transition = decide(state, &mut env).ok().and_then(|decision| decision.transition);
         let Some(transition) = transition else { return self.batcher.immediate.finish(id) };
         let transition = limits::bounded(state, transition, &mut env);
-        let after: AfterCommit = Box::new(move |shard, result, _| {
-            if result.is_ok() {
-                then(&mut shard.batcher.immediate, id);
-            }
-        });
-        self.commit(key, executions, index, transition, after, ctx);
+        self.commit(key, executions, index, transition, once_stored(id, then), ctx);
     }
 
     /// Like [`Self::record_task_result`], for a non-workflow run whose state machine has already decided.
     fn record_in_archetype_run(&mut self, at: TaskContext<'_>, transition: Option<Transition<AnyState>>) {
         let TaskContext { id, key, executions, index } = at;
         let Some(transition) = transition else { return self.batcher.immediate.finish(id) };
-        let after: AfterCommit = Box::new(move |shard, result, _| {
-            if result.is_ok() {
-                shard.batcher.immediate.finish(id);
-            }
-        });
-        self.change_archetype_run(key, executions, index, transition, after);
+        self.change_archetype_run(key, executions, index, transition, once_stored(id, Immediate::finish));
     }
 
     /// Returns an internal caller for a namespace. If the namespace is unknown on this node, schedules a retry of the
@@ -190,4 +180,13 @@ impl Shard {
         let namespace: Arc<Namespace> = self.parts.namespaces.by_id(namespace)?;
         Some(Caller { trace: self.batcher.trace.clone(), ..Caller::server(namespace) })
     }
+}
+
+/// Continues a task once its result is durable. After a failed write the shard reloads, and the task restarts.
+fn once_stored(id: i64, then: fn(&mut Immediate, i64)) -> AfterCommit {
+    Box::new(move |shard, result, _| {
+        if result.is_ok() {
+            then(&mut shard.batcher.immediate, id);
+        }
+    })
 }
